@@ -45,13 +45,13 @@ class AttemptFolders {
   /// The names of attempts outlast a power failure.
   Status sync_names() const;
 
+  std::string path_of(const std::string& name) const { return path_ + "/" + name; }
   int descriptor() const { return folder_.get(); }
 
  private:
   AttemptFolders(std::string path, posix::Fd folder)
       : path_(std::move(path)), folder_(std::move(folder)) {}
 
-  std::string path_of(const std::string& name) const { return path_ + "/" + name; }
   std::string next_discarded(const std::string& name) const;
 
   std::string path_;

@@ -86,4 +86,8 @@ JobExplanation explain_job(const ClusterState& state, JobId job, Instant now);
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
                         bool all_reported, Instant now);
 
+/// The reason of a queued job in a few words, for a row of a listing: no peer is judged. Requires a
+/// known job.
+std::string why_it_waits(const ClusterState& state, JobId job, Instant now);
+
 }  // namespace gpl

@@ -11,8 +11,10 @@
 #include <csignal>
 #include <cstdlib>
 
+#include <utility>
 #include "attempt/keeper/keeper_state.h"
 #include "gpl/core/one_of.h"
+#include "gpl/net/listener.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -25,8 +27,7 @@
 namespace gpl::attempt {
 namespace {
 
-// A guard without its keeper has killed long before; what is left then the kernel does not let go.
-constexpr Duration inherited_patience = seconds(30);
+constexpr std::size_t most_execs = 64;
 
 std::uint64_t random_number() {
   if (const Result<std::uint64_t> drawn = posix::drawn_number(); drawn.ok()) return drawn.value();
@@ -130,22 +131,19 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
             [this](const Fence& fence, const Fence* after) {
               return ending_ ? std::nullopt : held_.may_begin(loop_.now(), fence, after);
             }},
-      began_at_(loop_.now()),
       copies_(attempts_, beginning_.folders,
               [this](const KeptAttempt& run) {
                 tell(wire::from_keeper::NeedsFiles{run.order().fence, run.order().job});
               }),
-      held_(options_.times) {
+      held_(options_.times),
+      ends_({beginning_, attempts_, copies_, held_, removal_,
+             [this](const wire::KeeperToPeer& news) { tell(news); },
+             [this](const Fence& fence) { input_told_.erase(fence); }}) {
   family_.raise_open_files();
   family_.keep_guards();
 }
 
 Keeper::~Keeper() = default;
-
-Status Keeper::take_over() {
-  remove_leftovers();
-  return restore();
-}
 
 Status Keeper::run() {
   Result<posix::Signals> signals =
@@ -190,7 +188,7 @@ void Keeper::set_wake() {
 /// What has ended is on disk, where the next keeper finds it. What has not begun needs a peer, and
 /// is ordered anew when one comes.
 bool Keeper::is_over() const {
-  if (!inherited_.empty() || !unkept_.empty()) return false;
+  if (ends_.is_busy()) return false;
   for (const auto& [fence, run] : attempts_)
     if (run->has_begun() || run->follows()) return false;
   if (retiring_ || ending_) return true;
@@ -204,7 +202,7 @@ void Keeper::leave() {
     (void)posix::remove_tree_at(AT_FDCWD, path);
   for (const std::string& path : beginning_.folders.take_temp_folders())
     (void)TempFolder::remove(path);
-  for (const auto& [fence, run] : std::exchange(attempts_, {})) discard(fence);
+  for (const auto& [fence, run] : std::exchange(attempts_, {})) ends_.discard(fence);
   loop_.stop();
 }
 
@@ -216,9 +214,7 @@ void Keeper::step() {
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
   if (copies_.step()) copies_go_on_ = loop_.after({}, [this] { stir(); });
   step_attempts();
-  step_inherited();
-  keep_ends();
-  keep_again();
+  ends_.step();
   tell_growth();
   loop_.state()->write_at_end_of_turn([this] { tidy(); });
 }
@@ -262,31 +258,13 @@ void Keeper::step_attempts() {
     }
     if (std::optional<Outcome> outcome = run->take_outcome()) {
       const auto next = std::next(at);
-      has_ended(fence, std::move(*outcome),
-                next != attempts_.end() && next->first.placing() == fence.placing());
+      ends_.has_ended(fence, std::move(*outcome),
+                      next != attempts_.end() && next->first.placing() == fence.placing());
       freed = fence.placing();
     }
     const std::uint64_t taken = run->input().taken();
     if (peer_ && std::exchange(input_told_[fence], taken) != taken) {
       tell(wire::from_keeper::InputTaken{fence, taken});
-    }
-  }
-}
-
-/// A guard that outlives its keeper ends its attempt, and has the folder locked until then.
-void Keeper::step_inherited() {
-  const Moment now{posix::boot_clock().since_epoch_ms};
-  const bool patient = now - began_at_ < inherited_patience;
-  const char* why = beginning_.restarted ? "its machine was restarted" : "its keeper was killed";
-  for (const auto& [fence, inherited] : inherited_) {
-    if (unkept_.contains(fence)) continue;
-    if (inherited.folder.try_lock()) {
-      has_ended(fence, Lost{why}, false);
-    } else if (!patient) {
-      has_ended(fence,
-                Lost{std::string(why) + ", and some of its processes cannot be ended: the kernel " +
-                     "does not let them go"},
-                false);
     }
   }
 }
@@ -303,15 +281,6 @@ void Keeper::tell_growth() {
   }
 }
 
-/// The keeper before may have been killed between an attempt's end and the removal of its TMPDIR.
-void Keeper::remove_leftovers() {
-  for (std::string& name : beginning_.folders.leftovers()) {
-    const auto folder = AttemptFolder::open(options_.state_folder + "/attempts/" + name);
-    if (folder.ok()) removal_.remove_temp_folder(folder.value().read_trace().temp_folder);
-    removal_.remove_tree(beginning_.folders.descriptor(), std::move(name));
-  }
-}
-
 Moment Keeper::wake_at() const {
   const Moment now{posix::boot_clock().since_epoch_ms};
   constexpr Duration longest = seconds(3600);
@@ -320,13 +289,241 @@ Moment Keeper::wake_at() const {
     if (const std::optional<Moment> at = run->wake_at(now)) wake = std::min(wake, *at);
   }
   constexpr Duration look_again = milliseconds(50);
-  if (!inherited_.empty() || (!peer_ && removal_.is_busy()))
-    wake = std::min(wake, now + look_again);
-  if (keep_again_at_) wake = std::min(wake, *keep_again_at_);
-  if (keep_ends_at_) wake = std::min(wake, *keep_ends_at_);
+  if (!peer_ && removal_.is_busy()) wake = std::min(wake, now + look_again);
+  wake = std::min(wake, ends_.wake_at(now).value_or(wake));
   if (guards_end_at_) wake = std::min(wake, *guards_end_at_);
   if (!peer_ && peer_expected_until_ > now) wake = std::min(wake, peer_expected_until_);
   return std::max(wake, now);
+}
+
+Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order) {
+  if (Status room = beginning_.journal.reserve(attempts_.size() + 1); !room.ok())
+    return std::move(room).error();
+  Result<AttemptFolder> folder = beginning_.folders.make(order.fence);
+  if (!folder.ok()) return std::move(folder).error();
+  KeptOutput output =
+      KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
+  return std::make_unique<KeptAttempt>(site_, order, std::move(folder).value(), std::move(output),
+                                       TempFolder::plan());
+}
+
+void Keeper::give_up_all() {
+  ending_ = true;
+  for (auto& [fence, run] : attempts_)
+    if (run->has_begun()) give_up(*run);
+}
+
+void Keeper::give_up(KeptAttempt& run) {
+  run.end_as(Lost{"its keeper was ended (SIGTERM)"}, options_.times.grace);
+}
+
+/// Who may come in: this user and root.
+void Keeper::accept(posix::Fd socket) {
+  const Result<net::Credentials> who = net::peer_credentials(socket.get());
+  if (!who.ok() || (who.value().uid != ::geteuid() && who.value().uid != 0)) return;
+  Result<std::unique_ptr<KeeperLink>> link =
+      KeeperLink::open(loop_, std::move(socket), [this] { stir(); });
+  if (!link.ok()) return;
+  newcomer_ = std::move(link).value();
+  newcomer_->send(wire::KeeperHello{wire::keeper_protocol, wire::keeper_protocol, options_.version,
+                                    beginning_.instance});
+}
+
+void Keeper::step_links() {
+  if (peer_) {
+    for (const wire::PeerToKeeper& message : peer_->take_messages()) {
+      obey(message);
+    }
+    if (peer_->broken()) hang_up();
+  }
+  if (!newcomer_) return;
+  std::vector<wire::PeerToKeeper> messages = newcomer_->take_messages();
+  if (messages.empty()) {
+    if (newcomer_->broken()) newcomer_.reset();
+    return;
+  }
+  // Its first message is a hello: the link sees to that.
+  const auto hello = std::get<wire::KeeperHello>(messages.front());
+  if (hello.oldest_protocol > wire::keeper_protocol ||
+      hello.newest_protocol < wire::keeper_protocol) {
+    newcomer_.reset();
+    return;
+  }
+  hang_up();
+  peer_ = std::move(newcomer_);
+  welcome(hello);
+  for (auto message = messages.begin() + 1; message != messages.end(); ++message) {
+    obey(*message);
+  }
+}
+
+void Keeper::hang_up() {
+  peer_.reset();
+  peer_expected_until_ = Moment{posix::boot_clock().since_epoch_ms} + options_.peer_comes_back;
+  watched_.clear();
+  for (auto& [fence, run] : attempts_) run->drop_execs();
+}
+
+void Keeper::welcome(const wire::KeeperHello&) {
+  tell_all();
+  copies_.ask_again();
+  tell(wire::from_keeper::Listed{});
+}
+
+void Keeper::tell_all() {
+  for (auto& [fence, run] : attempts_) {
+    const AttemptOrder& order = run->order();
+    tell(wire::from_keeper::Running{fence, order.job, fence.task, run->started_at()});
+    input_told_[fence] = run->input().taken();
+    if (order.description.spec.pass_stdin) {
+      tell(wire::from_keeper::InputTaken{fence, run->input().taken()});
+    }
+  }
+  ends_.tell_all();
+}
+
+void Keeper::tell(const wire::KeeperToPeer& message) {
+  if (peer_) peer_->send(message);
+}
+
+KeptAttempt* Keeper::find(const Fence& fence) {
+  const auto found = attempts_.find(fence);
+  return found != attempts_.end() ? found->second.get() : nullptr;
+}
+
+AttemptExec* Keeper::find_exec(std::uint64_t number) {
+  for (auto& [fence, run] : attempts_) {
+    if (AttemptExec* exec = run->find_exec(number)) return exec;
+  }
+  return nullptr;
+}
+
+void Keeper::obey(const wire::PeerToKeeper& message) {
+  namespace to = wire::to_keeper;
+  std::visit(
+      Overloaded{[](const wire::KeeperHello&) {},  // a link takes one, which `step_links` has read
+                 [&](const to::Start& said) { start_attempt(said); },
+                 [&](const to::Staged& said) { take_staged(said); },
+                 [&](const to::TakeCopy& said) { take_copy_back(said); },
+                 [&](const to::End& said) { end_attempt(said); },
+                 [&](const to::Watch& said) { watch_output(said); },
+                 [&](const to::Input& said) { put_input(said); },
+                 [&](const to::Exec& said) { start_exec(said); },
+                 [&](const to::ExecSignal& said) { signal_exec(said); },
+                 [&](const to::Forget& said) { ends_.acknowledged(said.attempt); },
+                 [&](const to::Discard& said) {
+                   if (ends_.discard_ended(said.attempt)) watched_.erase(said.attempt);
+                 },
+                 [&](const to::Current& said) { held_.current(loop_.now(), said.at); },
+                 [&](const to::OfferChanged& said) { site_.offer = said.offer; },
+                 [&](const to::Follow& said) {
+                   if (KeptAttempt* run = find(said.attempt))
+                     run->follow(said.on, said.out_bytes, said.err_bytes);
+                 },
+                 [&](const to::Signal& said) {
+                   if (KeptAttempt* run = find(said.attempt)) run->signal(said.number);
+                 },
+                 [&](const to::ExecTaken& said) {
+                   if (AttemptExec* exec = find_exec(said.exec)) exec->taken(said.bytes);
+                 },
+                 [&](const to::Retire&) { retiring_ = true; }},
+      message);
+}
+
+void Keeper::start_attempt(const wire::to_keeper::Start& start) {
+  const Fence& fence = start.order.fence;
+  if (ending_ || find(fence) || ends_.is_inherited(fence) || ends_.output_of(fence)) return;
+  held_.add(fence, start.order.description, std::nullopt);
+  Result<std::unique_ptr<KeptAttempt>> run = make_run(start.order);
+  if (!run.ok()) {
+    tell(wire::from_keeper::KeeperNote{run.error().message});
+    return ends_.has_ended(fence, failure_of(run.error()), false);
+  }
+  KeptAttempt& begun = *(attempts_[fence] = std::move(run).value());
+  begun.follow(start.followed, 0, 0);
+  if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
+  begun.begin(start.secrets);
+}
+
+void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
+  const std::string from =
+      AttemptFolder::staged_path_of(options_.state_folder + "/attempts", staged.attempt);
+  KeptAttempt* run = find(staged.attempt);
+  if (run == nullptr || !run->preparing() || !copies_.awaits(staged.attempt)) {
+    // It was ended meanwhile.
+    if (staged.why_not.empty()) removal_.remove_tree(beginning_.folders.descriptor(), from);
+    return;
+  }
+  const auto fail = [&](FailedToStart failed) { run->end_as(std::move(failed), {}); };
+  if (!staged.why_not.empty()) return fail({0, 125, staged.why_not});
+  if (Status taken = run->folder().take_staged(from); !taken.ok())
+    return fail(failure_of(taken.error()));
+  copies_.staged(*run, staged.can_be_shared);
+}
+
+void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
+  if (!ends_.output_of(taken.attempt)) return;
+  const Result<AttemptFolder> folder = beginning_.folders.open_existing(taken.attempt);
+  if (folder.ok() && !copies_.take_back(loop_.now(), folder.value(), taken.tree))
+    removal_.remove_tree(beginning_.folders.descriptor(), folder.value().work_path());
+}
+
+void Keeper::end_attempt(const wire::to_keeper::End& end) {
+  KeptAttempt* run = find(end.attempt);
+  if (run != nullptr && held_.end(end.attempt)) run->end(options_.times.grace);
+}
+
+void Keeper::watch_output(const wire::to_keeper::Watch& watch) {
+  const Fence& fence = watch.attempt;
+  if (!watch.on) {
+    watched_.erase(fence);
+    return;
+  }
+  if (const auto whole = ends_.output_of(fence)) {
+    tell(*whole);
+  } else if (KeptAttempt* run = find(fence)) {
+    const Watched now{run->output().bytes(wire::OutputStream::out),
+                      run->output().bytes(wire::OutputStream::err)};
+    watched_[fence] = now;
+    tell(wire::from_keeper::Grew{fence, now.out_bytes, now.err_bytes, false});
+  } else if (ends_.is_inherited(fence)) {
+    watched_[fence] = {};
+  }
+}
+
+void Keeper::put_input(const wire::to_keeper::Input& input) {
+  KeptAttempt* run = find(input.attempt);
+  if (run == nullptr) return;
+  // Answered also when all of it was taken before: what told so may have gone with another peer.
+  input_told_.erase(input.attempt);
+  if (input.offset > run->input().next())
+    tell(wire::from_keeper::InputTaken{input.attempt, run->input().next()});
+  if (run->put_input(input)) return;
+  tell(wire::from_keeper::KeeperNote{"a peer sent more input than may be on its way"});
+  peer_->drop();
+}
+
+void Keeper::start_exec(const wire::to_keeper::Exec& exec) {
+  const auto refuse = [&](const char* why) {
+    tell(wire::from_keeper::ExecEnded{exec.exec, FailedToStart{0, 125, why}});
+  };
+  std::size_t count = 0;
+  for (const auto& [fence, run] : attempts_) count += run->exec_count();
+  KeptAttempt* run = find(exec.attempt);
+  if (run == nullptr) return refuse("there is no such attempt here that runs");
+  if (find_exec(exec.exec) != nullptr) return refuse("its number is in use");
+  if (count >= most_execs) return refuse("64 such commands run on this machine already");
+  run->exec(exec.exec, exec.command);
+}
+
+void Keeper::signal_exec(const wire::to_keeper::ExecSignal& signal) {
+  AttemptExec* exec = find_exec(signal.exec);
+  if (exec == nullptr) return;
+  if (signal.number > 0) {
+    exec->signal(signal.number);
+  } else {
+    exec->drop();
+  }
 }
 
 }  // namespace gpl::attempt

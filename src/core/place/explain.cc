@@ -361,6 +361,56 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   }
 }
 
+std::string with_more(const std::string& first, std::size_t more) {
+  return more == 0 ? first : first + " and " + std::to_string(more) + " more";
+}
+
+std::string wait_for_jobs(const std::vector<Dependency>& jobs) {
+  return with_more("waits for job " + std::to_string(jobs.front().job.value), jobs.size() - 1);
+}
+
+/// Why no peer takes anything; "" when one does.
+std::string closed_words(const ClusterState& state, Instant now) {
+  std::vector<const PeerRecord*> peers;
+  for (const PeerId id : state.peers()) {
+    peers.push_back(state.find_peer(id));
+    if (!peers.back()->down_at && peers.back()->offer.closed.empty()) return "";
+  }
+  if (peers.empty()) return "waits for a peer";
+  if (peers.size() > 1) return "waits for a peer that takes work";
+  const PeerRecord& only = *peers.front();
+  if (only.down_at)
+    return only.offer.name + " unreachable for " + format_short(now - *only.down_at);
+  return only.offer.name + " " + only.offer.closed;
+}
+
+std::string asked_devices(const Requirement& asked) {
+  const std::string count = std::to_string(asked.gpus) + " ";
+  if (asked.kind) return count + std::string(name_of(*asked.kind));
+  return count + (asked.gpus == 1 ? "gpu" : "gpus");
+}
+
+/// What it asks for, in a few words: what of that is missing takes the scheduler to say.
+std::string wait_for_room(const ClusterState& state, const Requirement& asked, Instant now) {
+  if (std::string closed = closed_words(state, now); !closed.empty()) return closed;
+  for (const PeerId id : state.peers()) {
+    const PeerRecord& peer = *state.find_peer(id);
+    if (!asked.on.empty() && peer.offer.name == asked.on && peer.down_at)
+      return "waits for " + asked.on + ", unreachable for " + format_short(now - *peer.down_at);
+  }
+  std::vector<std::string> parts;
+  if (asked.gpus > 0) parts.push_back(asked_devices(asked));
+  if (asked.cpus)
+    parts.push_back(std::to_string(*asked.cpus) + (*asked.cpus == 1 ? " cpu" : " cpus"));
+  if (asked.memory_bytes) parts.push_back(format_memory_size(*asked.memory_bytes));
+  for (const FrameworkWish& wish : asked.frameworks) parts.push_back(wish.shown_name());
+  std::string words = "waits for ";
+  for (std::size_t i = 0; i < parts.size(); ++i) words += (i == 0 ? "" : ", ") + parts[i];
+  if (parts.empty()) words += "its turn";
+  if (!asked.on.empty()) words += " on " + asked.on;
+  return words;
+}
+
 }  // namespace
 
 std::string awaited(const std::vector<Reason>& reasons) {
@@ -453,6 +503,14 @@ Explanation explain_new(const ClusterState& state, const Requirement& requiremen
   explanation.verdict = Verdict::waiting;
   explanation.headline = "waiting: not all peers have reported yet";
   return explanation;
+}
+
+std::string why_it_waits(const ClusterState& state, JobId id, Instant now) {
+  const JobRecord& job = *state.find_job(id);
+  if (job.held) return "held";
+  const std::vector<Dependency> blocking = state.blocked_by(id);
+  if (!blocking.empty()) return wait_for_jobs(blocking);
+  return wait_for_room(state, job.description->requirement, now);
 }
 
 }  // namespace gpl

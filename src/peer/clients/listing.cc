@@ -127,68 +127,10 @@ void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNo
     summary.outcome = ended.front().outcome;
 }
 
-std::string with_more(const std::string& first, std::size_t more) {
-  return more == 0 ? first : first + " and " + std::to_string(more) + " more";
-}
-
-std::string wait_for_jobs(const std::vector<Dependency>& jobs) {
-  return with_more("waits for job " + std::to_string(jobs.front().job.value), jobs.size() - 1);
-}
-
-/// Why no peer takes anything; "" when one does.
-std::string closed_words(const ClusterState& state, Instant now) {
-  std::vector<const PeerRecord*> peers;
-  for (const PeerId id : state.peers()) {
-    peers.push_back(state.find_peer(id));
-    if (!peers.back()->down_at && peers.back()->offer.closed.empty()) return "";
-  }
-  if (peers.empty()) return "waits for a peer";
-  if (peers.size() > 1) return "waits for a peer that takes work";
-  const PeerRecord& only = *peers.front();
-  if (only.down_at)
-    return only.offer.name + " unreachable for " + format_short(now - *only.down_at);
-  return only.offer.name + " " + only.offer.closed;
-}
-
-std::string device_words(const Requirement& asked) {
-  const std::string count = std::to_string(asked.gpus) + " ";
-  if (asked.kind) return count + std::string(name_of(*asked.kind));
-  return count + (asked.gpus == 1 ? "gpu" : "gpus");
-}
-
-/// What it asks for, in a few words: what of that is missing takes the scheduler to say.
-std::string wait_for_room(const ClusterState& state, const Requirement& asked, Instant now) {
-  if (std::string closed = closed_words(state, now); !closed.empty()) return closed;
-  for (const PeerId id : state.peers()) {
-    const PeerRecord& peer = *state.find_peer(id);
-    if (!asked.on.empty() && peer.offer.name == asked.on && peer.down_at)
-      return "waits for " + asked.on + ", unreachable for " + format_short(now - *peer.down_at);
-  }
-  std::vector<std::string> parts;
-  if (asked.gpus > 0) parts.push_back(device_words(asked));
-  if (asked.cpus)
-    parts.push_back(std::to_string(*asked.cpus) + (*asked.cpus == 1 ? " cpu" : " cpus"));
-  if (asked.memory_bytes) parts.push_back(format_memory_size(*asked.memory_bytes));
-  for (const FrameworkWish& wish : asked.frameworks) parts.push_back(wish.shown_name());
-  std::string words = "waits for ";
-  for (std::size_t i = 0; i < parts.size(); ++i) words += (i == 0 ? "" : ", ") + parts[i];
-  if (parts.empty()) words += "its turn";
-  if (!asked.on.empty()) words += " on " + asked.on;
-  return words;
-}
-
 void tell_waiting(const ClusterState& state, const JobRecord& job, Instant now,
                   wire::JobSummary& summary) {
-  const std::vector<Dependency> blocking = state.blocked_by(job.id);
-  if (job.held) {
-    summary.state = summary.why = "held";
-  } else if (!blocking.empty()) {
-    summary.state = "blocked";
-    summary.why = wait_for_jobs(blocking);
-  } else {
-    summary.state = "queued";
-    summary.why = wait_for_room(state, job.description->requirement, now);
-  }
+  summary.state = job.held ? "held" : state.blocked_by(job.id).empty() ? "queued" : "blocked";
+  summary.why = why_it_waits(state, job.id, now);
 }
 
 /// The first words, for a line: a list of many jobs has to fit an answer.

@@ -1,0 +1,318 @@
+#include <utility>
+
+#include "attempt/keeper/kept_ends.h"
+#include "gpl/attempt/temp_folder.h"
+#include "gpl/posix/clock.h"
+
+namespace gpl::attempt {
+namespace {
+
+constexpr Duration keep_again_after = seconds(1);
+constexpr Duration keep_ends_within = milliseconds(20);
+constexpr std::size_t most_ends_together = 16;
+
+// A guard without its keeper has killed long before; what is left then the kernel does not let go.
+constexpr Duration inherited_patience = seconds(30);
+constexpr Duration look_at_inherited_after = milliseconds(50);
+
+Clocks clocks_now() { return {Moment{posix::boot_clock().since_epoch_ms}, posix::wall_clock()}; }
+
+}  // namespace
+
+Status KeptEnds::take_over() {
+  remove_leftovers();
+  return restore();
+}
+
+void KeptEnds::step() {
+  step_inherited();
+  keep_ends();
+  keep_again();
+}
+
+std::optional<Moment> KeptEnds::wake_at(Moment now) const {
+  std::optional<Moment> wake;
+  if (!inherited_.empty()) wake = now + look_at_inherited_after;
+  for (const std::optional<Moment>& at : {keep_again_at_, keep_ends_at_})
+    if (at) wake = std::min(wake.value_or(*at), *at);
+  return wake;
+}
+
+Status KeptEnds::restore() {
+  KeeperJournal::Content known = keeper_.beginning.journal.take_content();
+  for (const auto& [fence, exit] : known.exits)
+    if (Status found = restore_ended(exit); !found.ok()) return found;
+  const Result<std::vector<Fence>> fences = keeper_.beginning.folders.list();
+  if (!fences.ok()) return fences.error();
+  for (const Fence& fence : fences.value()) {
+    if (known.discarded.contains(fence)) {
+      discard(fence);
+    } else if (!kept_.contains(fence)) {
+      if (Status found = restore(fence); !found.ok()) return found;
+    }
+  }
+  return success();
+}
+
+/// A power failure may have taken its folder, or the word that it was discarded.
+Status KeptEnds::restore_ended(const KeeperJournal::Exit& exit) {
+  const Fence& fence = exit.ended.fence;
+  Result<AttemptFolder> folder = keeper_.beginning.folders.open_existing(fence);
+  if (!folder.ok() && folder.error().code != Code::not_found) return std::move(folder).error();
+  if (exit.left_nothing) {
+    kept_[fence] = {exit, 0, 0};
+    if (!folder.ok()) return success();
+    keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
+    remove_folder(fence);
+    return success();
+  }
+  if (!folder.ok() && exit.acknowledged) {
+    keeper_.beginning.journal.discarded(fence);
+    return success();
+  }
+  if (!folder.ok()) folder = keeper_.beginning.folders.make(fence);
+  Kept& kept = kept_[fence];
+  kept.exit = exit;
+  if (!folder.ok()) return success();
+  kept.out_bytes = folder.value().output_bytes("stdout");
+  kept.err_bytes = folder.value().output_bytes("stderr");
+  keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
+  return success();
+}
+
+Status KeptEnds::restore(const Fence& fence) {
+  Result<AttemptFolder> folder = keeper_.beginning.folders.open_existing(fence);
+  if (!folder.ok() && folder.error().code == Code::not_found) return success();
+  if (!folder.ok()) return std::move(folder).error();
+  Result<AttemptOrder> order = folder.value().read_order();
+  if (order.ok() && order.value().fence != fence)
+    order = Error{Code::not_found, "it is of the attempt that had this folder before"};
+  const auto failed_as = [&](Code code) { return !order.ok() && order.error().code == code; };
+  if (failed_as(Code::io) || failed_as(Code::denied)) return order.error();
+  const AttemptTrace trace = folder.value().read_trace();
+  // Nothing of it can have run, and it is ordered again. After a power failure what says that it
+  // has may be what is missing.
+  if (failed_as(Code::not_found) ||
+      (!keeper_.beginning.restarted && (!order.ok() || !trace.started_at))) {
+    keeper_.removal.remove_temp_folder(trace.temp_folder);
+    discard(fence);
+    return success();
+  }
+  if (!order.ok()) order = AttemptOrder{};
+  keeper_.held.add(fence, order.value().description, trace.started_at);
+  inherited_.emplace(fence, Inherited{std::move(folder).value(), order.value().job,
+                                      order.value().fence.task, trace.started_at});
+  return success();
+}
+
+/// Those of tasks that others follow are written down together.
+void KeptEnds::has_ended(const Fence& fence, Outcome outcome, bool others_follow) {
+  const Clocks clocks = clocks_now();
+  ended_.push_back(exit_of(keeper_.held.ended(clocks, fence, std::move(outcome))));
+  if (!keep_ends_at_) keep_ends_at_ = clocks.now + keep_ends_within;
+  if (!others_follow || ended_.size() >= most_ends_together)
+    keep_ends_at_ = clocks.now;
+  else
+    keeper_.beginning.journal.foresee(ended_.back());
+}
+
+/// One sync keeps them all. What is not on disk is not told, but for what never ran.
+void KeptEnds::keep_ends() {
+  if (!keep_ends_at_ || clocks_now().now < *keep_ends_at_) return;
+  keep_ends_at_.reset();
+  const std::vector<KeeperJournal::Exit> exits = std::exchange(ended_, {});
+  const Status written = write_exits(exits);
+  if (!written.ok()) keeper_.tell(wire::from_keeper::KeeperNote{written.error().message});
+  for (const KeeperJournal::Exit& exit : exits) {
+    if (written.ok() || !exit.ended.started_at) {
+      settle(exit);
+      tell_ended(exit.ended.fence);
+    } else {
+      unkept_.insert_or_assign(exit.ended.fence, exit);
+      keep_again_at_ = clocks_now().now + keep_again_after;
+    }
+  }
+}
+
+KeeperJournal::Exit KeptEnds::exit_of(EndedAttempt ended) {
+  KeeperJournal::Exit exit;
+  exit.ended = std::move(ended);
+  exit.task = exit.ended.fence.task;
+  if (KeptAttempt* run = find(exit.ended.fence)) {
+    exit.job = run->order().job;
+    const bool has_tree = !run->order().description.tree.empty();
+    const bool is_as_new = has_tree ? keeper_.copies.pass_on(keeper_.beginning.loop->now(), *run)
+                                    : run->folder().has_untouched_work();
+    exit.left_nothing = is_as_new && !run->has_written();
+  } else if (const auto found = inherited_.find(exit.ended.fence); found != inherited_.end()) {
+    exit.job = found->second.job;
+  } else {
+    // It ended before its turn came, or had no folder.
+    (void)keeper_.beginning.folders.make(exit.ended.fence);
+  }
+  return exit;
+}
+
+Status KeptEnds::write_exits(const std::vector<KeeperJournal::Exit>& exits) {
+  if (Status synced = sync_output(exits); !synced.ok()) return synced;
+  return keeper_.beginning.journal.keep(exits);
+}
+
+/// With the names of the files.
+Status KeptEnds::sync_output(const std::vector<KeeperJournal::Exit>& exits) {
+  std::vector<const AttemptFolder*> folders;
+  std::vector<KeptAttempt*> wrote;
+  for (const KeeperJournal::Exit& exit : exits) {
+    const Fence& fence = exit.ended.fence;
+    if (KeptAttempt* run = find(fence)) {
+      if (run->has_written()) wrote.push_back(run);
+    } else if (const auto found = inherited_.find(fence); found != inherited_.end()) {
+      folders.push_back(&found->second.folder);
+    }
+  }
+  for (KeptAttempt* run : wrote) run->output().begin_sync();
+  for (KeptAttempt* run : wrote) {
+    if (Status synced = run->output().sync(); !synced.ok())
+      keeper_.tell(wire::from_keeper::KeeperNote{synced.error().message});
+    folders.push_back(&run->folder());
+  }
+  for (const AttemptFolder* folder : folders)
+    if (Status synced = folder->sync_names(); !synced.ok()) return synced;
+  return folders.empty() ? success() : keeper_.beginning.folders.sync_names();
+}
+
+void KeptEnds::settle(const KeeperJournal::Exit& exit) {
+  const Fence& fence = exit.ended.fence;
+  Kept kept{exit, 0, 0};
+  if (KeptAttempt* run = find(fence)) {
+    kept.out_bytes = run->output().bytes(wire::OutputStream::out);
+    kept.err_bytes = run->output().bytes(wire::OutputStream::err);
+    if (exit.left_nothing) {
+      AttemptFolder folder = run->take_folder();
+      folder.give_temp_folder(run->take_temp_folder());
+      if (!keeper_.beginning.folders.take_back(folder)) {
+        keeper_.removal.remove_temp_folder(folder.take_temp_folder());
+        remove_folder(fence);
+      }
+    }
+  }
+  if (const auto found = inherited_.find(fence); found != inherited_.end()) {
+    const AttemptFolder& folder = found->second.folder;
+    kept.out_bytes = folder.output_bytes("stdout");
+    kept.err_bytes = folder.output_bytes("stderr");
+    keeper_.removal.remove_temp_folder(folder.read_trace().temp_folder);
+    inherited_.erase(found);
+  }
+  kept_.insert_or_assign(fence, std::move(kept));
+  keeper_.attempts.erase(fence);
+  keeper_.copies.forget(fence);
+  keeper_.taken_out(fence);
+}
+
+void KeptEnds::keep_again() {
+  const Moment now = clocks_now().now;
+  if (!keep_again_at_ || now < *keep_again_at_) return;
+  keep_again_at_.reset();
+  std::vector<KeeperJournal::Exit> again;
+  for (const auto& [fence, exit] : unkept_) again.push_back(exit);
+  if (!write_exits(again).ok()) {
+    keep_again_at_ = now + keep_again_after;
+    return;
+  }
+  unkept_.clear();
+  for (const KeeperJournal::Exit& exit : again) {
+    settle(exit);
+    tell_ended(exit.ended.fence);
+  }
+}
+
+void KeptEnds::discard(const Fence& fence) {
+  keeper_.beginning.journal.discarded(fence);
+  remove_folder(fence);
+}
+
+void KeptEnds::remove_folder(const Fence& fence) {
+  Result<std::string> moved = keeper_.beginning.folders.discard(fence);
+  if (!moved.ok()) {
+    keeper_.tell(wire::from_keeper::KeeperNote{moved.error().message});
+  } else if (!moved.value().empty() && !keeper_.beginning.folders.use_again(moved.value())) {
+    keeper_.removal.remove_tree(keeper_.beginning.folders.descriptor(), std::move(moved).value());
+  }
+}
+
+void KeptEnds::tell_ended(const Fence& fence) {
+  const Kept& kept = kept_.at(fence);
+  const KeeperJournal::Exit& exit = kept.exit;
+  keeper_.tell(wire::from_keeper::Ended{exit.job, exit.task, exit.ended, exit.acknowledged,
+                                        exit.left_nothing});
+  if (exit.left_nothing) return;
+  // Unasked: who follows a short attempt comes to watch it when it is over.
+  keeper_.tell(wire::from_keeper::Grew{fence, kept.out_bytes, kept.err_bytes, true});
+}
+
+/// A guard that outlives its keeper ends its attempt, and has the folder locked until then.
+void KeptEnds::step_inherited() {
+  const Moment now{posix::boot_clock().since_epoch_ms};
+  const bool patient = now - began_at_ < inherited_patience;
+  const char* why =
+      keeper_.beginning.restarted ? "its machine was restarted" : "its keeper was killed";
+  for (const auto& [fence, inherited] : inherited_) {
+    if (unkept_.contains(fence)) continue;
+    if (inherited.folder.try_lock()) {
+      has_ended(fence, Lost{why}, false);
+    } else if (!patient) {
+      has_ended(fence,
+                Lost{std::string(why) + ", and some of its processes cannot be ended: the kernel " +
+                     "does not let them go"},
+                false);
+    }
+  }
+}
+
+/// The keeper before may have been killed between an attempt's end and the removal of its TMPDIR.
+void KeptEnds::remove_leftovers() {
+  for (std::string& name : keeper_.beginning.folders.leftovers()) {
+    const auto folder = AttemptFolder::open(keeper_.beginning.folders.path_of(name));
+    if (folder.ok()) keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
+    keeper_.removal.remove_tree(keeper_.beginning.folders.descriptor(), std::move(name));
+  }
+}
+
+void KeptEnds::tell_all() const {
+  // Their guards end them: what they came to is told then.
+  for (const auto& [fence, inherited] : inherited_) {
+    keeper_.tell(
+        wire::from_keeper::Running{fence, inherited.job, inherited.task, inherited.started_at});
+  }
+  for (const auto& [fence, kept] : kept_) {
+    const KeeperJournal::Exit& exit = kept.exit;
+    keeper_.tell(wire::from_keeper::Ended{exit.job, exit.task, exit.ended, exit.acknowledged,
+                                          exit.left_nothing});
+  }
+}
+
+void KeptEnds::acknowledged(const Fence& fence) {
+  const auto kept = kept_.find(fence);
+  if (kept == kept_.end() || std::exchange(kept->second.exit.acknowledged, true)) return;
+  keeper_.beginning.journal.acknowledged(fence);
+}
+
+bool KeptEnds::discard_ended(const Fence& fence) {
+  const auto kept = kept_.extract(fence);
+  if (kept.empty()) return false;
+  kept.mapped().exit.left_nothing ? keeper_.beginning.journal.discarded(fence) : discard(fence);
+  return true;
+}
+
+std::optional<wire::from_keeper::Grew> KeptEnds::output_of(const Fence& fence) const {
+  const auto kept = kept_.find(fence);
+  if (kept == kept_.end()) return std::nullopt;
+  return wire::from_keeper::Grew{fence, kept->second.out_bytes, kept->second.err_bytes, true};
+}
+
+KeptAttempt* KeptEnds::find(const Fence& fence) const {
+  const auto found = keeper_.attempts.find(fence);
+  return found != keeper_.attempts.end() ? found->second.get() : nullptr;
+}
+
+}  // namespace gpl::attempt

@@ -1,0 +1,104 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "attempt/attempt_folders.h"
+#include "attempt/keeper/keeper_journal.h"
+#include "attempt/keeper/private_copies.h"
+#include "gpl/attempt/temp_folder.h"
+#include "gpl/core/held_attempts.h"
+
+namespace gpl::attempt {
+
+/// What a keeper that begins finds and is.
+struct KeeperBeginning {
+  AttemptFolders folders;
+  KeeperJournal journal;  ///< in them
+  std::unique_ptr<posix::Loop> loop;
+  std::string instance;    ///< boot id, pid namespace, a number
+  bool restarted = false;  ///< the machine, since the keeper before
+};
+
+/// How a keeper's attempts have ended, those of the keeper before too: written to the journal, then
+/// told, and kept until the peer discards them.
+class KeptEnds {
+ public:
+  /// The keeper's; all of it outlives this.
+  struct Around {
+    KeeperBeginning& beginning;
+    PrivateCopies::Attempts& attempts;  ///< one whose end is kept is taken out
+    PrivateCopies& copies;
+    HeldAttempts& held;
+    BackgroundRemoval& removal;
+    std::function<void(const wire::KeeperToPeer&)> tell;
+    std::function<void(const Fence&)> taken_out;
+  };
+  explicit KeptEnds(Around keeper)
+      : keeper_(std::move(keeper)), began_at_(keeper_.beginning.loop->now()) {}
+
+  /// What the keeper before has left.
+  Status take_over();
+  void has_ended(const Fence& fence, Outcome outcome, bool others_follow);
+  /// Writes and tells what is due.
+  void step();
+  std::optional<Moment> wake_at(Moment now) const;
+  /// Not all ends are on disk yet.
+  bool is_busy() const { return !inherited_.empty() || !unkept_.empty(); }
+  bool is_inherited(const Fence& fence) const { return inherited_.contains(fence); }
+  /// Nothing unless its end is kept.
+  std::optional<wire::from_keeper::Grew> output_of(const Fence& fence) const;
+  /// To a peer that has just come.
+  void tell_all() const;
+  /// The cluster has its outcome.
+  void acknowledged(const Fence& fence);
+  /// False: its end is not kept.
+  bool discard_ended(const Fence& fence);
+  /// Of one that has not begun, too.
+  void discard(const Fence& fence);
+
+ private:
+  /// An attempt that ended, until it is discarded.
+  struct Kept {
+    KeeperJournal::Exit exit;
+    std::uint64_t out_bytes = 0;
+    std::uint64_t err_bytes = 0;
+  };
+  /// An attempt of an earlier keeper, while its guard may still be at it.
+  struct Inherited {
+    AttemptFolder folder;
+    JobId job;
+    TaskId task;
+    std::optional<Instant> started_at;
+  };
+
+  Status restore(const Fence& fence);
+  Status restore_ended(const KeeperJournal::Exit& exit);
+  Status restore();
+  void keep_ends();
+  KeeperJournal::Exit exit_of(EndedAttempt ended);
+  Status write_exits(const std::vector<KeeperJournal::Exit>& exits);
+  Status sync_output(const std::vector<KeeperJournal::Exit>& exits);
+  void settle(const KeeperJournal::Exit& exit);
+  void keep_again();
+  void remove_folder(const Fence& fence);
+  void tell_ended(const Fence& fence);
+  void step_inherited();
+  void remove_leftovers();
+  KeptAttempt* find(const Fence& fence) const;
+
+  Around keeper_;
+  Moment began_at_;
+  std::map<Fence, Inherited> inherited_;
+  std::map<Fence, Kept> kept_;
+  std::vector<KeeperJournal::Exit> ended_;  ///< to be kept
+  std::optional<Moment> keep_ends_at_;
+  std::map<Fence, KeeperJournal::Exit> unkept_;  ///< whose exit could not be written yet
+  std::optional<Moment> keep_again_at_;
+};
+
+}  // namespace gpl::attempt
