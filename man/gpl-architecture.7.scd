@@ -467,9 +467,11 @@ each attempt:
   row of tasks a killed keeper loses the one that runs, and the one before if it had not heard of its end.
 . takes stdout and stderr from pipes into files, in which a byte's place is its place in the stream. A client that
   follows loses nothing: at the cap the job waits. What nobody follows keeps its head and its tail; the middle is
-  punched out, after it has been noted that it is gone. The files are made for the first byte.
+  punched out, after it has been noted that it is gone. The files are made for the first byte. On a full disk a job that
+  has written under 1 MiB waits a minute before anything is given up, and gets the room that the keeper has held for
+  that (_attempt/keeper/spare_room_).
 . writes how it ended into _STATE/attempts/exits_, one file for all attempts that is written ahead of its use, so that
-  one sync keeps whatever ends in a turn, also on a full disk; then it tells. _attempt/keeper/keeper_journal_ has the
+  one sync keeps whatever ends in a turn, also on a full disk; then it tells. _attempt/keeper/kept_ends_ does that, _keeper_journal_ has the
   format. Ends of tasks that others follow are written at once, and synced and told together
   within 20 ms. An attempt that wrote and made nothing has no
   folder from then on.

@@ -39,6 +39,8 @@ std::string encode_skipped(const SkippedOutput& skipped) {
 
 constexpr std::size_t kept_chunk_bytes = std::size_t{64} * 1024;
 constexpr Duration retry_every = milliseconds(200);
+// Output of less is not what has filled a disk, and to give it up would help nobody.
+constexpr std::uint64_t little_output_bytes = std::uint64_t{1} << 20U;
 
 Result<posix::Fd> open_file(int folder, const char* name) {
   posix::Fd file(::openat(folder, name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
@@ -203,7 +205,7 @@ void KeptOutput::pass_over(Stream stream, std::uint64_t bytes) {
 }
 
 bool KeptOutput::finish(Moment now, bool give_up) {
-  if (give_up) followed_ = false;
+  if (give_up) followed_ = patient_ = false;
   if (retry_at_ && give_up) retry_at_ = now;
   retry(now);
   bool done = true;
@@ -335,16 +337,19 @@ bool KeptOutput::punch(const Kept& kept, std::uint64_t from, std::uint64_t to) {
 void KeptOutput::take(Stream stream, std::string_view bytes, Moment now) {
   while (!bytes.empty()) {
     bytes = write(stream, bytes);
-    if (bytes.empty()) return;
+    if (bytes.empty()) return full_since_.reset();
     const int why = errno;
-    const bool freed = free_space();
-    if (!freed || !followed_) {
+    if (!full_since_) full_since_ = now;
+    if (written() >= little_output_bytes || now - *full_since_ >= space_patience) patient_ = false;
+    const bool freed = !patient_ && free_space();
+    const bool waits = followed_ || patient_;
+    if (!freed || !waits) {
       note("the disk under the state folder cannot take a job's output (" + posix::errno_text(why) +
            "): " +
-           (followed_ ? "the job waits until there is space" : "what is in its middle is skipped"));
+           (waits ? "the job waits until there is space" : "what is in its middle is skipped"));
     }
     if (freed) continue;
-    if (followed_) {
+    if (waits) {
       of(stream).pending = bytes;
       retry_at_ = now + retry_every;
     } else {

@@ -195,11 +195,12 @@ TEST_CASE("on a full disk followed output reaches its follower, and the exit is 
   CHECK(scene.count<from::KeeperNote>() <= 1);  // when the job had to wait for the follower
 }
 
-TEST_CASE("on a full disk a followed job waits for space, and is not lost") {
+TEST_CASE("on a full disk a job that has written little waits for space, and is not lost") {
   SmallDisk disk("size=2m");
   if (!disk.mounted()) return;
   KeeperScene scene(disk.path());
-  scene.followed = true;
+  SUBCASE("followed") { scene.followed = true; }
+  SUBCASE("followed by nobody") {}
   scene.start_keeper();
   scene.connect();
   scene.start(1, "echo begin; while [ ! -e go ]; do sleep 0.02; done; " + numbered(20'000));

@@ -109,6 +109,18 @@ def test_a_full_disk_refuses_submits_and_loses_nothing_that_was_acknowledged(on_
     assert peer.process.poll() is None
 
 
+@as_root
+def test_a_job_that_runs_when_others_fill_the_disk_can_still_write_its_result(on_disk_of):
+    run = on_disk_of(160 * MEG).place
+    job = run.start("run", "--stdin", "--out", "result", "--", "sh", "-c", "echo; read line; echo $line > result",
+                    stdin=subprocess.PIPE)
+    job.stdout.readline()
+    run.bash(f"fallocate -l {shutil.disk_usage(run.state).free} {run.state}/ballast")
+    eventually(lambda: shutil.disk_usage(run.state).free > MEG)
+    job.communicate(b"42\n", timeout=30)
+    assert job.returncode == 0 and (run.work / "result").read_text() == "42\n"
+
+
 TWENTY_MEG = 'import sys\nfor i in range(20480): sys.stdout.write("%07d " % i + "x" * 1015 + "\\n")\n'
 
 

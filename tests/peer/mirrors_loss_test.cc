@@ -56,7 +56,7 @@ TEST_CASE("of a worker that is away what is still under way goes on, and the res
   MirrorsScene scene;
   const Fence goes_on = with_output(scene);
   const Fence over = with_output(scene, 2);
-  scene.end(over);  // its report was applied while nobody looked
+  scene.cluster.fine(scene.cluster.report(over, Lost{"its keeper was killed"}));
   scene.mirrors->peer_is_down(MirrorsScene::self);
   CHECK_FALSE(is_given_up(scene, over));
   scene.peer_is_down(MirrorsScene::worker);
@@ -103,6 +103,23 @@ TEST_CASE(
   scene.begin();
   scene.mirrors->look_all();
   CHECK(is_given_up(scene, fence));
+}
+
+TEST_CASE("an exit that was applied while nobody looked is waited for, too") {
+  MirrorsScene scene;
+  const Fence fence = with_output(scene);
+  scene.end(fence);
+  scene.peer_is_down(MirrorsScene::worker);
+  CHECK_FALSE(is_given_up(scene, fence));
+}
+
+TEST_CASE("a refusal while the log is closed gives nothing up") {
+  MirrorsScene scene;
+  const Fence fence = with_output(scene);
+  scene.state = nullptr;
+  scene.peer.say(scene.followed(), wire::Refused{125, "not here", {}});
+  scene.followed(2);
+  CHECK_FALSE(is_given_up(scene, fence));
 }
 
 }  // TEST_SUITE("mirrors loss")

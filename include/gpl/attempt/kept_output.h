@@ -47,6 +47,8 @@ class KeptOutput {
  public:
   using Stream = wire::OutputStream;
   static constexpr std::array<Stream, 2> streams = {Stream::out, Stream::err};
+  /// So long a job that has written little waits on a full disk before anything is given up.
+  static constexpr Duration space_patience = seconds(60);
 
   /// Makes the files in the attempt's open folder, or goes on with what is there. Requires a cap of
   /// at least 64 KiB. What is kept comes from pipes (`attach`) or, for a copy of an attempt's
@@ -128,6 +130,8 @@ class KeptOutput {
   SkippedOutput skipped_;
   std::uint64_t cap_bytes_ = 0;
   bool followed_ = false;
+  bool patient_ = true;  ///< a full disk is waited out
+  std::optional<Moment> full_since_;
   bool head_whole_ = false;
   bool can_punch_ = true;
   std::optional<Moment> retry_at_;

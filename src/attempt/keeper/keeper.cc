@@ -207,6 +207,7 @@ void Keeper::leave() {
 }
 
 void Keeper::step() {
+  spare_room_.look(loop_.now());
   family_.reap();
   guards_end_at_ = family_.end_idle(loop_.now());
   step_links();
@@ -291,6 +292,9 @@ Moment Keeper::wake_at() const {
   constexpr Duration look_again = milliseconds(50);
   if (!peer_ && removal_.is_busy()) wake = std::min(wake, now + look_again);
   wake = std::min(wake, ends_.wake_at(now).value_or(wake));
+  // By whole seconds, so that the timer is not set anew in each step.
+  if (!attempts_.empty() && spare_room_.is_held())
+    wake = std::min(wake, Moment{(now.since_boot_ms / 1000 + 1) * 1000});
   if (guards_end_at_) wake = std::min(wake, *guards_end_at_);
   if (!peer_ && peer_expected_until_ > now) wake = std::min(wake, peer_expected_until_);
   return std::max(wake, now);

@@ -16,6 +16,7 @@
 #include "attempt/keeper/kept_attempt.h"
 #include "attempt/keeper/kept_ends.h"
 #include "attempt/keeper/private_copies.h"
+#include "attempt/keeper/spare_room.h"
 #include "gpl/attempt/guard_runner.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/attempt/temp_folder.h"
@@ -98,6 +99,7 @@ class Keeper {
   std::optional<Moment> guards_end_at_;  ///< that have nothing to do
   HeldAttempts held_;
   KeptEnds ends_;
+  SpareRoom spare_room_{beginning_.folders.descriptor()};
 
   std::unique_ptr<KeeperLink> peer_;
   std::unique_ptr<KeeperLink> newcomer_;  ///< has yet to say hello

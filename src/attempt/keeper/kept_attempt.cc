@@ -15,8 +15,6 @@ namespace {
 
 constexpr Duration silent_wait = seconds(10);
 constexpr Duration exec_grace = milliseconds(300);
-// A follower has so long to make room on a full disk for what a job wrote last.
-constexpr Duration closing_patience = seconds(10);
 constexpr Duration closing_again = milliseconds(50);
 
 }  // namespace
@@ -117,7 +115,7 @@ void KeptAttempt::carry(Moment now) {
         wire::from_keeper::Running{order().fence, order().job, order().fence.task, started_at_});
   }
   if (closing() && !give_up_at_) {
-    give_up_at_ = now + closing_patience;
+    give_up_at_ = now + KeptOutput::space_patience;
     input_watch_.reset();
     input_.close();
     output_watches_ = {};

@@ -157,11 +157,15 @@ void Mirrors::reported(const Fence& attempt) {
   if (Copy* copy = find(attempt); copy != nullptr) copy->reported = true;
 }
 
+/// A report may have been applied while nobody looked: when the log was opened anew, say.
 void Mirrors::peer_is_down(PeerId peer) {
-  const bool is_gone = around_.state()->find_peer(peer) == nullptr;
-  for (auto& [fence, copy] : copies_)
-    if (copy.subject.worker == peer && (is_gone || (!copy.reported && !is_under_way(fence))))
-      give_up(copy);
+  const ClusterState& state = *around_.state();
+  const bool is_gone = state.find_peer(peer) == nullptr;
+  for (auto& [fence, copy] : copies_) {
+    if (copy.subject.worker != peer) continue;
+    const bool will_come = copy.reported || is_under_way(fence) || has_told_its_end(state, copy);
+    if (is_gone || !will_come) give_up(copy);
+  }
 }
 
 bool Mirrors::has(const Fence& attempt) const { return copies_.contains(attempt); }
@@ -275,9 +279,10 @@ void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
   refused(*copy);
 }
 
-/// A worker that has not heard of the attempt yet may only be behind.
+/// A worker that has not heard of the attempt yet may only be behind. Without a state (the disk is
+/// full) nobody can tell.
 void Mirrors::refused(Copy& copy) {
-  if (!is_under_way(copy.subject.fence)) {
+  if (around_.state() != nullptr && !is_under_way(copy.subject.fence)) {
     copy.over = wire::AttemptOver{};
     copy.stage = Stage::told;
     return;

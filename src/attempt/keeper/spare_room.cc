@@ -1,0 +1,26 @@
+#include "attempt/keeper/spare_room.h"
+
+#include <fcntl.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+
+namespace gpl::attempt {
+
+void SpareRoom::look(Moment now) {
+  constexpr std::uint64_t mib = std::uint64_t{1} << 20U;
+  constexpr std::uint64_t next_to_nothing_bytes = mib / 16;
+  struct statvfs disk;
+  if (now < look_at_ || ::fstatvfs(folder_, &disk) != 0) return;
+  look_at_ = now + milliseconds(5);
+  const std::uint64_t free_bytes = disk.f_bavail * disk.f_frsize;
+  const std::uint64_t spare_bytes = std::min(disk.f_blocks * disk.f_frsize / 32, 32 * mib);
+  if (free_bytes < next_to_nothing_bytes) return file_.reset();
+  if (is_held() || spare_bytes < 4 * mib || free_bytes < 4 * spare_bytes) return;
+  file_.reset(::openat(folder_, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  if (file_.valid() && ::fallocate(file_.get(), 0, 0, static_cast<off_t>(spare_bytes)) == 0) return;
+  file_.reset();
+  look_at_ = now + seconds(600);  // this file system has no such files
+}
+
+}  // namespace gpl::attempt

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+
+#include "gpl/core/time.h"
+#include "gpl/posix/fd.h"
+
+namespace gpl::attempt {
+
+/// Some MiB of the attempts' disk, held by a file without a name and given back when others have
+/// filled the disk: what runs then can still write its last lines and small results. It is less
+/// than a peer wants free before it takes anything on, so nothing new begins for it.
+class SpareRoom {
+ public:
+  /// `folder` stays open.
+  explicit SpareRoom(int folder) : folder_(folder) {}
+  /// Takes it when there is plenty, and gives it back when there is nothing. Cheap.
+  void look(Moment now);
+  bool is_held() const { return file_.valid(); }
+
+ private:
+  int folder_;
+  posix::Fd file_;
+  Moment look_at_;
+};
+
+}  // namespace gpl::attempt
