@@ -26,4 +26,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
                       -Wno-maybe-uninitialized)
   # -Wsubobject-linkage: what a source includes is no header here, but another source.
   add_compile_options(-Wno-subobject-linkage)
+  # For size it would copy every short string by `rep movsb`, which is slow to start.
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_UNITY_BUILD)
+    add_compile_options(-mstringop-strategy=libcall)  # not for the linter's build: clang has no such option
+  endif()
 endif()

@@ -534,10 +534,9 @@ A job has up to four places, which are often one:
   output, in _STATE/mirrors_ (_peer/output/mirrors_). Where home runs the job itself and the client is of no peer (it came over
   the network), the copy is kept by another: the first by id that is up.
 . a _second holder_ of tree and secrets (_peer/trees/job_trees_): a peer that the home asks before the submit is
-  acknowledged, the leader first. Without one that can, the submit goes on.
-. the _worker_, where an attempt runs. Its peer brings what of the tree it lacks (_peer/trees/tree_pull_) from whoever has it,
-  home first, eight chunks at a time, each checked by its name, on a connection beside the link, and asks for the
-  secrets. What breaks off goes on with the next holder. What the attempt made stays there until it is fetched.
+  acknowledged: the one where it begins, else the leader first. Without one that can, the submit goes on.
+. the _worker_, where an attempt runs. Its peer brings what of the tree it lacks (_peer/trees/tree_pull_) from whoever has it
+  (FILES), and asks for the secrets. What the attempt made stays there until it is fetched.
 . _entry_, the peer that a client talks to. What is elsewhere it relays (_peer/links/far_sessions_): the
   output from home, or from the worker where home is away; signals, input, commands of *gpl exec* and results from the
   worker. A peer that is asked by another answers for itself alone, so no question goes further than one peer.
@@ -551,6 +550,28 @@ looks at 200 grow at a time.
 cannot be reached the rest is waited for (by who follows the job for a minute, once it has ended; by *gpl logs* for 5
 seconds) and then said to be missing, with exit code 125. A peer that has lost its copy, or was away when the job ended,
 asks the others who ran it; if none did and one cannot be reached, that is said, too.
+
+# FILES
+
+A tree is a manifest and chunks of up to 4 MiB, named by BLAKE2b. Its way:
+
+. _client/run/submission_ walks the folder, one stat a file. What the stat cache knows is not opened; if the peer keeps
+  that very tree, that is all. Else _tree_upload_ sends what is missing, in bundles of 4 MiB that are compressed where
+  they cross a network and it pays.
+. The store (_artifact/tree/chunk_store_) has a file for a large chunk, and packs for small ones (_chunk_index_). A chunk
+  is verified by its name as it comes in, and by a checksum or its name whenever it is read.
+. A peer that lacks it (_peer/trees/tree_pull_) fetches bundles from all who have them, also from those who are still
+  fetching, the rarest first. Each is on disk when it counts. This has connections of its own, and never all threads.
+. A large tree is unpacked once, in _STATE/unpacked_ (_artifact/tree/unpacked_trees_); files that the last ones had
+  are hard links. _peer/work/staging_ chooses the private copy: an overlay on that (_attempt/mount_view_), whose upper
+  layer is _work_, so that results are found as ever; else reflinks of it; else a copy from the store, on several
+  threads. Small trees are copied, and so are those that the tasks of an array can hand on. Without a cluster the folder
+  itself is copied, since an overlay on it would show what is edited meanwhile.
+
+A job's requirement names its data sets, and a peer's offer those that it has (_peer/trees/data_sets_, which also decides
+what goes): so placing and explaining know of them. A job's Python is in its requirement, too
+(_core/place/environment_fit_). _client/run/callers_python_ chooses it and asks whether it has to travel,
+_python_files_ makes a tree of it that has no path of its machine, and _peer/work/job_pythons_ finds or unpacks it.
 
 # THE SIMULATOR
 

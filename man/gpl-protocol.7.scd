@@ -166,7 +166,7 @@ _peer.sock_ and _keeper.sock_ have mode 0600: only the owner of the peer, and ro
 
 *drain peer*, *resume peer*, *forget peer*, *leave cluster* and *ask health* are for who may everything, and *recover
 cluster* for who may everything over _peer.sock_. *follow
-attempt*, *fetch manifest*, *fetch chunk*, *ask job notes*, *keep copy* and *ask secrets* are for peers (purpose 3 or
+attempt*, *fetch manifest*, *fetch chunks*, *ask job notes*, *keep copy* and *ask secrets* are for peers (purpose 3 or
 4) alone. What may not be asked is refused.
 
 *Whose a job is.* A job that came over _peer.sock_ is of a peer and a uid. One that came over TCP is of the client's
@@ -210,8 +210,10 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *1 ask chunks* (chunks...)
 	Which of these (ids of 32 bytes) are not in the peer's store? Answered with chunks missing.
 
-*2 put chunk* (id, data)
-	A chunk of at most 4 MiB. Not answered: one that is not what its id says, or that cannot be kept, has the commit tree
+*2 put chunks* (bundle)
+	Up to 4096 chunks of 4 MiB together: a byte that is 1 if the rest is one zstd frame, else 0; then of each its id, its
+	size in 4 bytes, big-endian, and its bytes.
+	Not answered: one that is not what its id says, or that cannot be kept, has the commit tree
 	that follows refused for that reason.
 
 *3 put manifest* (piece)
@@ -315,8 +317,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *28 fetch manifest* (tree, offset)
 	For peers. Of a tree that is whole there: its manifest from that byte on. Answered with tree piece, or refused.
 
-*29 fetch chunk* (id)
-	For peers. Answered with chunk is, or refused.
+*29 fetch chunks* (chunks..., transfer)
+	For peers: as many as are one bundle, and how far the asker is. Answered with chunks are, or refused.
 
 *30 ask job notes* (job)
 	For peers. Answered with job notes.
@@ -325,8 +327,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	A peer that is unreachable is given up, and every attempt there is lost. _Peer_ as of drain peer. Answered with done.
 	The leader does it: another peer that is asked relays it there.
 
-*32 keep copy* (request, home, tree, secrets...)
-	For peers. Be a second holder of a job that is being submitted: of its secrets and, but for "", its tree. What is
+*32 keep copy* (request, home, trees..., secrets...)
+	For peers. Be a second holder of a job that is being submitted: of its secrets and its trees. What is
 	missing of that is fetched from _home_, who asks. Answered with done once it is there, on disk.
 
 *33 ask secrets* (request)
@@ -335,6 +337,22 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *34 recover cluster* ()
 	The other voters are gone for good: who is asked goes on alone, with all that its log has, under a new epoch.
 	Answered with done, or refused while there is a leader.
+
+*35 ask tree* (tree)
+	Answered with tree kept if it is kept for a job already, else with done.
+
+*36 ask parts* (tree)
+	For peers. Answered with parts are.
+
+*37 ask transfers* (trees...)
+	Who fetches these from the asked peer just now. Answered with transfers.
+
+*38 ask data* (action, tree)
+	Actions: list, remove, pin, unpin; on all peers that can be reached. Not for a client's key. Answered with data sets.
+
+*39 find environment* (folder, packages)
+	Whether the asked peer has a Python environment with these packages there. With "": whether any peer has one there,
+	which it offers from then on. Answered with environment found.
 
 # WHAT A PEER ANSWERS
 
@@ -399,8 +417,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *18 tree piece* (data, last)
 	At most 1 MiB of the manifest. _Last_: it ends with it.
 
-*19 chunk is* (data)
-	The chunk's bytes, as they are, uncompressed. Whoever asked checks them by their id.
+*19 chunks are* (bundle)
+	As in put chunks. Whoever asked checks them by their id.
 
 *20 job notes* (kept files, kept bytes, kept until?, left out bytes, client gone, started at?, has output, ran) _(+)_
 	What that peer knows of a job and what is not in the cluster's state. _Has output_: of it, be it a copy. _Ran_: there.
@@ -410,6 +428,19 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 
 *22 secrets are* (secrets...)
 	To ask secrets.
+
+*23 parts are* (whole, parts)
+	The parts of a tree are its chunks, each once and in order, cut into bundles that are as full as can be. Of a tree
+	that is on its way there, a byte a part: "-" not there, ">" asked for, "+" there.
+
+*24 transfers* (transfers...)
+	Those of the last 3 seconds.
+
+*25 data sets* (held..., problems...)
+	Those that were meant, and in words what was not done.
+
+*26 environment found* (peer, is askers)
+	The id of one that has it, or "". _Is askers_: the question came from that very machine.
 
 # FLOW OF OUTPUT AND INPUT
 
@@ -461,9 +492,9 @@ one tells of them as lost, or of their exits where these were on disk.
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
 	_Instance_ is "".
 
-*1 start* (order, secrets..., followed)
+*1 start* (order, secrets..., followed, remark)
 	Run this attempt. The keeper asks for its files, if it has any (needs files). _Followed_: as in follow, from the
-	start. One that the keeper knows is passed over.
+	start. One that the keeper knows is passed over. _Remark_: what its stderr begins with.
 
 *2 end* (attempt)
 	By SIGTERM, after 10 s by SIGKILL. What has not begun never will.
@@ -507,9 +538,10 @@ one tells of them as lost, or of their exits where these were on disk.
 *14 retire* ()
 	End, once no attempt is live. Not answered.
 
-*15 staged* (attempt, why not, can be shared)
+*15 staged* (attempt, why not, can be shared, lower)
 	The answer to needs files: they are in the folder _.staged-EPOCH.ATTEMPT.TASK_ beside those of the attempts; or why
-	they cannot be had. _Can be shared_: with attempts that come later, if this one leaves them as they are.
+	they cannot be had. _Can be shared_: with attempts that come later, if this one leaves them as they are. _Lower_: instead,
+	a folder that has them, for an overlay; where that fails, the keeper asks again.
 
 *16 take copy* (attempt, tree)
 	It has ended, what it made was taken out of _work_, and the rest is as it was staged: a copy for another one.
@@ -545,7 +577,7 @@ one tells of them as lost, or of their exits where these were on disk.
 *8 listed* ()
 	All attempts that there are have been told since the peer connected.
 
-*9 needs files* (attempt, job)
+*9 needs files* (attempt, job, can overlay)
 	It can begin soon, and the keeper has no copy of its files. Said again to a peer that comes later.
 
 # WHAT PEERS TELL EACH OTHER
@@ -733,8 +765,18 @@ priority, after..., held, allow pending)
 *environment variable* (name, value)
 
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?, memory?, frameworks...,
-environment, on, labels...)
+environment, on, labels..., python?, data...)
 	Kinds: cuda, rocm, mps, xpu. Memory in bytes.
+
+*job python* (environment, peer, has sources, travels, has interpreter, arch, libc, libc for)
+	The submitter's environment. _Peer_: one that has it in that very folder.
+
+*data set* (kind, name, tree, size)
+	Kinds: folder, data, python.
+
+*held data* (set, peer, used at, pinned)
+
+*transfer* (tree, peer, bytes here, all bytes)
 
 *framework wish* (name, backend?, specifiers)
 	Specifiers are a string.
@@ -784,7 +826,7 @@ bytes, client gone, description?, failed tasks...) _(+)_
 	_Address_: where the peer that is asked reaches it, or "".
 
 *peer view* (name, id, host, accelerators..., environments..., problems..., labels..., holds..., cpus held, memory held,
-loads..., closed, reported at?, unreachable since?)
+loads..., closed, reported at?, unreachable since?, data...)
 	A peer's last report, and what jobs hold there. _Closed_ is why it takes nothing new, or "".
 
 *device hold* (kind, index, slice, shared memory?, holder, since?, ends by?)
@@ -809,7 +851,8 @@ loads..., closed, reported at?, unreachable since?)
 	Codes: other peer, label, unreachable, closed, not reported, cpus, cpus held, memory, memory held, gpu none, gpu
 	count, gpu unusable, gpu sliced, gpu model, gpu memory, gpu memory unknown, gpu compute capability, gpu compute
 	capability unknown, gpu held, gpu memory used, environment missing, environment without python, framework missing,
-	framework version, framework backend, framework device.
+	framework version, framework backend, framework device, environment stayed, environment architecture, environment
+	libc, environment interpreter.
 
 *remedy* (change, now, effort)
 
@@ -819,16 +862,16 @@ loads..., closed, reported at?, unreachable since?)
 *finding* (level, subject, text)
 	Levels: ok, warn, fail.
 
-*peer offer* (name, host, accelerators..., environments..., problems..., labels..., feature level, closed)
+*peer offer* (name, host, accelerators..., environments..., problems..., labels..., feature level, closed, data...)
 
-*host facts* (name, os, arch, kernel, cpus, memory)
+*host facts* (name, os, arch, kernel, cpus, memory, libc)
 
 *accelerator* (id, kind, vendor, name, index, uuid, memory?, memory used?, unified memory, compute capability?,
 driver, pci, mig mode?, partitions..., usable, problems...)
 
 *partition* (uuid, profile, memory?, gpu instance?)
 
-*python environment* (name, root, python, python version, frameworks: name=framework build, problems...)
+*python environment* (name, root, python, python version, frameworks: name=framework build, problems..., packages)
 
 *framework build* (version, dist, dists..., editable, backends..., backend version, warnings...)
 

@@ -95,7 +95,8 @@ and ends with it.
 *--data* _PATH_[=_NAME_]
 	Takes a file or folder along from anywhere, whatever the ignore rules say and how large it is, as _NAME_ in
 	the job's folder; without _NAME_ under the last part of its path. _JOB_:_PATH_ takes what another job made:
-	its number, or *last*, and the path in its folder. May be repeated.
+	its number, or *last*, and the path in its folder. May be repeated. It stays on the peers for the next run, which
+	goes first to where it is: *gpl-data*(1).
 
 *--no-stage*
 	Runs the command in the current folder itself. Nothing is copied, nothing needs to be brought back,
@@ -131,11 +132,12 @@ and ends with it.
 	Needs a framework in a Python environment, with a version specifier of PEP 440: *'torch>=2.1'*,
 	*jax*, *onnxruntime-gpu*. *torch.cuda*, *jax.rocm* and the like need a build that can drive that kind
 	of device, and such a device. Pre-releases count as any other version: 1.13.0a0 is below 1.13. May be
-	repeated; one environment has to have them all. The environment is put first on PATH, with
-	*VIRTUAL_ENV* or *CONDA_PREFIX*.
+	repeated; one environment has to have them all: the job's own (see PYTHON), or without one any of the
+	machine's.
 
 *--environment* _NAME_
-	Runs in this environment: its name in *gpl devices*, or its folder.
+	In place of the active one: a folder of this machine, which then is the job's own; else one of the
+	worker, by its name in *gpl devices* ('~/venvs/llm', in quotes) or its folder there; or *none*. See PYTHON.
 
 *--on* _PEER_
 	Needs this machine: by its name, which *gpl peers* and *gpl devices* show, or where several have it by its id, which
@@ -147,6 +149,11 @@ and ends with it.
 *--explain*
 	Says where the job would run now, and for every machine why or why not; runs nothing. Exit 0: it
 	fits; 1: it does not.
+
+*--dry-run*
+	Shows what would be taken along as a tree of sizes, and what is left out by which rule; sends and runs
+	nothing. With *--json*: *schema*, *files*, *left_out* (*path*, *rule*) and *python* (*root*, *travels*,
+	*files*, *size_bytes*).
 
 *--local*
 	Runs the job in the *gpl* process itself, even where a peer runs here, or *GPL_PEERS*, *--peers* or a cluster
@@ -192,7 +199,7 @@ without, wherever the job runs. What differs:
 - SIGHUP, a lost connection, and SIGKILL to *gpl run* leave it alone: it goes on, *gpl status* says that its client
   is gone, and *gpl attach* takes it up. Ctrl-C interrupts it, twice cancels it; while it waits, once is enough.
 - What it made and was not brought back is kept with the peer, for *gpl get* from anywhere.
-- PATH, LANG and VIRTUAL_ENV of the job are those of the process of the peer that runs it, not of the caller.
+- PATH and LANG of the job are those of the process of the peer that runs it, but for the caller's Python (PYTHON).
 - A job without *--cpus* has one processor.
 - Its files go where it runs as far as they are not there yet, and a second machine, if one answers, has them before
   the job is acknowledged. With *--no-stage* nothing goes: the folder has to be there too.
@@ -234,10 +241,39 @@ A card in MIG mode is given out by the slice, one a job.
 has a stable *code* (framework_missing, framework_version, gpu_held, ...), *subject*, *asked*, *has*, *free*,
 *holder* and *text*; what is not known is null.
 
+# PYTHON
+
+The environment that is active where a job is submitted belongs to it: *VIRTUAL_ENV*; *CONDA_PREFIX*; the _.venv_ of
+this folder, or of the project (_pyproject.toml_) that it lies in, which comes before conda's base; or python3 on PATH
+if that is pyenv's or a venv's. Its _bin_ is first on the job's PATH, with a *python* also where it has only *python3*.
+It is no part of the copy of the folder: _.venv/bin/python_ as _COMMAND_ works, a script that activates it does not.
+
+A machine has it when it has one with the same minor version of Python and the same distributions in the same versions,
+wherever that lies. If a machine that could run the job does not, it travels: by content, so once, and later only what
+has changed. There it is read-only, and runs under that machine's Python of the same minor version; conda's environments
+and uv's builds of Python bring their interpreter. Editable installs come with their source; those in this folder are
+imported from the job's copy of it (*GPL_FOLDER*). Libraries of the system do not travel.
+
+The job is refused, with the reason, where the environment is built for another architecture, where its wheels need a
+newer C library, or where there is no such Python. *--framework* is asked of this environment and no other (but pyenv's
+gives way, with a line, when it lacks the framework). A job with GPUs is refused if the environment has torch, JAX or
+their like and none of them can drive those; the refusal names an environment of the worker that can.
+
+One that did not have to travel is used where it lies, editable installs too. If its packages are changed before the
+job begins, the job's first line says so on the caller's machine; on another one the job does not begin.
+
 # STAGING
 
 The copy is made when *gpl run* begins, so that editing a file while the job runs changes nothing for
 it. Where the file system can share blocks (Btrfs, XFS), a copy takes neither time nor space.
+
+On a peer, the copy of more than 200 files or 8 MiB is an overlay where the system allows one: nothing is copied but
+what the job writes to. Two things differ there. *rename*(2) of a folder that was taken along fails with EXDEV (*mv*(1)
+copes). And a job of a worker that is not root is in a user namespace: it keeps its user and the rights of its groups,
+but others' files show as nobody's, and set-user-ID programs such as sudo gain nothing. *overlay = false* in
+*gpl.toml*(5) turns it off.
+
+On a terminal, files that take more than a moment to travel have a line with their size, the rate and the time left.
 
 What is taken:
 
@@ -288,6 +324,9 @@ so, and the file is kept.
 What was made and not brought back is kept: a line says what, and *gpl get last* brings it, *gpl-get*(1).
 Kept files stay for a week at least. After that they are removed, the oldest first, while less than a
 tenth of the file system is free. A run that made nothing leaves nothing behind.
+
+A file that was changed here while the job was away is not overwritten by *--out*: the job's comes beside it, as
+_NAME.gpl-JOB_, and a line says so.
 
 # ENVIRONMENT OF A JOB
 

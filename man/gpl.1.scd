@@ -18,6 +18,7 @@ gpl - run a workload where it fits, with its files
 *gpl peers* [_OPTIONS_] [*drain*|*resume* [_PEER_]|*forget* _PEER_]++
 *gpl key* *show*|*new*|*set*|*derive*++
 *gpl history* [_OPTIONS_]++
+*gpl data* [*ls*|*rm*|*pin*|*unpin*]++
 *gpl devices* [_OPTIONS_]++
 *gpl match* _SPECIFIER_ *--version* _VERSION_++
 *gpl completion* *bash*|*zsh*|*fish*++
@@ -79,6 +80,9 @@ none is ever ignored.
 
 *history*
 	Lists the runs whose files are kept. See *gpl-history*(1).
+
+*data*
+	Lists what peers keep for the next run; removes and pins it. See *gpl-data*(1).
 
 *devices*
 	Shows this machine's accelerators and Python environments. See *gpl-devices*(1).
@@ -253,6 +257,6 @@ _.gplignore_
 
 *gpl-run*(1), *gpl-submit*(1), *gpl-status*(1), *gpl-explain*(1), *gpl-wait*(1), *gpl-logs*(1), *gpl-attach*(1),
 *gpl-cancel*(1), *gpl-hold*(1), *gpl-release*(1), *gpl-exec*(1), *gpl-rerun*(1), *gpl-get*(1), *gpl-history*(1),
-*gpl-devices*(1), *gpl-worker*(1), *gpl-coordinator*(1), *gpl-peers*(1), *gpl-leave*(1), *gpl-key*(1), *gpl-doctor*(1),
+*gpl-data*(1), *gpl-devices*(1), *gpl-worker*(1), *gpl-coordinator*(1), *gpl-peers*(1), *gpl-leave*(1), *gpl-key*(1), *gpl-doctor*(1),
 *gpl-match*(1), *gpl-completion*(1), *gpl-wal*(1), *gpl.toml*(5), *gpl-job*(5), *gpl-wal*(5), *gpl-architecture*(7),
 *gpl-protocol*(7)

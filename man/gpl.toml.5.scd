@@ -25,6 +25,9 @@ with a line that names the file, the line and the nearest known key. A file larg
 *environments* = [_DIR_, ...]
 	Python environments to look at besides those found where they usually are. Default: none.
 
+*overlay* = _true_|_false_
+	Whether the private copies of large trees may be overlays on this worker: *gpl-run*(1), STAGING. Default: true.
+
 How this machine finds its cluster, and is found by it. All of these need a cluster key: see *gpl-key*(1).
 
 *peers* = ["_HOST_[:_PORT_]", ...]

@@ -258,6 +258,9 @@ void add_words(Candidates& to, Takes takes, Words before) {
       return add_jobs(to, false);
     case Takes::peer_word:
       return before.empty() ? to.add_all({"drain", "resume", "forget", "recover"}) : add_peers(to);
+    case Takes::data_word:
+      if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin"});
+      return;
     case Takes::key_word:
       if (before.empty()) return to.add_all({"show", "new", "set", "derive"});
       if (before.back() == "derive") to.add_all({"client", "observer"});

@@ -48,53 +48,6 @@ JOB is a number, 1-3,8, last or all: gpl status and gpl history list them. Of se
 files go below a folder with its number.
 )";
 
-constexpr Duration first_after = milliseconds(500);
-constexpr Duration pause = milliseconds(100);
-
-/// The line after `passed` of fetching.
-std::string fetch_words(const std::string& path, std::uint64_t here_bytes, std::uint64_t size_bytes,
-                        Duration passed) {
-  const std::uint64_t size = std::max(size_bytes, here_bytes);
-  const double part = size == 0 ? 1.0 : static_cast<double>(here_bytes) / static_cast<double>(size);
-  const double seconds_passed =
-      static_cast<double>(std::max<std::int64_t>(passed.count_ms, 1)) / 1000.0;
-  const double rate = static_cast<double>(here_bytes) / seconds_passed;
-  std::string words = printable(path) + "  " + format_file_size(size) + "  " +
-                      client::progress_bar(part) + " " +
-                      std::to_string(static_cast<int>(part * 100.0)) + " %  " +
-                      format_file_size(static_cast<std::uint64_t>(rate)) + "/s";
-  if (rate > 0.0 && here_bytes < size) {
-    const double left_ms = static_cast<double>(size - here_bytes) / rate * 1000.0;
-    words += "  " + format_short(milliseconds(static_cast<std::int64_t>(left_ms))) + " left";
-  }
-  return words;
-}
-
-/// What `gpl get` shows on a terminal while a file takes more than a moment to come:
-///
-///   ckpt/epoch-3.pt  412 MB  [===========>        ] 61 %  98 MB/s  2s left
-class FetchLine {
- public:
-  /// So many bytes of the file are here.
-  void show(const std::string& path, std::uint64_t here_bytes, std::uint64_t size_bytes) {
-    const Instant now = posix::awake_clock();
-    if (path != path_) {
-      path_ = path;
-      began_ = last_ = now;
-    }
-    if (now - began_ < first_after || now - last_ < pause) return;
-    last_ = now;
-    line_.show(fetch_words(path, here_bytes, size_bytes, now - began_));
-  }
-  void clear() { line_.clear(); }
-
- private:
-  client::ProgressLine line_;
-  std::string path_;
-  Instant began_;
-  Instant last_;
-};
-
 /// A job of a peer, or a run that no cluster knew.
 struct KeptJob {
   JobId job;
@@ -224,12 +177,7 @@ void get_job(client::Session& session, const client::ChosenJob& chosen, bool sev
   if (!files.ok()) return getting.fail(files.error());
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
   const auto bring = [&](const auto& wanted, const std::string& target) {
-    FetchLine line;
-    Result<artifact::Delivered> delivered = files.value().bring(
-        wanted, target, [&](const wire::ResultFile& file, std::uint64_t here_bytes) {
-          if (shows) line.show(file.path, here_bytes, file.size_bytes);
-        });
-    line.clear();
+    Result<artifact::Delivered> delivered = files.value().bring(wanted, target, shows);
     const Status forgotten = files.value().forget_brought();
     return forgotten.ok() ? std::move(delivered) : forgotten.error();
   };

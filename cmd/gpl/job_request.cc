@@ -61,14 +61,16 @@ constexpr OptionRow run_options_rows[] = {
     {"cpus", Kind::value, "N", "What it needs:", "processors (sets OMP_NUM_THREADS; default: all)"},
     {"memory", Kind::value, "SIZE", "What it needs:", "of the machine"},
     {"framework", Kind::list, "SPEC",
-     "What it needs:", "'torch>=2.1', torch.cuda; chooses the Python environment"},
+     "What it needs:", "'torch>=2.1', torch.cuda: in its Python environment"},
     {"environment", Kind::value, "NAME",
-     "What it needs:", "a Python environment, by name or folder"},
+     "What it needs:", "a Python one by name or folder, or none (default: the active one)"},
     {"on", Kind::value, "PEER", "What it needs:", "that machine"},
     {"label", Kind::list, "K=V", "What it needs:", "a machine with that label"},
     {"local", Kind::flag, "", "This call:", "on this machine, whatever cluster there is"},
     {"peers", Kind::value, "HOST[:PORT],...", "This call:", "ask these peers (GPL_PEERS)"},
     {"explain", Kind::flag, "", "This call:", "say where it would run, or why not; do not run it"},
+    {"dry-run", Kind::flag, "",
+     "This call:", "show what would travel, and what not; do not run it"},
     {"json", Kind::flag, "",
      "This call:", "one object on stdout at the end; the job's stdout goes to stderr"},
     {"quiet", Kind::flag, "", "This call:", "say nothing of gpl's own but errors"},
@@ -81,11 +83,11 @@ constexpr std::size_t most_line_file_bytes = std::size_t{256} << 20U;
 
 constexpr bool is_only_of_run(const OptionRow& row) {
   return row.name == "stdin" || row.name == "local" || row.name == "explain" ||
-         row.name == "output-dir";
+         row.name == "dry-run" || row.name == "output-dir";
 }
 
 constexpr auto submit_options_rows = [] {
-  std::array<OptionRow, std::size(run_options_rows) - 4> made{};
+  std::array<OptionRow, std::size(run_options_rows) - 5> made{};
   std::size_t count = 0;
   for (const OptionRow& row : run_options_rows) {
     if (is_only_of_run(row)) continue;

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "commands.h"
+#include "dry_run.h"
+#include "gpl/client/callers_python.h"
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_words.h"
@@ -12,6 +14,7 @@
 #include "gpl/client/submission.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/core/attempt.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "job_request.h"
 #include "json.h"
@@ -128,6 +131,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   const bool to_err = options.has("json");
   client::Attachment attachment;
   attachment.spec = job.spec;
+  attachment.taken_at = posix::wall_clock();
   attachment.hide_repetitions = client::may_repeat_itself(job);
   attachment.target_folder = std::move(here);
   attachment.targets.out = to_err ? STDERR_FILENO : STDOUT_FILENO;
@@ -159,11 +163,23 @@ int finish_attached(client::Session* session, const JobSpec& spec,
   return report.exit_status;
 }
 
-Result<Explanation> explain(client::Session* session, const Requirement& requirement,
+Result<Explanation> explain(client::Session* session, client::SubmissionRequest request,
                             const probe::Configuration& configuration) {
-  if (session == nullptr) return client::explain_here(requirement, configuration);
-  Result<wire::Explained> explained =
-      session->ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, requirement});
+  if (session == nullptr) return client::explain_here(request.job.requirement, configuration);
+  // Who has its data is known by their content. Files are read only for who asks about some.
+  if (request.data.empty()) {
+    if (Status settled = client::settle_python(*session, request); !settled.ok())
+      return std::move(settled).error();
+  } else {
+    const client::Voice silent(true);
+    Result<client::Submission> made = client::Submission::begin(*session, request, silent);
+    if (!made.ok()) return std::move(made).error();
+    if (Status named = made.value().name_trees(silent); !named.ok())
+      return std::move(named).error();
+    request.job = made.value().job();
+  }
+  Result<wire::Explained> explained = session->ask_for<wire::Explained>(
+      wire::AskExplanation{std::nullopt, request.job.requirement});
   if (!explained.ok()) return std::move(explained).error();
   return std::move(explained.value().explanation);
 }
@@ -214,11 +230,17 @@ int run(Call& call) {
   if (const std::string option = needing_cluster(asked); session == nullptr && !option.empty())
     return usage_error("run",
                        option + " needs a cluster: gpl worker --detach makes this machine one");
-  if (asked.options.has("explain"))
-    return show_explanation(explain(session, asked.job.requirement, configuration), asked);
   Result<client::SubmissionRequest> request = submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   request.value().listing = std::move(listing);
+  client::choose_python(request.value(), session == nullptr, voice);
+  if (asked.options.has("explain"))
+    return show_explanation(explain(session, std::move(request).value(), configuration), asked);
+  if (asked.options.has("dry-run")) {
+    const Result<std::string> text =
+        dry_run_text(session, std::move(request).value(), asked.options.has("json"), voice);
+    return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
+  }
   const client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
   if (const std::string& folder = attachment.targets.task_folder; !folder.empty())
     if (Status made = posix::make_folders(folder, 0777); !made.ok())
@@ -243,6 +265,7 @@ Result<JobId> submit(JobRequest& asked, const client::Voice& voice) {
   Result<std::unique_ptr<client::Session>> session =
       client::need_cluster(cluster_choice(asked.options), folders, voice);
   if (!session.ok()) return std::move(session).error();
+  client::choose_python(request.value(), false, voice);
   Result<client::Submission> submission =
       client::Submission::begin(*session.value(), std::move(request).value(), voice);
   if (!submission.ok()) return std::move(submission).error();
@@ -267,6 +290,7 @@ int attach(Call& call) {
   const wire::JobSummary& job = call.jobs.front().job;
   client::Attachment attachment = attachment_of(job.description.value_or(JobDescription()),
                                                 std::move(here).value(), call, call.options);
+  attachment.taken_at = job.submitted_at;
   attachment.spec.pass_stdin = false;  // who began it has the input
   const Result<client::RunReport> report =
       client::attach_to(*call.session, job.id, attachment, call.voice);

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include <filesystem>
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/core/scheduler.h"
@@ -72,22 +73,58 @@ void name_task_as_slurm(const EnvironmentSource& source, Variables& variables) {
 
 /// Makes the job use the Python environment that it was placed with, if any: a venv, conda's, or an
 /// installation that is neither.
-Status take_python(const Allocation& allocation, const PeerOffer& offer,
+Status take_python(const AttemptOrder& order, const PeerOffer& offer, const AttemptFolder& attempt,
                    EnvironmentSource& source) {
-  const std::string& root = allocation.environment;
+  const Boxed<JobPython>& own = order.description.requirement.python;
+  const std::string& root = own && order.allocation.environment.empty()
+                                ? own->environment.root
+                                : order.allocation.environment;
   if (root.empty()) return success();
   const auto found = std::find_if(offer.environments.begin(), offer.environments.end(),
                                   [&](const PythonEnvironment& each) { return each.root == root; });
-  if (found == offer.environments.end())
+  if (found == offer.environments.end() && !own)
     return Error{Code::not_found,
                  "the Python environment " + root + " is no longer known on this machine"};
-  source.python_folder = found->python.substr(0, found->python.rfind('/'));
+  const std::string python =
+      found != offer.environments.end() ? found->python : root + "/bin/python3";
+  source.python_folder = python.substr(0, python.rfind('/'));
+  if (::access((source.python_folder + "/python").c_str(), X_OK) != 0 &&
+      ::access(python.c_str(), X_OK) == 0) {
+    ::mkdirat(attempt.descriptor(), "bin", 0700);
+    ::unlinkat(attempt.descriptor(), "bin/python", 0);  // of the attempt that had the folder before
+    if (::symlinkat(python.c_str(), attempt.descriptor(), "bin/python") != 0)
+      return posix::io_error("cannot make " + attempt.path() + "/bin/python");
+    source.python_folder += ":" + attempt.path() + "/bin";
+  }
   if (::access((root + "/pyvenv.cfg").c_str(), F_OK) == 0) {
     source.python = {"VIRTUAL_ENV", root};
   } else if (::access((root + "/conda-meta").c_str(), F_OK) == 0) {
     source.python = {"CONDA_PREFIX", root};
   }
   return success();
+}
+
+/// `.venv/bin/python` is that of the job's environment, wherever that is here.
+void follow_python(const AttemptOrder& order, std::string& program) {
+  const Boxed<JobPython>& own = order.description.requirement.python;
+  if (!own || program.find('/') == std::string::npos) return;
+  const std::string& root = own->environment.root;
+  const std::string path =
+      (std::filesystem::path(order.description.spec.folder) / program).lexically_normal();
+  if (!path.starts_with(root + "/bin/")) return;
+  program = order.allocation.environment.empty()
+                ? path
+                : order.allocation.environment + path.substr(root.size());
+}
+
+/// What an environment that has travelled has to be told.
+std::vector<EnvironmentVariable> variables_of_travelled(const std::string& root,
+                                                        const std::string& folder) {
+  std::vector<EnvironmentVariable> variables = {{"GPL_FOLDER", folder}, {"PYTHONNOUSERSITE", "1"}};
+  // conda's OpenSSL has the path compiled in.
+  if (const std::string roots = root + "/ssl/cacert.pem"; ::access(roots.c_str(), R_OK) == 0)
+    variables.push_back({"SSL_CERT_FILE", roots});
+  return variables;
 }
 
 std::vector<DeviceChoice> choices_of(const Allocation& allocation) {
@@ -164,9 +201,16 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
 
 }  // namespace
 
+bool has_travelled_python(const AttemptOrder& order) {
+  return order.description.requirement.python &&
+         ::access((order.allocation.environment + travelled_mark).c_str(), F_OK) == 0;
+}
+
 Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
-                                  const std::string& temp_folder, const std::string& work_folder) {
+                                  const std::string& temp_folder, const AttemptFolder& attempt,
+                                  pid_t view) {
+  const std::string work_folder = attempt.work_path();
   const PeerOffer& offer = site.offer;
   const JobSpec& spec = order.description.spec;
   if (spec.command.empty()) return Error{Code::invalid, "the job has no command"};
@@ -176,11 +220,13 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
       device_environment(choices_of(order.allocation), offer.accelerators);
   if (!devices.ok()) return std::move(devices).error();
   EnvironmentSource source;
-  if (Status taken = take_python(order.allocation, offer, source); !taken.ok())
+  if (Status taken = take_python(order, offer, attempt, source); !taken.ok())
     return std::move(taken).error();
   source.inherited = probe::own_environment();
   source.forward = site.options.forward_env;
-  source.asked = spec.env;
+  if (has_travelled_python(order))
+    source.asked = variables_of_travelled(order.allocation.environment, folder);
+  source.asked.insert(source.asked.end(), spec.env.begin(), spec.env.end());
   for (const wire::Secret& secret : secrets) source.asked.push_back({secret.name, secret.value});
   static const probe::User user = probe::current_user();
   source.user = user;
@@ -194,14 +240,15 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
   const JobDescription& job = order.description;
   if (std::holds_alternative<Array>(job.shape)) source.array = tasks_of(job.shape);
   std::vector<std::string> words = spec.command;
+  follow_python(order, words.front());
   if (job.has_lines) {
-    Result<std::string> line =
-        read_line(work_folder + "/" + std::string(lines_path), source.task.value);
+    Result<std::string> line = read_line(
+        posix::seen_in(view, work_folder) + "/" + std::string(lines_path), source.task.value);
     if (!line.ok()) return std::move(line).error();
     words.push_back(line.value());
     source.line = std::move(line).value();
   }
-  return posix::Command{std::move(words), job_environment(source), folder};
+  return posix::Command{std::move(words), job_environment(source), folder, view};
 }
 
 std::vector<std::string> job_environment(const EnvironmentSource& source) {

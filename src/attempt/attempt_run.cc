@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include <unistd.h>
 #include "attempt/attempt_launch.h"
+#include "attempt/mount_view.h"
 #include "gpl/core/one_of.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -51,6 +53,18 @@ std::string AttemptRun::take_temp_folder() {
   if (!has_temp_folder_ || !posix::is_empty_private_folder(AT_FDCWD, temp_folder_)) return {};
   has_temp_folder_ = false;
   return std::move(temp_folder_);
+}
+
+/// An environment that has travelled is all jobs'. Its modes keep others from writing, but not
+/// root.
+bool AttemptRun::mount(const std::string& lower) {
+  const bool guards_python = has_travelled_python(order_) && ::geteuid() == 0;
+  if (lower.empty() && !guards_python) return true;
+  view_ = MountView::make(site_.family, folder_,
+                          {lower, guards_python ? order_.allocation.environment : ""});
+  std::erase_if(site_.views, [&](const auto& holder) { return !site_.family.has(holder); });
+  if (view_) site_.views.push_back(view_->holder());
+  return view_ != nullptr;
 }
 
 void AttemptRun::begin(std::vector<wire::Secret> secrets) {
@@ -191,8 +205,9 @@ Status AttemptRun::prepare_command() {
     temp_folder_ = temp.value().release();
     has_temp_folder_ = true;
   }
+  if (!view_) mount("");
   Result<posix::Command> command =
-      command_of(order_, site_, secrets_, temp_folder_, folder_.work_path());
+      command_of(order_, site_, secrets_, temp_folder_, folder_, view_ ? view_->holder().pid : 0);
   if (!command.ok()) return command.error();
   secrets_.clear();
   command_ = std::move(command).value();

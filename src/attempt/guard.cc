@@ -41,7 +41,7 @@ std::int64_t boot_now_ms() { return posix::boot_clock().since_epoch_ms; }
 int above_stdio(int fd) { return fd > 2 ? fd : ::fcntl(fd, F_DUPFD_CLOEXEC, 3); }
 
 /// Words that end with a NUL byte: how many there are of each kind, the words of the command, its
-/// environment, and its folder.
+/// environment, its folder and its view.
 std::string pack(const posix::Command& command) {
   std::string packed;
   const auto add = [&](std::string_view word) { packed.append(word).push_back('\0'); };
@@ -50,6 +50,7 @@ std::string pack(const posix::Command& command) {
   for (const std::string& word : command.argv) add(word);
   for (const std::string& entry : command.environment) add(entry);
   add(command.working_folder);
+  add(std::to_string(command.view));
   return packed;
 }
 
@@ -65,6 +66,7 @@ posix::Command unpack(std::string_view packed) {
   for (std::string& word : command.argv) word = next();
   for (std::string& entry : command.environment) entry = next();
   command.working_folder = next();
+  command.view = number_in<pid_t>(next()).value_or(0);
   return command;
 }
 

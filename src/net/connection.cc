@@ -12,6 +12,8 @@
 #include <string_view>
 #include <utility>
 
+#include <netinet/in.h>
+#include <asio/ip/tcp.hpp>
 #include "gpl/auth/channel.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/loop_state.h"
@@ -461,5 +463,16 @@ void Connection::set_frame_limit(std::size_t bytes) { state_->set_frame_limit(by
 void Connection::close() { state_->end(CloseCause::here, "closed"); }
 void Connection::close_after_writing() { state_->finish(); }
 int Connection::descriptor() const { return state_->descriptor(); }
+
+bool Connection::crosses_network() const {
+  asio::ip::tcp::endpoint other;
+  auto size = static_cast<socklen_t>(other.capacity());
+  if (::getpeername(descriptor(), other.data(), &size) != 0 || other.data()->sa_family == AF_UNIX)
+    return false;
+  const asio::ip::address address = other.address();
+  if (address.is_v6() && address.to_v6().is_v4_mapped())
+    return !asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6()).is_loopback();
+  return !address.is_loopback();
+}
 
 }  // namespace gpl::net

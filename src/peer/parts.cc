@@ -43,6 +43,16 @@ std::optional<Error> DiskReserve::look() const {
                              " are kept for jobs that run): make room, and submit again"};
 }
 
+std::optional<Error> DiskReserve::lacks_room(std::uint64_t bytes) const {
+  struct statvfs status;
+  if (total_bytes_ == 0 || ::statvfs(folder_.c_str(), &status) != 0) return std::nullopt;
+  const std::uint64_t free_bytes = status.f_bavail * status.f_frsize;
+  if (free_bytes >= reserve_bytes_ + bytes) return std::nullopt;
+  return Error{Code::io, "the disk of " + folder_ + " is too full for " + format_file_size(bytes) +
+                             " (" + format_file_size(free_bytes) +
+                             " free): make room there (gpl data ls)"};
+}
+
 Parts::Parts(posix::Loop& on, Identity who, std::string folder)
     : loop(on),
       identity(std::move(who)),
@@ -56,10 +66,12 @@ void Parts::close() {
   consensus.reset();
   mirrors.reset();
   pulls.reset();
+  bulk.reset();
   far.reset();
   mesh.reset();
   results.reset();
   staging.reset();
+  pythons.reset();
   pins.reset();
   pool.reset();
   lender.reset();

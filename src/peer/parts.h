@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gpl/artifact/chunk_store.h"
+#include "gpl/artifact/unpacked_trees.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/text.h"
@@ -26,12 +27,14 @@
 #include "peer/output/output_feed.h"
 #include "peer/output/results.h"
 #include "peer/pool.h"
+#include "peer/trees/data_sets.h"
 #include "peer/trees/job_trees.h"
 #include "peer/trees/tree_intake.h"
-#include "peer/trees/tree_pull.h"
+#include "peer/trees/tree_pulls.h"
 #include "peer/work/assignments.h"
 #include "peer/work/ended_attempts.h"
 #include "peer/work/job_news.h"
+#include "peer/work/job_pythons.h"
 #include "peer/work/job_secrets.h"
 #include "peer/work/keeper_link.h"
 #include "peer/work/lender.h"
@@ -70,6 +73,8 @@ class DiskReserve {
 
   /// Why nothing more is taken on; nothing when there is room. To be asked each time.
   std::optional<Error> shortage();
+  /// The same, were so many bytes more on it.
+  std::optional<Error> lacks_room(std::uint64_t bytes) const;
   /// Of the whole disk; 0 when it does not say.
   std::uint64_t total_bytes() const { return total_bytes_; }
 
@@ -97,6 +102,7 @@ struct Parts {
   PeerNames names;
   DiskReserve disk;
   std::unique_ptr<artifact::ChunkStore> store;
+  std::unique_ptr<artifact::UnpackedTrees> unpacked;
   std::unique_ptr<Pool> pool;
   std::unique_ptr<JobNews> news;
   std::unique_ptr<LocalAttempts> attempts;
@@ -109,10 +115,13 @@ struct Parts {
   std::unique_ptr<JobSecrets> secrets;
   std::unique_ptr<Mesh> mesh;
   std::unique_ptr<FarSessions> far;
+  std::unique_ptr<FarSessions> bulk;  ///< for trees: output does not wait behind them
   std::unique_ptr<TreePulls> pulls;
   std::unique_ptr<Mirrors> mirrors;
   std::unique_ptr<Consensus> consensus;
   std::unique_ptr<JobTrees> trees;
+  std::unique_ptr<DataSets> data;
+  std::unique_ptr<JobPythons> pythons;
   std::unique_ptr<Preparation> preparation;
   std::unique_ptr<Assignments> assignments;
   std::unique_ptr<EndedAttempts> ended;

@@ -179,14 +179,19 @@ Status Peer::State::open_store() {
   Result<artifact::ChunkStore> store = artifact::ChunkStore::open(parts.state_folder + "/store");
   if (!store.ok()) return std::move(store).error();
   parts.store = std::make_unique<artifact::ChunkStore>(std::move(store).value());
+  parts.unpacked = std::make_unique<artifact::UnpackedTrees>(
+      *parts.store, parts.state_folder + "/unpacked", probe::boot_id());
   parts.pool = std::make_unique<Pool>(parts.loop);
   parts.pins = std::make_unique<TreePins>(*parts.pool, *parts.store);
-  parts.staging = std::make_unique<Staging>(*parts.pool, *parts.store, parts.attempts_folder());
+  parts.staging = std::make_unique<Staging>(*parts.pool, *parts.store, *parts.unpacked,
+                                            parts.attempts_folder());
   parts.results =
       std::make_unique<Results>(*parts.pool, parts.attempts_folder(),
                                 [this](const Fence& fence) { parts.ended->delivered({fence}); });
   parts.trees = std::make_unique<JobTrees>(parts);
-  parts.preparation = std::make_unique<Preparation>(parts);
+  parts.data = std::make_unique<DataSets>(parts);
+  parts.pythons = std::make_unique<JobPythons>(parts);
+  parts.preparation = std::make_unique<Preparation>(parts, options.configuration.overlay);
   parts.assignments = std::make_unique<Assignments>(parts);
   parts.ended = std::make_unique<EndedAttempts>(parts);
   parts.lender = std::make_unique<Lender>(parts, options.configuration, options.lending, [this] {
@@ -229,6 +234,7 @@ Status Peer::State::open_mesh(const auth::KeyPair& own) {
   told.down = [this](PeerId peer) {
     tell("the link with " + parts.names.of(peer) + " is gone");
     parts.far->lost(peer);
+    parts.bulk->lost(peer);
     parts.consensus->link_changed(peer);
   };
   told.message = [this](PeerId from, const wire::LinkMessage& message) {
@@ -252,14 +258,17 @@ Status Peer::State::open_mesh(const auth::KeyPair& own) {
 void Peer::State::wire_network() {
   parts.far =
       std::make_unique<FarSessions>(parts.loop, FarSessions::connect_by(parts.loop, *parts.mesh));
-  parts.pulls = std::make_unique<TreePulls>(TreePulls::Around{
+  parts.bulk =
+      std::make_unique<FarSessions>(parts.loop, FarSessions::connect_by(parts.loop, *parts.mesh));
+  parts.pulls = std::make_unique<TreePulls>(PullSite{
       .loop = parts.loop,
       .pool = *parts.pool,
       .store = *parts.store,
       .pins = *parts.pins,
-      .far = *parts.far,
-      // The second holder of a job's tree is the leader, mostly.
-      .others = [this] { return parts.linked(parts.consensus->facts().leader); }});
+      .far = *parts.bulk,
+      .others = [this](const ContentId& tree) { return parts.trees->likely_holders(tree); },
+      .name = parts.identity.name,
+      .lacks_room = [this](std::uint64_t bytes) { return parts.disk.lacks_room(bytes); }});
   parts.mirrors = std::make_unique<Mirrors>(Mirrors::Around{
       .loop = parts.loop,
       .pool = *parts.pool,
@@ -495,30 +504,31 @@ void Peer::State::resume_sessions() {
 
 void Peer::State::take(wire::KeeperToPeer message) {
   std::visit(
-      Overloaded{
-          [](const wire::KeeperHello&) {},
-          [this](const wire::from_keeper::Grew& grew) { parts.attempts->take(grew); },
-          [this](const wire::from_keeper::InputTaken& taken) { parts.calls->take(taken); },
-          [this](const wire::from_keeper::Ended& ended) {
-            parts.assignments->take(ended);
-            parts.attempts->take(ended);
-            parts.calls->take(ended);
-            parts.ended->look_at(ended.attempt.fence);
-          },
-          [this](const wire::from_keeper::Running& running) {
-            parts.assignments->take(running);
-            parts.attempts->take(running);
-          },
-          [this](const wire::from_keeper::ExecGrew& grew) { parts.calls->take(grew); },
-          [this](const wire::from_keeper::ExecEnded& ended) { parts.calls->take(ended); },
-          [this](const wire::from_keeper::KeeperNote& note) { log("keeper: " + note.text); },
-          [this](const wire::from_keeper::NeedsFiles& needs) { parts.preparation->take(needs); },
-          [this](const wire::from_keeper::Listed& listed) {
-            parts.assignments->take(listed);
-            parts.attempts->take(listed);
-            parts.news->all_changed();
-            parts.ended->look();
-          }},
+      Overloaded{[](const wire::KeeperHello&) {},
+                 [this](const wire::from_keeper::Grew& grew) { parts.attempts->take(grew); },
+                 [this](const wire::from_keeper::InputTaken& taken) { parts.calls->take(taken); },
+                 [this](const wire::from_keeper::Ended& ended) {
+                   parts.assignments->take(ended);
+                   parts.attempts->take(ended);
+                   parts.calls->take(ended);
+                   parts.ended->look_at(ended.attempt.fence);
+                 },
+                 [this](const wire::from_keeper::Running& running) {
+                   parts.assignments->take(running);
+                   parts.attempts->take(running);
+                 },
+                 [this](const wire::from_keeper::ExecGrew& grew) { parts.calls->take(grew); },
+                 [this](const wire::from_keeper::ExecEnded& ended) { parts.calls->take(ended); },
+                 [this](const wire::from_keeper::KeeperNote& note) { log("keeper: " + note.text); },
+                 [this](const wire::from_keeper::NeedsFiles& needs) {
+                   parts.preparation->bring_files(needs);
+                 },
+                 [this](const wire::from_keeper::Listed& listed) {
+                   parts.assignments->take(listed);
+                   parts.attempts->take(listed);
+                   parts.news->all_changed();
+                   parts.ended->look();
+                 }},
       message);
 }
 
@@ -578,7 +588,7 @@ void Peer::State::applied(const Command& command, const Applied& result) {
   if (const auto* up = std::get_if<command::PeerUp>(&command))
     parts.names.learn(up->peer, up->offer.name);
   if (std::holds_alternative<command::Prune>(command)) {
-    parts.trees->unpin_forgotten(*state);
+    parts.trees->unpin_ended(*state, [](const JobRecord&) { return false; });
     parts.ended->look();
   }
   for (const JobId job : result.ended) note_ended(job);
@@ -615,7 +625,7 @@ void Peer::State::restored() {
     parts.names.learn(peer, state.find_peer(peer)->offer.name);
   std::vector<std::pair<JobId, ContentId>> trees;
   state.for_each_job([&](const JobRecord& job) {
-    if (!job.description->tree.empty()) trees.emplace_back(job.id, job.description->tree);
+    for (const ContentId& tree : trees_of(*job.description)) trees.emplace_back(job.id, tree);
   });
   parts.trees->restore(std::move(trees));
   housekeeping->drop_old_secrets();
@@ -690,7 +700,7 @@ Status Peer::clean_up(const std::string& state_folder) {
   if (Status removed = posix::remove_tree_at(at, "left"); !removed.ok()) return removed;
   if ((::renameat(at, "peer", at, "left") != 0 && errno != ENOENT) || ::fsync(at) != 0)
     return posix::io_error("cannot move " + state_folder + "/peer away");
-  for (const char* name : {"left", "attempts", "mirrors", "store", "secrets"})
+  for (const char* name : {"left", "attempts", "mirrors", "store", "unpacked", "secrets"})
     if (Status removed = posix::remove_tree_at(at, name); !removed.ok()) return removed;
   return success();
 }

@@ -50,6 +50,10 @@ class Pool {
   using Task = std::function<void()>;
   /// Lengthy: may take many seconds (a whole tree). One thread is always left to what is brief.
   enum class Length { brief, lengthy };
+  /// Of work on so many bytes. Bulk never takes the last thread, which the log needs.
+  static Length length_of(std::uint64_t bytes) {
+    return bytes < (1U << 18U) ? Length::brief : Length::lengthy;
+  }
 
   /// Requires at least 2 threads.
   explicit Pool(posix::Loop& loop, unsigned threads = 4);

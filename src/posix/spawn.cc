@@ -17,6 +17,7 @@
 #include <cstring>
 #include <string_view>
 
+#include <sched.h>
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/fd.h"
@@ -61,6 +62,10 @@ SpawnFailure failure_of(int errno_value) {
   return SpawnFailure{errno_value, absent ? 127 : 126};
 }
 
+int executable_error(const Command& command, const std::string& path) {
+  return executable_error(seen_in(command.view, path));
+}
+
 std::vector<char*> pointers(const std::vector<std::string>& words) {
   std::vector<char*> list;
   list.reserve(words.size() + 1);
@@ -80,6 +85,8 @@ struct Prepared {
   Stdio stdio;
   pid_t parent;
   const std::vector<int>* signals;  // that this process ignores or handles
+  int users;                        // namespaces to enter; -1: none
+  int mounts;
 };
 
 bool is_by_default(int signal_number) {
@@ -108,6 +115,9 @@ bool place_stdio(const Stdio& stdio) {
 
 // Runs in the child. Returns only on failure, with errno set.
 void become(const Prepared& prepared) {
+  // EINVAL: it is this process's own.
+  if (prepared.users >= 0 && ::setns(prepared.users, CLONE_NEWUSER) != 0 && errno != EINVAL) return;
+  if (prepared.mounts >= 0 && ::setns(prepared.mounts, CLONE_NEWNS) != 0) return;
   ::setsid();
   // If whoever watches over this process dies, so does it; the parent may be gone already.
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -183,11 +193,15 @@ std::optional<std::string_view> value_in(const std::vector<std::string>& environ
   return std::nullopt;
 }
 
+std::string seen_in(pid_t view, const std::string& path) {
+  return view == 0 ? path : "/proc/" + std::to_string(view) + "/root" + path;
+}
+
 Program find_program(const Command& command) {
   const std::string& name = command.argv.front();
   if (name.find('/') != std::string::npos) {
     // Left as it is written: the child runs it from its working folder, and a script sees its name.
-    const int error = executable_error(absolute_in(command, name));
+    const int error = executable_error(command, absolute_in(command, name));
     return Program{name, error == 0 ? SpawnFailure{} : failure_of(error)};
   }
   // Without one, what a shell looks through.
@@ -196,7 +210,7 @@ Program find_program(const Command& command) {
   int worst = ENOENT;
   for (const std::string_view folder : split(path, ':')) {
     std::string file = join(absolute_in(command, folder.empty() ? "." : folder), name);
-    const int error = executable_error(file);
+    const int error = executable_error(command, file);
     if (error == 0) return Program{std::move(file), SpawnFailure{}};
     if (error == EACCES) worst = EACCES;
   }
@@ -210,6 +224,17 @@ pid_t spawn(const std::string& program, const Command& command, const Stdio& std
   std::vector<std::string> shell_words = {"/bin/sh", program};
   shell_words.insert(shell_words.end(), command.argv.begin() + 1, command.argv.end());
   const std::vector<char*> shell_argv = pointers(shell_words);
+  Fd users;
+  Fd mounts;
+  if (command.view != 0) {
+    const std::string namespaces = "/proc/" + std::to_string(command.view) + "/ns/";
+    users.reset(::open((namespaces + "user").c_str(), O_RDONLY | O_CLOEXEC));
+    mounts.reset(::open((namespaces + "mnt").c_str(), O_RDONLY | O_CLOEXEC));
+    if (!mounts.valid()) {
+      failure = SpawnFailure{errno, 125};
+      return -1;
+    }
+  }
   const Prepared prepared{program.c_str(),
                           argv.data(),
                           shell_argv.data(),
@@ -217,7 +242,9 @@ pid_t spawn(const std::string& program, const Command& command, const Stdio& std
                           command.working_folder.c_str(),
                           stdio,
                           ::getpid(),
-                          &signals};
+                          &signals,
+                          users.get(),
+                          mounts.get()};
   volatile int child_errno = 0;
   // Until the child has reset its handlers.
   sigset_t all;

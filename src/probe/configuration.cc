@@ -137,6 +137,7 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   }
   if (auto roots = table.strings("environments", "write [\"/opt/conda\", \"~/venvs/llm\"]"))
     configuration.environments = std::move(*roots);
+  configuration.overlay = table.boolean("overlay", "write true or false").value_or(true);
   read_devices(table, configuration.lending);
   read_amounts(table, configuration.lending);
   read_hours(table, configuration.lending);

@@ -221,4 +221,9 @@ HostFacts host_facts(const SystemRoot& root) {
   return facts;
 }
 
+std::string architecture() {
+  utsname names = {};
+  return ::uname(&names) == 0 ? names.machine : "";
+}
+
 }  // namespace gpl::probe

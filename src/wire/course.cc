@@ -16,7 +16,7 @@ Course::Course(const Question& question) {
                std::holds_alternative<WaitFor>(question);
   }
   again_ = !std::holds_alternative<ExecInTask>(question);
-  silent_ = std::holds_alternative<PutChunk>(question) ||
+  silent_ = std::holds_alternative<PutChunks>(question) ||
             std::holds_alternative<PutManifest>(question) ||
             std::holds_alternative<Taken>(question) || std::holds_alternative<SignalExec>(question);
 }
@@ -42,7 +42,12 @@ bool Course::is_last(const Answer& answer) const {
                                [](const Health&) { return true; },
                                [](const AttemptOver&) { return true; },
                                [](const TreePiece&) { return true; },
-                               [](const ChunkIs&) { return true; },
+                               [](const ChunksAre&) { return true; },
+                               [](const PartsAre&) { return true; },
+                               [](const Transfers&) { return true; },
+                               [](const DataSets&) { return true; },
+                               [](const EnvironmentFound&) { return true; },
+
                                [](const JobNotes&) { return true; },
                                [](const SecretsAre&) { return true; }},
                     answer);

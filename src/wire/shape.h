@@ -16,6 +16,7 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/core/boxed.h"
 #include "gpl/core/id.h"
 #include "gpl/core/members.h"
 #include "gpl/core/one_of.h"
@@ -86,6 +87,8 @@ template <class T>
 inline constexpr bool is_optional = false;
 template <class T>
 inline constexpr bool is_optional<std::optional<T>> = true;
+template <class T>
+inline constexpr bool is_optional<Boxed<T>> = true;
 
 template <class T>
 inline constexpr bool is_vector = false;

@@ -42,7 +42,7 @@ struct stat status_of(const std::string& path) {
 
 }  // namespace
 
-TEST_CASE("what was put is read back, compressed or not") {
+TEST_CASE("what was put is read back") {
   const TemporaryFolder folder;
   const ChunkStore store = opened(folder / "store");
   const std::string text(1'000'000, 'a');
@@ -51,16 +51,16 @@ TEST_CASE("what was put is read back, compressed or not") {
   CHECK(must(store.chunk(ids[0])).chunk.bytes() == text);
   CHECK(must(store.chunk(ids[1])).chunk.bytes() == random);
   CHECK(must(store.chunk(ids[2])).chunk.bytes() == "b");
-  std::vector<std::string> expected{ids[0].hex() + ".z", ids[1].hex(), ids[2].hex()};
+  std::vector<std::string> expected{ids[0].hex(), ids[1].hex(), ids[2].hex()};
   std::sort(expected.begin(), expected.end());
   CHECK(names(folder / "store/objects") == expected);
 }
 
-TEST_CASE("a chunk that lies there as it is can be cloned, a compressed one cannot") {
+TEST_CASE("a chunk that lies there as it is can be cloned, one in a pack cannot") {
   const TemporaryFolder folder;
   const ChunkStore store = opened(folder / "store");
-  const auto ids = put_all(store, {std::string(1'000'000, 'a'), "raw"});
-  CHECK_FALSE(must(store.chunk(ids[0])).raw.valid());
+  const auto ids = put_all(store, {"a", "raw", "b", "packed"});
+  CHECK_FALSE(must(store.chunk(ids[3])).raw.valid());
   const StoredChunk raw = must(store.chunk(ids[1]));
   char bytes[8] = {};
   CHECK(::pread(raw.raw.get(), bytes, sizeof bytes, 0) == 3);
@@ -115,7 +115,7 @@ TEST_CASE("missing tells each chunk once, in order, and not what is there") {
   CHECK(must(intake.missing({two, there, one, two, one})) == std::vector<Digest>{two, one});
 }
 
-TEST_CASE("a few files are synced one by one, many at once") {
+TEST_CASE("a few chunks have a file each, many share one") {
   const TemporaryFolder folder;
   const ChunkStore store = opened(folder / "store");
   Intake intake = must(store.intake());
@@ -123,8 +123,8 @@ TEST_CASE("a few files are synced one by one, many at once") {
   CHECK(must(intake.commit()).syncs == 4);
   for (int i = 0; i < 1000; ++i) must(intake.put(Chunk::of("many" + std::to_string(i))));
   const Committed committed = must(intake.commit());
-  CHECK(committed.objects == 1000);
-  CHECK(committed.syncs == 2);
+  CHECK(committed.objects == 4);
+  CHECK(committed.syncs == 5);
 }
 
 TEST_CASE("a commit that brings nothing costs no sync once the names are old, until others come") {
@@ -199,8 +199,8 @@ TEST_CASE("a damaged chunk is told, moved aside, and counts as missing") {
 TEST_CASE("a chunk that was cut short or became something else is damaged") {
   const TemporaryFolder folder;
   const ChunkStore store = opened(folder / "store");
-  const auto ids =
-      put_all(store, {noise(10'000, 1), "to be empty", "to be large", "to be a folder"});
+  auto ids = put_all(store, {noise(10'000, 1), "to be empty", "to be large"});
+  ids.push_back(put(store, "to be a folder"));
   const auto path = [&](std::size_t i) { return folder / ("store/objects/" + ids[i].hex()); };
   REQUIRE(::truncate(path(0).c_str(), 5'000) == 0);
   REQUIRE(::truncate(path(1).c_str(), 0) == 0);
@@ -278,6 +278,54 @@ TEST_CASE("an owner that could be a path is refused") {
     CHECK_FALSE(store.unpin({digest_of("tree"), owner}).ok());
   }
   CHECK(must(store.pins()).empty());
+}
+
+TEST_CASE("packed chunks") {
+  const TemporaryFolder folder;
+  const auto ids = put_all(opened(folder / "store"), {"a", "b", "c", noise(100, 1), "e"});
+  const std::vector<std::string> all = names(folder / "store/objects");
+  const std::string pack = *std::find_if(all.begin(), all.end(), is_pack_name);
+  const ChunkStore store = opened(folder / "store");
+  SUBCASE("are found by the next process") {
+    CHECK(must(store.chunk(ids[4])).chunk.bytes() == "e");
+  }
+  SUBCASE("count as missing once one is found damaged, and heal") {
+    damage(folder, pack);
+    CHECK_FALSE(has(store, ids[3]));
+    CHECK_FALSE(store.has(ids[4]));
+    CHECK(has(store, put(store, "e")));
+  }
+  SUBCASE("count as missing when their list is damaged") {
+    damage(folder, pack, 120);
+    CHECK_FALSE(store.has(ids[4]));
+  }
+  SUBCASE("stay while one is needed") {
+    must(store.pin({ids[4], "job-1"}, posix::Durability::none));
+    must(store.collect({}, posix::wall_clock()));
+    CHECK(names(folder / "store/objects") == std::vector{pack});
+    must(store.unpin({ids[4], "job-1"}));
+    must(store.collect({}, posix::wall_clock()));
+    CHECK_FALSE(store.has(ids[4]));
+  }
+}
+
+TEST_CASE("a bundle gives the chunks that it was given, or none") {
+  for (const bool over_network : {false, true}) {
+    Bundle bundle;
+    const std::string text(20'000, 'a');
+    bundle.add(Chunk::of(text));
+    bundle.add(Chunk::of("b"));
+    const std::string bytes = bundle.close(over_network);
+    CHECK((bytes.size() < text.size()) == over_network);
+    CHECK(must(Bundle::open(bytes))[1].bytes() == "b");
+    CHECK_FALSE(Bundle::open(bytes.substr(0, bytes.size() - 1)).ok());
+    for (std::size_t at = 0; at < 60; ++at) {
+      std::string spoilt = bytes;
+      spoilt[at] = static_cast<char>(~spoilt[at]);
+      const auto chunks = Bundle::open(spoilt);
+      CHECK((!chunks.ok() || chunks.value()[0].bytes() == text));
+    }
+  }
 }
 
 }  // TEST_SUITE("chunk store")

@@ -360,4 +360,5 @@ def main():
         measure(asked, pathlib.Path(folder))
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -39,7 +39,7 @@ class TreePeer {
     if (const auto* chunks = std::get_if<wire::AskChunks>(&message.body)) {
       return peer.say(message.question, wire::ChunksMissing{chunks->chunks});
     }
-    if (std::holds_alternative<wire::PutChunk>(message.body)) return;
+    if (std::holds_alternative<wire::PutChunks>(message.body)) return;
     if (const auto* piece = std::get_if<wire::PutManifest>(&message.body)) {
       manifest_ += piece->piece;
       return;
@@ -129,9 +129,9 @@ TEST_CASE("a run brings its files, then its job, and carries output and exit cod
   CHECK(scene.folder.read("out") == "epoch 1\n");
   CHECK(scene.folder.read("err") == "warning\n");
 
-  const auto chunks = scene.peer->asked_of<wire::PutChunk>();
+  const auto chunks = scene.peer->asked_of<wire::PutChunks>();
   REQUIRE(chunks.size() == 1);
-  CHECK(chunks.front().data == "print(1)\n");
+  CHECK(gpl::artifact::Bundle::open(chunks.front().bundle).value().front().bytes() == "print(1)\n");
   const auto submitted = scene.peer->asked_of<wire::SubmitJob>();
   REQUIRE(submitted.size() == 1);
   CHECK(submitted.front().attached);

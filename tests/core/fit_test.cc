@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include "core/place/device_fit.h"
 #include "cuda_model.h"
 #include "gpl/core/explain.h"
 
@@ -279,6 +280,11 @@ TEST_CASE("devices are refused only when too few of them could be given") {
     });
     std::optional<AcceleratorKind> needed;
     for (const FrameworkWish& wish : asked.frameworks) needed = needed ? needed : wish.backend;
+    // Nor could those that its environment cannot drive.
+    Placement chosen;
+    std::vector<Reason> lacks;
+    choose_environment(asked, peer, chosen, lacks);
+    if (!needed) needed = kind_for_environment(asked, peer, chosen);
     bool enough = asked.gpus == 0;
     for (const AcceleratorKind kind : {AcceleratorKind::cuda, AcceleratorKind::rocm}) {
       int count = 0;
@@ -464,7 +470,11 @@ TEST_CASE("the names of reasons stay as they are: programs go by them") {
                                                "framework_missing",
                                                "framework_version",
                                                "framework_backend",
-                                               "framework_device"};
+                                               "framework_device",
+                                               "environment_stayed",
+                                               "environment_architecture",
+                                               "environment_libc",
+                                               "environment_interpreter"};
   REQUIRE(names.size() == enumerator_count<ReasonCode>);
   for (std::size_t i = 0; i < names.size(); ++i)
     CHECK(name_of(static_cast<ReasonCode>(i)) == names[i]);

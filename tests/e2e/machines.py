@@ -56,6 +56,25 @@ class Machine(Place):
         assert self.worker.poll() is None, f"{self.name}: {self.said()}"
         return self("status", "--json").returncode == 0
 
+    def hide(self, other):
+        """The other's files are not here, as on a real machine."""
+        self.command("mount", "-t", "tmpfs", "none", other.base, check=True)
+
+    def slow_down(self, rate):
+        """Its cable, both ways."""
+        for where, device in ((self.host, "eth0"), (self.net.hub, self.host.port)):
+            where.run("tc", "qdisc", "add", "dev", device, "root", "tbf", "rate", rate, "burst", "256kb", "latency", "20ms",
+                      check=True)
+
+    def _counted(self, column):
+        return int(pathlib.Path(f"/proc/{self.holder.pid}/net/dev").read_text().split("eth0:")[1].split()[column])
+
+    def received_bytes(self):
+        return self._counted(0)
+
+    def sent_bytes(self):
+        return self._counted(8)
+
     def said(self):
         return self.log.read_text() if self.log.exists() else ""
 

@@ -49,9 +49,10 @@ std::vector<wire::Question> of_owners() {
 std::vector<wire::Question> of_peers(JobId job, const Fence& fence) {
   return {wire::FollowAttempt{fence, job, TaskId{0}, 0, 0, false},
           wire::FetchManifest{std::string(32, 't'), 0},
-          wire::FetchChunk{std::string(32, 'c')},
+          wire::FetchChunks{{std::string(32, 'c')}},
+          wire::AskParts{std::string(32, 't')},
           wire::AskJobNotes{job},
-          wire::KeepCopy{{3, 4}, SessionScene::lab2, "", {}},
+          wire::KeepCopy{{3, 4}, SessionScene::lab2, {}, {}},
           wire::AskSecrets{{3, 4}}};
 }
 

@@ -539,7 +539,7 @@ TEST_CASE("a submit is acknowledged once a second peer has its secrets, the firs
   submit.secrets = {{"TOKEN", "v"}};
   const std::uint32_t question = client->ask(submit);
   const auto [refused, asked] = scene.asked<wire::KeepCopy>(lab2);
-  CHECK(asked == wire::KeepCopy{{3, 4}, self, "", submit.secrets});
+  CHECK(asked == wire::KeepCopy{{3, 4}, self, {}, submit.secrets});
   scene.at(lab2).say(refused, wire::Refused{125, "its disk is full", {}});
   const std::uint32_t kept = scene.asked<wire::KeepCopy>(lab3).first;
   client->ask_for<wire::ClusterStatus>(wire::AskCluster{});
@@ -553,7 +553,7 @@ TEST_CASE("another peer has secrets kept here, and asks for them") {
   const auto client = scene.connect(SessionScene::other_peer());
   const std::vector<wire::Secret> secrets = {{"TOKEN", "v"}};
   CHECK(scene.refusal_of(*client, wire::AskSecrets{{3, 4}}).exit_code == 125);
-  client->await<wire::Done>(client->ask(wire::KeepCopy{{3, 4}, lab2, "", secrets}));
+  client->await<wire::Done>(client->ask(wire::KeepCopy{{3, 4}, lab2, {}, secrets}));
   CHECK(client->ask_for<wire::SecretsAre>(wire::AskSecrets{{3, 4}}).secrets == secrets);
 }
 
@@ -562,7 +562,7 @@ TEST_CASE("another peer has a tree kept here, which is fetched from it") {
   const artifact::Manifest manifest{{tree_file("empty", "")}};
   const ContentId tree = id_of(encoded(manifest));
   const auto client = scene.connect(SessionScene::other_peer());
-  const std::uint32_t question = client->ask(wire::KeepCopy{{3, 4}, lab2, tree, {}});
+  const std::uint32_t question = client->ask(wire::KeepCopy{{3, 4}, lab2, {tree}, {}});
   scene.at(lab2).say(scene.asked<wire::FetchManifest>(lab2).first,
                      wire::TreePiece{encoded(manifest), true});
   client->await<wire::Done>(question);

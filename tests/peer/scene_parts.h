@@ -13,6 +13,7 @@
 #include "../temporary_folder.h"
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/artifact/manifest.h"
+#include "gpl/artifact/unpacked_trees.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/job.h"
 #include "peer/pool.h"
@@ -24,6 +25,7 @@ struct FileParts {
   TemporaryFolder folder;
   std::unique_ptr<gpl::posix::Loop> loop = make_loop();
   gpl::artifact::ChunkStore store = open_store(folder / "store");
+  gpl::artifact::UnpackedTrees unpacked{store, folder / "unpacked", "boot"};
   std::optional<gpl::peer::Pool> pool{std::in_place, *loop};
   std::string attempts = folder / "attempts";
 

@@ -188,13 +188,18 @@ struct SessionScene {
     auto store = artifact::ChunkStore::open(parts.state_folder + "/store");
     REQUIRE(store.ok());
     parts.store = std::make_unique<artifact::ChunkStore>(std::move(store).value());
+    parts.unpacked = std::make_unique<artifact::UnpackedTrees>(
+        *parts.store, parts.state_folder + "/unpacked", "boot");
     parts.pool = std::make_unique<Pool>(*loop);
     parts.pins = std::make_unique<TreePins>(*parts.pool, *parts.store);
-    parts.staging = std::make_unique<Staging>(*parts.pool, *parts.store, parts.attempts_folder());
+    parts.staging = std::make_unique<Staging>(*parts.pool, *parts.store, *parts.unpacked,
+                                              parts.attempts_folder());
     parts.results =
         std::make_unique<Results>(*parts.pool, parts.attempts_folder(), [](const Fence&) {});
     parts.secrets = std::make_unique<JobSecrets>(parts.state_folder, own);
     parts.trees = std::make_unique<JobTrees>(parts);
+    parts.data = std::make_unique<DataSets>(parts);
+    parts.pythons = std::make_unique<JobPythons>(parts);
     parts.ended = std::make_unique<EndedAttempts>(parts, 0);
     parts.lender = std::make_unique<Lender>(parts, probe::Configuration(), Lending(), [] {});
     parts.leave = [](const std::function<void(Status)>& done) { done(success()); };
@@ -227,8 +232,8 @@ struct SessionScene {
   void wire_network() {
     parts.far = std::make_unique<FarSessions>(*loop, others.connect());
     parts.pulls = std::make_unique<TreePulls>(
-        TreePulls::Around{*loop, *parts.pool, *parts.store, *parts.pins, *parts.far,
-                          [this] { return parts.mesh->up(); }});
+        PullSite{*loop, *parts.pool, *parts.store, *parts.pins, *parts.far,
+                 [this](const ContentId&) { return parts.mesh->up(); }});
     parts.mirrors = std::make_unique<Mirrors>(
         Mirrors::Around{.loop = *loop,
                         .pool = *parts.pool,

@@ -26,7 +26,7 @@ using Files = Result<std::vector<wire::ResultFile>>;
 
 struct StagingParts : FileParts {
   const bool made = std::filesystem::create_directories(attempts);
-  std::optional<peer::Staging> staging{std::in_place, *pool, store, attempts};
+  std::optional<peer::Staging> staging{std::in_place, *pool, store, unpacked, attempts};
 
   /// A peer that was killed and runs again.
   void restart() {
@@ -34,11 +34,11 @@ struct StagingParts : FileParts {
     pool.reset();
     run_ready(*loop);
     pool.emplace(*loop);
-    staging.emplace(*pool, store, attempts);
+    staging.emplace(*pool, store, unpacked, attempts);
   }
   Status prepare(std::uint64_t number, const ContentId& tree) {
     std::optional<Status> told;
-    staging->prepare(fence(number), tree, [&](const Result<bool>& staged) {
+    staging->prepare(fence(number), tree, [&](const Result<peer::Staging::Files>& staged) {
       told = staged.ok() ? success() : Status(staged.error());
     });
     until([&] { return told.has_value(); });
@@ -134,7 +134,8 @@ TEST_CASE("an attempt whose tree is not in the store is not prepared, and says w
 TEST_CASE("an attempt that is cancelled while it is staged tells nothing, and leaves nothing") {
   StagingParts parts;
   const ContentId tree = parts.small_tree();
-  parts.staging->prepare(parts.fence(1), tree, [](const Result<bool>&) { FAIL("told"); });
+  parts.staging->prepare(parts.fence(1), tree,
+                         [](const Result<peer::Staging::Files>&) { FAIL("told"); });
   parts.staging->cancel(parts.fence(1));
   SUBCASE("for good") {
     parts.until([&] { return !std::filesystem::exists(parts.staged_path(1)); });
@@ -279,7 +280,8 @@ TEST_CASE("an attempt that was discarded cannot be collected") {
 TEST_CASE("staging that ends while it stages a tree ends soon, and tells nothing") {
   StagingParts parts;
   const ContentId tree = parts.small_tree();
-  parts.staging->prepare(parts.fence(1), tree, [](const Result<bool>&) { FAIL("told"); });
+  parts.staging->prepare(parts.fence(1), tree,
+                         [](const Result<peer::Staging::Files>&) { FAIL("told"); });
   parts.restart();
   CHECK(parts.prepare(1, tree).ok());
   CHECK(parts.staged(1, "work/a.txt") == "alpha");

@@ -46,12 +46,14 @@ struct PinParts : FileParts {
     until([&] { return settled; });
   }
   std::vector<JobId> restore(std::vector<std::pair<JobId, ContentId>> jobs, bool keep_clients) {
-    std::optional<Result<std::vector<JobId>>> told;
+    std::optional<Result<peer::TreePins::OfJobs>> told;
     pins.restore(std::move(jobs), keep_clients,
-                 [&](Result<std::vector<JobId>> whole) { told.emplace(std::move(whole)); });
+                 [&](Result<peer::TreePins::OfJobs> whole) { told.emplace(std::move(whole)); });
     until([&] { return told.has_value(); });
     REQUIRE(told->ok());
-    return told->value();
+    std::vector<JobId> whole;
+    for (const auto& [job, tree] : told->value()) whole.push_back(job);
+    return whole;
   }
 };
 
@@ -115,7 +117,7 @@ TEST_CASE("what was pinned before is restored over, what comes after stays") {
   bool told = false;
   parts.pin_for(1);
   parts.pins.restore({{JobId{2}, parts.two}}, false,
-                     [&](const Result<std::vector<JobId>>& whole) { told = whole.ok(); });
+                     [&](const Result<peer::TreePins::OfJobs>& whole) { told = whole.ok(); });
   parts.pin_for(3);
   parts.until([&] { return told && parts.owners(parts.one) == Owners{"job-3"}; });
   CHECK(parts.owners(parts.two) == Owners{"job-2"});

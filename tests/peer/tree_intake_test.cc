@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/bytes.h"
 #include "scene_parts.h"
 
 TEST_SUITE("tree intake") {
@@ -16,6 +17,13 @@ using namespace gpl;
 using namespace gpl::peer;
 
 namespace {
+
+/// Whether they agree or not.
+std::string bundled(const ContentId& id, const std::string& bytes) {
+  std::string bundle = '\0' + id;
+  append_big_endian(bundle, static_cast<std::uint32_t>(bytes.size()));
+  return bundle + bytes;
+}
 
 using Answer = TreeIntake::Answer;
 
@@ -86,8 +94,8 @@ TEST_CASE("a tree that was brought in is whole, and pinned for its client") {
   const auto missing = parts.ask({id_of("alpha"), id_of("beta"), id_of("alpha")});
   REQUIRE(missing.ok());
   CHECK(missing.value() == std::vector<ContentId>{id_of("alpha"), id_of("beta")});
-  parts.intake->put(id_of("alpha"), "alpha");
-  parts.intake->put(id_of("beta"), "beta");
+  parts.intake->put(bundled(id_of("alpha"), "alpha"));
+  parts.intake->put(bundled(id_of("beta"), "beta"));
   const std::string manifest = encoded(two_files);
   parts.intake->put_manifest(manifest.substr(0, 10));
   parts.intake->put_manifest(manifest.substr(10));
@@ -109,7 +117,7 @@ TEST_CASE("trees without files can be brought in") {
 
 TEST_CASE("a commit without all chunks tells which are missing, and can be repeated") {
   IntakeParts parts;
-  parts.intake->put(id_of("alpha"), "alpha");
+  parts.intake->put(bundled(id_of("alpha"), "alpha"));
   parts.intake->put_manifest(encoded(two_files));
   const Result<Answer> answer = parts.commit();
   REQUIRE(answer.ok());
@@ -117,7 +125,7 @@ TEST_CASE("a commit without all chunks tells which are missing, and can be repea
   CHECK(std::get<wire::ChunksMissing>(answer.value()).chunks ==
         std::vector<ContentId>{id_of("beta")});
   CHECK(parts.owners().empty());
-  parts.intake->put(id_of("beta"), "beta");
+  parts.intake->put(bundled(id_of("beta"), "beta"));
   CHECK(parts.whole(parts.kept()));
 }
 
@@ -132,17 +140,17 @@ TEST_CASE("chunks that are in the store already are not asked for") {
 TEST_CASE(
     "a chunk that is not what its id says is refused by the commit, and the next tree is taken") {
   IntakeParts parts;
-  parts.intake->put(id_of("alpha"), "alpha");
-  parts.intake->put(id_of("beta"), "BETA");
-  parts.intake->put(id_of("gamma"), "gamma");
+  parts.intake->put(bundled(id_of("alpha"), "alpha"));
+  parts.intake->put(bundled(id_of("beta"), "BETA"));
+  parts.intake->put(bundled(id_of("gamma"), "gamma"));
   parts.intake->put_manifest(encoded(two_files));
   CHECK(parts.refused() == Code::invalid);
   CHECK(parts.owners().empty());
   CHECK(parts.intakes() == 0);
   CHECK_FALSE(parts.store.chunk(artifact::digest_of("alpha")).ok());
 
-  parts.intake->put(id_of("alpha"), "alpha");
-  parts.intake->put(id_of("beta"), "beta");
+  parts.intake->put(bundled(id_of("alpha"), "alpha"));
+  parts.intake->put(bundled(id_of("beta"), "beta"));
   parts.intake->put_manifest(encoded(two_files));
   CHECK(parts.whole(parts.kept()));
 }
@@ -150,12 +158,12 @@ TEST_CASE(
 TEST_CASE("chunks of no or too many bytes, and ids that are none, are refused") {
   IntakeParts parts;
   parts.intake->put_manifest(encoded({}));
-  SUBCASE("empty") { parts.intake->put(id_of(""), ""); }
+  SUBCASE("empty") { parts.intake->put(bundled(id_of(""), "")); }
   SUBCASE("too large") {
     const std::string large(artifact::chunk_size_bytes + 1, 'x');
-    parts.intake->put(id_of(large), large);
+    parts.intake->put(bundled(id_of(large), large));
   }
-  SUBCASE("no id") { parts.intake->put("short", "data"); }
+  SUBCASE("no id") { parts.intake->put(bundled("short", "data")); }
   CHECK(parts.refused() == Code::invalid);
 }
 
@@ -185,9 +193,9 @@ TEST_CASE("a client that sends faster than the disk takes is told to wait, and t
     chunks.push_back(mebibytes);
     chunks.back()[0] = i;
   }
-  for (const std::string& chunk : chunks) parts.intake->put(id_of(chunk), chunk);
+  for (const std::string& chunk : chunks) parts.intake->put(bundled(id_of(chunk), chunk));
   CHECK(parts.pressures == std::vector<bool>{true});
-  CHECK(parts.intake->queued_bytes() == 8 * artifact::chunk_size_bytes);
+  CHECK(parts.intake->queued_bytes() == 8 * bundled(id_of(chunks[0]), chunks[0]).size());
   parts.until([&] { return parts.pressures.size() == 2; });
   CHECK_FALSE(parts.pressures[1]);
   CHECK(parts.intake->queued_bytes() <= TreeIntake::low_water_bytes);
@@ -195,11 +203,11 @@ TEST_CASE("a client that sends faster than the disk takes is told to wait, and t
   CHECK(parts.pressures.size() == 2);
 }
 
-TEST_CASE("a client's pins go when it does, and what it has not committed") {
+TEST_CASE("a client's pins go when it does, and what it has sent stays for the next try") {
   IntakeParts parts;
   parts.intake->put_manifest(encoded({}));
   (void)parts.kept();
-  parts.intake->put(id_of("alpha"), "alpha");
+  parts.intake->put(bundled(id_of("alpha"), "alpha"));
   REQUIRE(parts.ask({id_of("beta")}).ok());
   CHECK(parts.intakes() == 1);
   parts.intake.reset();
@@ -207,6 +215,7 @@ TEST_CASE("a client's pins go when it does, and what it has not committed") {
   CHECK(parts.owners().empty());
   parts.pins.reset();
   parts.pool.reset();
+  CHECK(parts.store.has(artifact::digest_of("alpha")));
   CHECK(parts.intakes() == 0);
 }
 

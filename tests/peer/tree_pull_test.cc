@@ -1,4 +1,4 @@
-#include "peer/trees/tree_pull.h"
+#include "peer/trees/tree_pulls.h"
 
 #include <doctest/doctest.h>
 
@@ -21,6 +21,13 @@ using gpl::peer::test::FarPeers;
 namespace {
 
 constexpr std::uint64_t my_pin = 5;
+constexpr PullLimits patient{seconds(60), seconds(60), seconds(60), 3};
+
+std::size_t chunks_asked_of(const FarPeer& peer) {
+  std::size_t count = 0;
+  for (const auto& [number, asked] : peer.asked<wire::FetchChunks>()) count += asked.chunks.size();
+  return count;
+}
 
 struct Scene : FileParts {
   FarPeers peers{*loop};
@@ -34,16 +41,17 @@ struct Scene : FileParts {
   ContentId tree;
   std::vector<Status> done;
 
-  explicit Scene(PullLimits limits = {seconds(60), Duration{}, Duration{}, 8}) {
-    pulls.emplace(TreePulls::Around{*loop, *pool, store, *pins, *far,
-                                    [this] {
-                                      ++looks;
-                                      return others;
-                                    }},
+  explicit Scene(PullLimits limits = {seconds(60), Duration{}, Duration{}, 8}, bool large = false) {
+    pulls.emplace(PullSite{*loop, *pool, store, *pins, *far,
+                           [this](const ContentId&) {
+                             ++looks;
+                             return others;
+                           }},
                   limits);
     std::vector<std::string> contents;
-    for (char name = 'a'; name < 'a' + 20; ++name) {
-      contents.push_back(std::string(100, name));
+    for (char name = 'a'; name < 'a' + (large ? 6 : 20); ++name) {
+      // Large ones are a part each.
+      contents.push_back(std::string(large ? artifact::chunk_size_bytes / 2 + 1 : 100, name));
       manifest.entries.push_back(tree_file(std::string(1, name), contents.back()));
     }
     tree = put_tree(other, manifest, contents);
@@ -58,13 +66,16 @@ struct Scene : FileParts {
         const std::string piece = all.substr(fetch->offset, 100);
         return peer.say(number, wire::TreePiece{piece, fetch->offset + piece.size() == all.size()});
       }
-      if (const auto* fetch = std::get_if<wire::FetchChunk>(&asked)) give(peer, number, fetch->id);
+      if (std::holds_alternative<wire::AskParts>(asked)) peer.say(number, wire::PartsAre{true, ""});
+      if (const auto* fetch = std::get_if<wire::FetchChunks>(&asked))
+        give(peer, number, fetch->chunks);
     };
   }
-  void give(FarPeer& peer, std::uint32_t number, const ContentId& id) {
-    const auto chunk = other.chunk(*artifact::Digest::from_bytes(id));
-    REQUIRE(chunk.ok());
-    peer.say(number, wire::ChunkIs{chunk.value().chunk.bytes()});
+  void give(FarPeer& peer, std::uint32_t number, const std::vector<ContentId>& ids) {
+    artifact::Bundle bundle;
+    for (const ContentId& id : ids)
+      bundle.add(other.chunk(*artifact::Digest::from_bytes(id)).value().chunk);
+    peer.say(number, wire::ChunksAre{bundle.close(true)});
   }
   void bring(std::optional<PeerId> from, std::uint64_t pin = my_pin) {
     pulls->bring(tree, from, pin, [this](Status status) { done.push_back(std::move(status)); });
@@ -96,7 +107,7 @@ TEST_CASE("a tree is brought from the peer that is named, whole, and pinned unti
   CHECK(scene.done[0].ok());
   CHECK(scene.whole());
   CHECK(scene.looks == 0);
-  CHECK(scene.peers.at(2).asked<wire::FetchChunk>().size() == 20);
+  CHECK(chunks_asked_of(scene.peers.at(2)) == 20);
   CHECK(scene.owners() == std::set<std::string>{"client-5"});
   scene.pulls->release(my_pin);
   CHECK(scene.owners().empty());
@@ -112,7 +123,7 @@ TEST_CASE("what is here is not fetched, and of a whole tree nobody is asked") {
   }
   scene.bring(PeerId{2});
   scene.until_done();
-  CHECK(scene.peers.at(2).asked<wire::FetchChunk>().size() == 19);
+  CHECK(chunks_asked_of(scene.peers.at(2)) == 19);
   const std::size_t heard = scene.peers.at(2).heard.size();
   scene.bring(PeerId{2}, 6);
   scene.until_done(2);
@@ -131,35 +142,53 @@ TEST_CASE("without a name it is looked for who has it") {
   CHECK(scene.looks == 1);
 }
 
-TEST_CASE("at most some chunks are asked for at a time") {
-  Scene scene({seconds(60), Duration{}, Duration{}, 3});
+TEST_CASE("at most some parts are asked for at a time") {
+  Scene scene(patient, true);
   FarPeer& peer = scene.peers.at(2);
   scene.serve(peer);
   const auto serving = peer.answers;
-  std::vector<std::uint32_t> open;
   peer.answers = [&](std::uint32_t number, const wire::Question& asked) {
-    if (!std::holds_alternative<wire::FetchChunk>(asked)) return serving(number, asked);
-    open.push_back(number);
+    if (chunks_asked_of(peer) <= 1) serving(number, asked);
   };
   scene.bring(PeerId{2});
-  scene.until([&] { return open.size() >= 3; });
+  scene.until([&] { return chunks_asked_of(peer) >= 4; });
   run_ready(*scene.loop);
-  CHECK(open.size() == 3);
-  serving(open[0], peer.asked<wire::FetchChunk>()[0].second);
-  scene.until([&] { return open.size() >= 4; });
-  run_ready(*scene.loop);
-  CHECK(open.size() == 4);
+  CHECK(chunks_asked_of(peer) == 4);
+  std::string marks = *scene.pulls->marks_of(scene.tree);
+  std::sort(marks.begin(), marks.end());
+  CHECK(marks == "+-->>>");
+}
+
+TEST_CASE("peers that have only parts of a tree give those") {
+  Scene scene(patient, true);
+  for (const auto& [id, has] : {std::pair(2U, "+++->-"), std::pair(3U, "-->+++")}) {
+    FarPeer& peer = scene.peers.at(id);
+    scene.serve(peer);
+    scene.others.push_back(PeerId{id});
+    peer.answers = [&peer, serving = peer.answers, marks = std::string(has)](
+                       std::uint32_t number, const wire::Question& asked) {
+      if (std::holds_alternative<wire::AskParts>(asked))
+        return peer.say(number, wire::PartsAre{false, marks});
+      serving(number, asked);
+    };
+  }
+  put_tree(scene.store, scene.manifest, {});
+  scene.bring({});
+  scene.until_done();
+  CHECK(scene.whole());
+  CHECK(chunks_asked_of(scene.peers.at(2)) == 3);
+  CHECK(chunks_asked_of(scene.peers.at(3)) == 3);
 }
 
 TEST_CASE("a holder that breaks off is followed by another, and what came is not asked for again") {
-  Scene scene;
+  Scene scene(patient, true);
   FarPeer& first = scene.peers.at(2);
   scene.serve(first);
   const auto serving = first.answers;
   int given = 0;
   first.answers = [&](std::uint32_t number, const wire::Question& asked) {
-    if (std::holds_alternative<wire::FetchChunk>(asked) && ++given > 12) {
-      if (given == 13) first.hang_up();
+    if (std::holds_alternative<wire::FetchChunks>(asked) && ++given > 1) {
+      if (given == 2) first.hang_up();
       return;
     }
     serving(number, asked);
@@ -171,9 +200,7 @@ TEST_CASE("a holder that breaks off is followed by another, and what came is not
   CHECK(scene.done[0].ok());
   CHECK(scene.whole());
   CHECK(scene.peers.at(3).asked<wire::FetchManifest>().empty());
-  const std::size_t asked = scene.peers.at(3).asked<wire::FetchChunk>().size();
-  CHECK(asked >= 8);
-  CHECK(asked <= 15);  // eight are asked for at a time: five had come by then
+  CHECK(chunks_asked_of(scene.peers.at(3)) == 5);
 }
 
 TEST_CASE("a holder that is silent is followed by another") {
@@ -188,13 +215,13 @@ TEST_CASE("a holder that is silent is followed by another") {
 }
 
 TEST_CASE("a chunk that is not what it is said to be is not kept, and another holder is asked") {
-  Scene scene;
+  Scene scene(patient);
   FarPeer& liar = scene.peers.at(2);
   scene.serve(liar);
   const auto serving = liar.answers;
   liar.answers = [&](std::uint32_t number, const wire::Question& asked) {
-    if (!std::holds_alternative<wire::FetchChunk>(asked)) return serving(number, asked);
-    liar.say(number, wire::ChunkIs{"no"});
+    if (!std::holds_alternative<wire::FetchChunks>(asked)) return serving(number, asked);
+    liar.say(number, wire::ChunksAre{"no"});
   };
   scene.serve(scene.peers.at(3));
   scene.others = {PeerId{3}};
@@ -202,7 +229,7 @@ TEST_CASE("a chunk that is not what it is said to be is not kept, and another ho
   scene.until_done();
   CHECK(scene.done[0].ok());
   CHECK(scene.whole());
-  CHECK(scene.peers.at(3).asked<wire::FetchChunk>().size() == 20);
+  CHECK(chunks_asked_of(scene.peers.at(3)) == 20);
 }
 
 TEST_CASE("a manifest of another tree is not taken") {
@@ -216,7 +243,7 @@ TEST_CASE("a manifest of another tree is not taken") {
   scene.bring(PeerId{2});
   scene.until_done();
   CHECK(scene.done[0].ok());
-  CHECK(liar.asked<wire::FetchChunk>().empty());
+  CHECK(liar.asked<wire::FetchChunks>().empty());
 }
 
 TEST_CASE("a tree that nobody has is given up after a while, and is not pinned then") {
@@ -251,7 +278,7 @@ TEST_CASE("two who ask for one tree share the work, and each has it pinned") {
   scene.until_done(2);
   CHECK(scene.done[0].ok());
   CHECK(scene.done[1].ok());
-  CHECK(scene.peers.at(2).asked<wire::FetchChunk>().size() == 20);
+  CHECK(chunks_asked_of(scene.peers.at(2)) == 20);
   CHECK(scene.owners() == std::set<std::string>{"client-5", "client-6"});
 }
 

@@ -225,12 +225,12 @@ TEST_CASE("a hello of whatever version fits into the frame that strangers may se
 
 TEST_CASE("the largest pieces that are sent fit into a frame") {
   const std::string data(std::size_t{4} * 1024 * 1024, 'x');
-  CHECK(encode(ClientMessage{1, PutChunk{std::string(32, 'i'), data}}).size() < frame_limit_bytes);
+  CHECK(encode(ClientMessage{1, PutChunks{data}}).size() < frame_limit_bytes);
   CHECK(encode(PeerMessage{1, Output{{}, data, 0}}).size() < frame_limit_bytes);
   const std::string piece(piece_limit_bytes, 'x');
   CHECK(encode(PeerMessage{1, FilePiece{piece, false}}).size() < frame_limit_bytes);
   CHECK(encode(PeerMessage{1, TreePiece{piece, false}}).size() < frame_limit_bytes);
-  CHECK(encode(PeerMessage{1, ChunkIs{data}}).size() < frame_limit_bytes);
+  CHECK(encode(PeerMessage{1, ChunksAre{data}}).size() < frame_limit_bytes);
 }
 
 }  // namespace

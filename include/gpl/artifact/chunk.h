@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include <cstring>
 #include "gpl/core/result.h"
 
 namespace gpl::artifact {
@@ -27,13 +28,18 @@ class Digest {
   std::string_view bytes() const;
   std::string hex() const;
 
-  friend auto operator<=>(const Digest&, const Digest&) = default;
+  friend bool operator==(const Digest&, const Digest&) = default;
+  friend std::strong_ordering operator<=>(const Digest& one, const Digest& other) {
+    return std::memcmp(one.bytes_.data(), other.bytes_.data(), size_bytes) <=> 0;
+  }
 
  private:
   std::array<unsigned char, size_bytes> bytes_{};
 };
 
 Digest digest_of(std::string_view bytes);
+/// XXH3: finds what a disk has damaged, ten times faster than a digest, and not what is forged.
+std::uint64_t quick_sum(std::string_view bytes);
 
 /// Files are cut into chunks of this many bytes; the last one of a file may be shorter.
 constexpr std::uint64_t chunk_size_bytes = std::uint64_t{4} << 20U;
@@ -51,6 +57,10 @@ class Chunk {
   static Chunk of(std::string bytes);
   /// Code::invalid when `bytes` are not what `id` names.
   static Result<Chunk> verified(const Digest& id, std::string bytes);
+  /// For who has verified these very bytes before, and knows by `quick_sum` that they are the same.
+  static Chunk verified_before(const Digest& id, std::string bytes) {
+    return {id, std::move(bytes)};
+  }
   /// A full chunk of zeros: what the holes of sparse files are made of.
   static Chunk zeros();
 
@@ -67,6 +77,8 @@ class Chunk {
 /// The id of Chunk::zeros().
 const Digest& zero_chunk_id();
 
+struct Manifest;
+
 /// Takes chunks: a store on this machine, or a peer at the other end of a connection. What was put
 /// counts as there from then on.
 class ChunkSink {
@@ -76,6 +88,37 @@ class ChunkSink {
   /// go away before the sink does.
   virtual Result<std::vector<Digest>> missing(const std::vector<Digest>& ids) = 0;
   virtual Status put(const Chunk& chunk) = 0;
+  /// Yes: all of this tree is there, and no chunk need be asked about. No: it may be all the same.
+  virtual Result<bool> has_all_of(const Manifest&) { return false; }
+  /// So much of what has to be read for it has been.
+  virtual void progressed(std::uint64_t /*read_bytes*/, std::uint64_t /*all_bytes*/) {}
+};
+
+/// Chunks that travel in one message: u8 1 if the rest is one zstd frame, else 0; then of each
+/// chunk its id, u32 size (big-endian), its bytes.
+class Bundle {
+ public:
+  static constexpr std::size_t most_chunks = 4096;
+  /// Whether so many chunks with so much content are one bundle.
+  static bool holds(std::size_t chunks, std::uint64_t bytes) {
+    return chunks <= most_chunks && bytes <= chunk_size_bytes;
+  }
+
+  bool empty() const { return chunks_ == 0; }
+  bool has_room_for(const Chunk& chunk) const {
+    return holds(chunks_ + 1, content_bytes_ + chunk.bytes().size());
+  }
+  /// Requires room.
+  void add(const Chunk& chunk);
+  /// Its bytes; it is empty then. `over_network`: compressed if that pays.
+  std::string close(bool over_network);
+  /// Of bytes that may come from anybody: each chunk is verified. Code::invalid.
+  static Result<std::vector<Chunk>> open(std::string_view bytes);
+
+ private:
+  std::string bytes_ = std::string(1, '\0');
+  std::size_t chunks_ = 0;
+  std::uint64_t content_bytes_ = 0;
 };
 
 /// One zstd frame that tells its content's size.

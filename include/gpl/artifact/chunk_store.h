@@ -19,6 +19,8 @@
 
 namespace gpl::artifact {
 
+class ChunkIndex;
+
 /// The open folders of a store. May be used by several threads.
 struct StoreFolders {
   /// Makes what is missing, mode 0700. Code::unsupported for a later version's store.
@@ -34,6 +36,8 @@ struct StoreFolders {
   posix::Fd pins;
   posix::Fd intakes;  ///< a folder for each intake
   posix::Fd damaged;  ///< objects that turned out not to be what their names say
+  std::shared_ptr<ChunkIndex> index;
+  std::atomic<bool> has_missed = false;
 
  private:
   /// The ctime of `objects` of which it is known that its names are on disk.
@@ -60,7 +64,7 @@ class StoreLock {
 /// A chunk, and its file when that holds just its bytes: then it can be cloned.
 struct StoredChunk {
   Chunk chunk;
-  posix::Fd raw;  ///< read-only; none when the chunk is compressed on disk
+  posix::Fd raw;  ///< read-only; none when the chunk lies in a pack
 };
 
 /// That somebody needs a tree, or a single chunk, and so it may not be collected. On disk it is an
@@ -88,6 +92,10 @@ class ChunkStore {
   /// Code::not_found: it is not there, or was damaged and has been moved aside. Code::io.
   Result<StoredChunk> chunk(const Digest& id) const;
   Result<Manifest> tree(const Digest& id) const;
+  /// Something that was to be read was damaged or gone: what was whole need not be any more.
+  bool has_missed_content() const { return folders_->has_missed; }
+  /// A chunk, by its name alone.
+  bool has(const Digest& id) const;
   /// A tree's encoding, to hand on.
   Result<std::string> encoded_tree(const Digest& id) const;
   /// Whether a tree and all its chunks are there, by their names. To be asked while it is pinned.
@@ -109,7 +117,9 @@ class ChunkStore {
   /// recently used first, until max_bytes are left. Cleans up after intakes of dead processes, and
   /// removes damaged objects after a week. Others wait meanwhile when they begin, look up or
   /// commit; reading goes on. `now` is the time of day. Code::io: it stopped early.
-  Status collect(const StoreLimits& limits, Instant now) const;
+  /// What of the trees `unwanted` nobody needs goes whatever the limits.
+  Status collect(const StoreLimits& limits, Instant now,
+                 const std::vector<Digest>& unwanted = {}) const;
 
  private:
   explicit ChunkStore(std::unique_ptr<StoreFolders> folders) : folders_(std::move(folders)) {}
@@ -117,10 +127,11 @@ class ChunkStore {
   std::unique_ptr<StoreFolders> folders_;  // stays where it is: intakes point to it
 };
 
-/// An object's file is named by its id and by how it lies there: a chunk as it is, or as one zstd
-/// frame; a tree's encoded manifest as a frame.
+/// An object's file is named by its id and by how it lies there: a chunk as it is; a pack of small
+/// ones (chunk_index.h), whose id is that of its list; a tree's encoded manifest as a zstd frame.
 inline std::string raw_chunk_name(const Digest& id) { return id.hex(); }
-inline std::string compressed_chunk_name(const Digest& id) { return id.hex() + ".z"; }
+inline std::string pack_name(const Digest& id) { return id.hex() + ".p"; }
+inline bool is_pack_name(std::string_view name) { return name.ends_with(".p"); }
 inline std::string tree_name(const Digest& id) { return id.hex() + ".t"; }
 /// The id in an object's name; nothing for any other name.
 std::optional<Digest> object_id(std::string_view name);

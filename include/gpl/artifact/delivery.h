@@ -19,12 +19,20 @@ struct Undelivered {
 struct Delivered {
   std::vector<Entry> done;
   std::vector<Undelivered> failed;
+  std::vector<std::pair<std::string, std::string>> spared = {};  ///< paths, and what is beside them
+};
+
+/// A file that was changed since then is not replaced by another content: that gets its name and
+/// `suffix`.
+struct Sparing {
+  Instant since;
+  std::string suffix;  ///< "": all is replaced
 };
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,
 /// making folders as needed and replacing files that are there, each in one step. Never writes
 /// outside `to`: a link in it that leads out is not followed.
 Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
-                          const std::string& to, Handover handover);
+                          const std::string& to, Handover handover, const Sparing& sparing = {});
 
 }  // namespace gpl::artifact

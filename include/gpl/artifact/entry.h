@@ -24,6 +24,10 @@ struct Entry {
   std::int64_t mtime_ns = 0;     ///< since 1970
   std::string link_target;       ///< of a symlink, bytes
   std::string source;  ///< absolute; where the content lies when that is not root/path, else empty
+  // Of a file, for the stat cache:
+  std::uint64_t device = 0;
+  std::uint64_t inode = 0;
+  std::int64_t ctime_ns = 0;
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
@@ -38,6 +42,9 @@ inline Entry entry_of(std::string path, const struct stat& status) {
   } else if (S_ISLNK(status.st_mode)) {
     entry.type = EntryType::symlink;
   } else {
+    entry.device = status.st_dev;
+    entry.inode = status.st_ino;
+    entry.ctime_ns = posix::to_ns(status.st_ctim);
     entry.size_bytes = static_cast<std::uint64_t>(status.st_size);
     entry.disk_bytes =
         std::min(entry.size_bytes, static_cast<std::uint64_t>(status.st_blocks) * 512);

@@ -73,6 +73,9 @@ class IgnoreList {
   /// when no pattern matches. Parents of the path are not looked at: ask for them first.
   std::optional<IgnoreVerdict> verdict(std::string_view path, bool is_folder) const;
 
+  /// The line, from 1, that gives that verdict; 0: none.
+  std::size_t line_of(std::string_view path, bool is_folder) const;
+
  private:
   /// Of a path, or its last name alone, the front is `literal`, and the glob takes the rest.
   struct Rule {
@@ -81,9 +84,11 @@ class IgnoreList {
     bool by_name;
     std::string literal;
     Glob glob;
+    std::size_t line = 0;
   };
 
   static Rule read_rule(std::string_view line);
+  const Rule* rule_for(std::string_view path, bool is_folder) const;
 
   std::vector<Rule> rules_;
 };
@@ -97,6 +102,9 @@ class IgnoreStack {
     levels_.push_back({base, std::make_shared<const IgnoreList>(std::move(list))});
   }
   std::optional<IgnoreVerdict> verdict(std::string_view path, bool is_folder) const;
+
+  /// Who gives that verdict, of files with this name: "src/.gitignore line 3"; "": nobody.
+  std::string origin(std::string_view path, bool is_folder, std::string_view name) const;
 
  private:
   struct Level {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include <set>
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/posix/fd.h"
@@ -18,6 +19,13 @@ namespace gpl::artifact {
 Result<std::vector<Digest>> missing(const Manifest& manifest, ChunkSink& sink);
 
 struct StoreFolders;
+
+/// A chunk as it lies in an object of the store.
+struct ChunkRow {
+  Digest id;
+  std::uint32_t size_bytes = 0;
+  std::uint64_t sum = 0;  ///< quick_sum
+};
 
 /// What a commit did.
 struct Committed {
@@ -37,7 +45,7 @@ class Intake : public ChunkSink {
   ~Intake() override;
 
   Result<std::vector<Digest>> missing(const std::vector<Digest>& ids) override;
-  /// Errors io with what to do: the disk is full. Every GiB there is a commit, so that a long
+  /// Errors io with what to do: the disk is full. Every 64 MiB there is a commit, so that a long
   /// intake that breaks off begins where it stopped.
   Status put(const Chunk& chunk) override;
   /// Puts the manifest; its chunks are the caller's affair. Returns its id. Errors as of
@@ -57,8 +65,9 @@ class Intake : public ChunkSink {
         folder_(std::move(folder)),
         keep_(std::move(keep)) {}
 
-  bool has_staged_chunk(const Digest& id) const;
-  Status stage(std::string name, std::string_view bytes);
+  Status put_into_pack(const Chunk& chunk);
+  Status close_pack();
+  Status stage(std::string name, std::string_view bytes, std::vector<ChunkRow> rows);
   Result<posix::Fd> write_staged(const std::string& name, std::string_view bytes) const;
   Status keep(std::string_view ids) const;
   Result<unsigned> sync_staged() const;
@@ -69,7 +78,14 @@ class Intake : public ChunkSink {
   std::string name_;  // of folder_, in the store's folder of intakes
   posix::Fd folder_;  // staged objects, under the names that they will have
   posix::Fd keep_;    // ids that may not be collected; locked while this lives
-  std::map<std::string, posix::Fd> staged_;  // by name; the first few are open
+  struct Object {
+    posix::Fd file;
+    std::vector<ChunkRow> rows;
+  };
+  std::map<std::string, Object> staged_;  // by name
+  Object pack_;                           // that is being filled
+  std::uint64_t pack_bytes_ = 0;
+  std::set<Digest> staged_chunks_;
   std::uint64_t staged_bytes_ = 0;
 };
 

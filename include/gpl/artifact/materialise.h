@@ -75,7 +75,10 @@ Result<Materialised> materialise(const std::string& root, const std::vector<Entr
 /// On an error the folder is empty again. Code::not_found: the store lacks content, or found it
 /// damaged; `missing` tells all that has to be fetched. invalid: not a tree, or a chunk of another
 /// size than it says. io: the destination's, a full disk for one. busy: `interrupted` said yes.
+///
+/// `twins`: by entry, the path of a file that is just as it is to be, and gets another name; or "".
 Status materialise_tree(const Manifest& manifest, const ChunkStore& store,
-                        const std::string& destination, const std::function<bool()>& interrupted);
+                        const std::string& destination, const std::function<bool()>& interrupted,
+                        const std::vector<std::string>& twins = {});
 
 }  // namespace gpl::artifact

@@ -25,6 +25,8 @@ struct SelectionOptions {
   std::uint64_t max_files = 100'000;                  ///< files and links
   /// Of the root, from GitListing::begin: git then works before `select` is called, too.
   std::shared_ptr<GitListing> listing;
+  /// Relative to the root: left out unless `always` names them.
+  std::vector<std::string> never;
 };
 
 /// Something that a person must know about the selection.
@@ -42,12 +44,20 @@ struct Note {
   friend bool operator==(const Note&, const Note&) = default;
 };
 
+/// A file, or a folder with all in it, that a rule leaves out.
+struct Ignored {
+  std::string path;
+  bool is_folder = false;
+  std::string rule;  ///< ".gitignore line 3"
+};
+
 struct Selection {
   std::vector<Entry> entries;  ///< by path bytes, each path once; a path's folders are entries too
   std::vector<Note> notes;     ///< by path
   std::uint64_t files = 0;     ///< files and links
   std::uint64_t bytes =
       0;  ///< sum of Entry::disk_bytes: holes of sparse files cost nothing to copy
+  std::vector<Ignored> ignored = {};  ///< by path
 };
 
 /// What `gpl run` takes along of the directory `root`; opens folders and ignore files, and no other

@@ -47,6 +47,8 @@ struct CollectedMark {
 ///                   just before it is started. What follows is of an attempt that had the folder
 ///                   before
 ///   work/           the private copy that the command runs in, gone once the results are collected
+///   overlay/        the kernel's, where `work` is an upper layer and has only what was changed
+///   bin/python      a link, where the job's Python is called python3 alone
 ///   staged          written when `work` is whole: what changed there later, the command has made
 ///   stdout, stderr  what it wrote: a byte's place in the file is its place in the stream
 ///   skipped         what of that was given up (kept_output.h)
@@ -73,6 +75,7 @@ class AttemptFolder {
     return attempts + "/" + std::string(staged_prefix) + name_of(fence);
   }
   static constexpr std::string_view staged_prefix = ".staged-";
+  static constexpr const char* overlay_name = "overlay";
 
   /// A new one with an empty `work`, mode 0700, locked. Code::busy when something is there.
   static Result<AttemptFolder> make(std::string path);

@@ -23,6 +23,11 @@
 
 namespace gpl::attempt {
 
+class MountView;
+
+/// A file in a Python environment that has travelled.
+inline constexpr const char* travelled_mark = "/.travelled";
+
 /// What all attempts of a process have in common; outlives them.
 struct AttemptSite {
   /// `task` runs whenever the descriptor is ready, and a step after it.
@@ -39,6 +44,7 @@ struct AttemptSite {
   /// it is to follow `after` as soon as that is over. Empty: all may, and none follows another.
   using MayBegin = std::function<std::optional<Moment>(const Fence&, const Fence* after)>;
   MayBegin may_begin = {};
+  std::vector<GuardFamily::Child> views = {};  ///< their holders, of which some may have ended
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output
@@ -53,6 +59,9 @@ class AttemptRun {
   AttemptRun& operator=(const AttemptRun&) = delete;
   virtual ~AttemptRun();
 
+  /// Its files are those of the folder `lower`, under an overlay; "": they are in `work`. False
+  /// where the system has no such thing for this process.
+  bool mount(const std::string& lower);
   /// Its files are there: it begins when its devices are free.
   void begin(std::vector<wire::Secret> secrets);
   /// SIGTERM to all of it, after `grace` SIGKILL. One that has not begun never will.
@@ -144,6 +153,7 @@ class AttemptRun {
   AttemptOrder order_;
   AttemptFolder folder_;
   std::unique_ptr<Runner> runner_;
+  std::unique_ptr<MountView> view_;
   std::string temp_folder_;
   bool has_temp_folder_ = false;
   Phase phase_ = Phase::preparing;

@@ -16,9 +16,6 @@
 
 namespace gpl::client {
 
-/// Told as bytes of `file` arrive: so many of it are here.
-using FetchProgress = std::function<void(const wire::ResultFile& file, std::uint64_t here_bytes)>;
-
 /// The files that a job made and its peer keeps. The session outlives it.
 class JobFiles {
  public:
@@ -34,7 +31,8 @@ class JobFiles {
   /// with the reason: also all that is left when a signal (INT, TERM, HUP) came. An Error when
   /// nothing can be written to `target` at all.
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
-                                    const std::string& target, const FetchProgress& progress = {});
+                                    const std::string& target, bool shows_progress = false,
+                                    const artifact::Sparing& sparing = {});
   /// Tells the peer that it need not keep what was brought.
   Status forget_brought();
 

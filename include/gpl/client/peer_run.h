@@ -23,6 +23,7 @@ struct Attachment {
   bool shows_progress = false;  ///< of an array: how far it is, in place of what it writes
   /// A second attempt is there only where the first was lost: what it repeats is not shown again.
   bool hide_repetitions = false;
+  Instant taken_at;  ///< its files, from `target_folder`
 };
 
 /// Submits the job and stays with it to its end: carries its output, input and signals, then its

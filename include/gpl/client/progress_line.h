@@ -1,6 +1,9 @@
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
+#include "gpl/core/time.h"
 
 namespace gpl::client {
 
@@ -22,6 +25,24 @@ class ProgressLine {
 
  private:
   bool shown_ = false;
+};
+
+/// What is shown while bytes travel, once that has taken more than a moment:
+///
+///   ckpt/epoch-3.pt  412 MB  [===========>        ] 61 %  98 MB/s  2s left
+class TransferLine {
+ public:
+  /// `shows`: else it does nothing.
+  explicit TransferLine(bool shows) : shows_(shows) {}
+  /// To be called as often as one likes; the rate is counted from the first call.
+  void show(const std::string& what, std::uint64_t here_bytes, std::uint64_t all_bytes);
+
+ private:
+  bool shows_;
+  ProgressLine line_;
+  std::optional<Instant> began_;
+  std::uint64_t first_bytes_ = 0;
+  Instant shown_at_;
 };
 
 }  // namespace gpl::client

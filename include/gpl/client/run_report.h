@@ -57,4 +57,8 @@ std::string count_kept(const std::vector<artifact::Entry>& files,
 /// The first few by name: "model.pt 5.1 MB, log.csv 3 KB, and 7 more".
 std::string name_some(const std::vector<artifact::Entry>& files);
 
+/// What was changed here since the job's files were taken stays, and its result becomes
+/// NAME.gpl-JOB.
+artifact::Sparing sparing_of(JobId job, Instant taken_at);
+
 }  // namespace gpl::client

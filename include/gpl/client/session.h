@@ -89,6 +89,8 @@ class Session {
     if (T* wanted = std::get_if<T>(&answer.value())) return std::move(*wanted);
     return unexpected(answer.value());
   }
+  /// The same, whatever it is.
+  Result<wire::Answer> ask_once(wire::Question question);
   /// Asks for something to be done, and waits for Done.
   Status do_it(wire::Question question);
   /// Turns the loop until no more than this is on its way to the system.
@@ -97,6 +99,7 @@ class Session {
   /// How often it was connected: what belongs to one connection is gone when this grows.
   std::uint32_t connection() const { return connections_; }
   bool connected() const { return greeted_; }
+  bool crosses_network() const { return greeted_ && connection_->crosses_network(); }
   /// Names the job in what is said while the peer is away.
   void set_job(JobId job) { job_ = job; }
 
@@ -114,7 +117,6 @@ class Session {
   };
 
   Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice);
-  Result<wire::Answer> ask_once(wire::Question question);
   static Error unexpected(const wire::Answer& answer);
 
   void dial();

@@ -6,14 +6,17 @@
 #include <vector>
 
 #include "gpl/artifact/git_listing.h"
+#include "gpl/artifact/manifest.h"
 #include "gpl/artifact/selection.h"
 #include "gpl/artifact/stat_cache.h"
 #include "gpl/attempt/temp_folder.h"
+#include "gpl/client/progress_line.h"
 #include "gpl/client/session.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
+#include "gpl/probe/python_env.h"
 #include "gpl/wire/client_message.h"
 
 namespace gpl::client {
@@ -30,6 +33,7 @@ struct SubmissionRequest {
   std::string source;                             ///< the caller's current folder, absolute
   std::shared_ptr<artifact::GitListing> listing;  ///< of `begin_listing`, or none
   std::string cache_folder;                       ///< of the stat cache
+  std::optional<probe::LocalPython> python;       ///< of job.requirement.python
 };
 
 /// One submit: what is taken along is looked up once, the tree is brought to the peer as often as
@@ -43,6 +47,12 @@ class Submission {
   /// Sees to it that the peer has the tree, for as long as this connection lives. What has not
   /// changed since the last time (`cache_folder`) is neither read nor sent.
   Status bring_tree(Session& session, const Voice& voice);
+  /// Finds out what its trees would be, and sends nothing.
+  Status name_trees(const Voice& voice) { return take_trees(nullptr, voice); }
+  const JobDescription& job() const { return request_.job; }
+  const artifact::Selection& selection() const { return selection_; }
+  /// None: it has no Python, or that need not travel.
+  const std::vector<artifact::Entry>& python_entries() const { return python_files_; }
   /// Requires `bring_tree`.
   wire::SubmitJob question(bool attached) const;
   /// The paths that are taken along, ordered.
@@ -53,29 +63,60 @@ class Submission {
   Status take_data(Session& session, const DataWish& wish);
   Status take_lines();
   Status make_temp_folder();
-  /// Nothing when it is to be tried again: the connection was lost, or the peer lost content.
-  Result<std::optional<ContentId>> upload(Session& session, artifact::StatCache& cache,
-                                          const Voice& voice);
+  Status take_python();
+  struct Tree {
+    ContentId id;
+    artifact::Manifest manifest;
+  };
+  /// Code::busy when it is to be tried again: the connection was lost, or the peer lost content.
+  Status take_trees(Session* session, const Voice& voice);
+  Result<Tree> take_tree(Session* session, const std::string& root,
+                         const std::vector<artifact::Entry>& entries,
+                         std::vector<artifact::Note>& notes, const Voice& voice) const;
+  Status name_parts(Session* session, const Tree& tree, const Voice& voice);
 
   SubmissionRequest request_;
   RequestId id_;
   artifact::Selection selection_;
+  std::vector<artifact::Entry> python_files_;
   std::vector<std::string> staged_;
   bool notes_told_ = false;
   std::optional<attempt::TempFolder> temp_;  ///< what earlier jobs made, and lines for tasks
+};
+
+/// Shows how far a job's data sets are on their way from its peer to others.
+class TransferWatch {
+ public:
+  /// The session outlives it.
+  TransferWatch(Session& session, std::vector<DataSet> sets, const Voice& voice);
+  bool sees_one() const { return line_.has_value(); }
+  /// The job has begun.
+  void stop();
+
+ private:
+  void ask();
+
+  Session& session_;
+  std::vector<DataSet> sets_;
+  bool shows_;
+  wire::Transfer shown_;
+  std::optional<TransferLine> line_;
+  posix::Timer due_;
+  Asked asked_;
 };
 
 /// Tells once, after a few seconds, that the cluster does not take the job, and why: until it is
 /// destroyed.
 class NotTaken {
  public:
-  /// Both outlive it.
-  NotTaken(Session& session, const Voice& voice);
+  /// They outlive it.
+  NotTaken(Session& session, const TransferWatch& transfers, const Voice& voice);
 
  private:
   void ask();
 
   Session& session_;
+  const TransferWatch& transfers_;
   const Voice& voice_;
   posix::Timer due_;
   Asked asked_;

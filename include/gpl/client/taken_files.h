@@ -40,7 +40,9 @@ std::shared_ptr<artifact::GitListing> begin_listing(const std::string& source);
 /// / unless --stage names it. `listing`: of `begin_listing`, if it was called.
 Result<artifact::Selection> select_files(const JobSpec& spec, const std::string& source,
                                          std::shared_ptr<artifact::GitListing> listing,
-                                         const Voice& voice);
+                                         const Voice& voice, std::vector<std::string> never = {});
+/// Of these nothing is taken unless it is named.
+bool is_home_or_root(const std::string& folder);
 
 /// Says what a person must know of what is taken, the first few notes of it.
 void say_notes(const std::vector<artifact::Note>& notes, const Voice& voice);

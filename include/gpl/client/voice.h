@@ -17,6 +17,9 @@ class Voice {
   /// What went wrong: quiet or not.
   void complain(std::string_view line) const;
 
+  /// Whether a person looks on who wants to see how far things are.
+  bool shows_progress() const;
+
  private:
   bool quiet_;
   int to_;

@@ -70,6 +70,7 @@ struct HostFacts {
   std::string kernel;              ///< release
   int cpus = 0;                    ///< that this process may use
   std::uint64_t memory_bytes = 0;  ///< 0: unknown (no /proc)
+  std::string libc = {};  ///< the version of its GNU C library, "2.36"; "": unknown, or another one
   friend bool operator==(const HostFacts&, const HostFacts&) = default;
 };
 

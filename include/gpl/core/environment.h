@@ -34,8 +34,36 @@ struct PythonEnvironment {
   /// are not here: they depend on the devices beside it.
   std::map<std::string, FrameworkBuild> frameworks;
   std::vector<std::string> problems;
+  /// Stands for its Python's minor version, and all its distributions with their versions: two of
+  /// which it is equal are the same, wherever they lie.
+  std::string packages = {};
   friend bool operator==(const PythonEnvironment&, const PythonEnvironment&) = default;
 };
+
+/// "3.11" of "3.11.2".
+std::string minor_of(std::string_view python_version);
+
+/// The environment that belongs to a job: the one that was active where it was submitted.
+struct JobPython {
+  PythonEnvironment environment;  ///< as it is there
+  std::string peer;          ///< PeerView::id of one that was seen to have it in that very folder
+  bool has_sources = false;  ///< editable installs: no other folder is the same
+  bool travels = false;      ///< it is one of the job's trees. What follows is known only then
+  bool has_interpreter = false;  ///< in that tree
+  std::string arch;              ///< that it is built for; "": any
+  std::string libc;              ///< the oldest GNU C library that does; "": any
+  std::string libc_for;          ///< the package that says so
+  friend bool operator==(const JobPython&, const JobPython&) = default;
+};
+
+/// Of a machine's environments the one that is the job's; null: none.
+const PythonEnvironment* same_as(const JobPython& python,
+                                 const std::vector<PythonEnvironment>& environments);
+/// The one whose interpreter runs the job's when that has travelled; null: none can.
+const PythonEnvironment* interpreter_for(const JobPython& python,
+                                         const std::vector<PythonEnvironment>& environments);
+/// Whether it is there to compute on GPUs, and some builds of it cannot: torch is, numpy is not.
+bool computes_on_devices(std::string_view framework);
 
 /// "torch.cuda" and the like that `environment` offers beside these devices: the build can drive
 /// that kind, and a usable device of the kind is there. By name, the version of the build.

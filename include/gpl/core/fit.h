@@ -39,8 +39,12 @@ enum class ReasonCode {
   environment_without_python,
   framework_missing,
   framework_version,
-  framework_backend,  ///< the build cannot drive that kind of device
-  framework_device,   ///< no device of that kind is usable
+  framework_backend,   ///< the build cannot drive that kind of device
+  framework_device,    ///< no device of that kind is usable
+  environment_stayed,  ///< the job's own is not here, and was not taken along
+  environment_architecture,
+  environment_libc,
+  environment_interpreter,  ///< no Python of its minor version
 };
 inline std::string_view name_of(ReasonCode code) { return enumerator_name(code); }
 
@@ -99,6 +103,13 @@ struct Fit {
 /// index. What is not known counts as least, since it serves the fewest jobs. Without a kind asked
 /// for: the one that a framework must drive, else the first of cuda, rocm, mps, xpu that does.
 Fit judge(const Requirement& requirement, const PeerView& peer, Instant now);
+
+/// Whether the job's own Python is there without travelling.
+bool has_python(const PeerView& peer, const JobPython& python);
+/// Whether nothing of one of the requirement's data sets has to travel there.
+bool has_data(const PeerView& peer, const Requirement& requirement, const DataSet& set);
+/// Of all of them that it has not.
+std::uint64_t lacking_bytes(const PeerView& peer, const Requirement& requirement);
 
 /// Glob without case over a device's name: `*` and `?`.
 bool matches_model(std::string_view glob, std::string_view name);

@@ -93,9 +93,6 @@ struct Submitter {
   friend auto operator<=>(const Submitter&, const Submitter&) = default;
 };
 
-/// BLAKE2b-256 of content; empty: none.
-using ContentId = std::string;
-
 /// A job as the cluster knows it, from its submit on. Never changed afterwards.
 struct JobDescription {
   JobSpec spec;
@@ -114,6 +111,11 @@ struct JobDescription {
   bool allow_pending = false;  ///< not refused although no known peer could run it
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
+
+/// All that it carries, each once: its own tree, and those of its data sets.
+std::vector<ContentId> trees_of(const JobDescription& job);
+/// "": it has no Python that travels.
+ContentId python_tree_of(const JobDescription& job);
 
 /// "0-99999%64": the tasks, and how many at a time; "%64" and "0-99" name one of the two.
 struct ArrayText {

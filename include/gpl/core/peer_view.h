@@ -67,6 +67,7 @@ struct PeerView {
   std::string closed;                        ///< why it takes no new work; "": it does
   std::optional<Instant> reported_at;        ///< nothing: it has not reported yet
   std::optional<Instant> unreachable_since;  ///< nothing: it answers
+  std::vector<ContentId> data = {};
 };
 
 /// Whether `--on` with this word means the peer: by its name, which several may have, or its id.
@@ -85,6 +86,7 @@ struct PeerOffer {
   std::uint32_t feature_level = 1;  ///< the newest that its gpl knows
   std::string
       closed;  ///< why it takes no new work: "draining", "lends from 20:00 to 08:00"; "": it does
+  std::vector<ContentId> data = {};  ///< the data sets that it has, those used last
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 
@@ -98,6 +100,7 @@ inline PeerView view_of(const PeerOffer& offer) {
   view.problems = offer.problems;
   view.labels = offer.labels;
   view.closed = offer.closed;
+  view.data = offer.data;
   return view;
 }
 

@@ -6,7 +6,9 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/boxed.h"
 #include "gpl/core/device.h"
+#include "gpl/core/environment.h"
 #include "gpl/core/result.h"
 #include "gpl/core/version.h"
 
@@ -37,6 +39,24 @@ struct Label {
   friend bool operator==(const Label&, const Label&) = default;
 };
 
+/// BLAKE2b-256 of content; empty: none.
+using ContentId = std::string;
+
+/// Files that a person knows by a name, and that are worth having where a job runs.
+struct DataSet {
+  enum class Kind : std::uint8_t {
+    folder = 0,  ///< the job's tree
+    data = 1,    ///< a part of that: --data
+    python = 2,  ///< JobPython
+  };
+  Kind kind = Kind::data;
+  std::string name;  ///< its path where it came from
+  ContentId tree;
+  std::uint64_t size_bytes = 0;  ///< of a folder: without the data in it
+  friend bool operator==(const DataSet&, const DataSet&) = default;
+};
+inline constexpr std::size_t most_data_sets = 32;  ///< of a job, and of a peer's offer
+
 /// What a job asks of the peer that runs it.
 struct Requirement {
   int gpus = 0;                                   ///< all of one kind
@@ -51,6 +71,9 @@ struct Requirement {
   std::string environment;                ///< by name or root; "": any
   std::string on;                         ///< the peer's name; "": any
   std::vector<Label> labels;
+  /// All of `frameworks` is asked of this one, and no other is taken.
+  Boxed<JobPython> python = {};
+  std::vector<DataSet> data = {};  ///< peers that have more of it come first
 
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }
   friend bool operator==(const Requirement&, const Requirement&) = default;

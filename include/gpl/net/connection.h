@@ -77,6 +77,8 @@ class Connection {
   std::size_t queued_bytes() const;
   /// Whether `send` still has a sense: not closed or closing, and the peer still reads.
   bool open() const;
+  /// Its other end is neither at a Unix socket nor at a loopback address.
+  bool crosses_network() const;
 
   /// Frames stay with the system, and the peer is held back by that. Within `frame` the current
   /// frame is the last. That the peer is gone may not be seen meanwhile.

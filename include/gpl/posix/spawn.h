@@ -27,7 +27,11 @@ struct Command {
   std::vector<std::string> argv;         ///< at least one word
   std::vector<std::string> environment;  ///< "NAME=VALUE"
   std::string working_folder;            ///< absolute
+  pid_t view = 0;  ///< a process whose mounts it has, and its user namespace; 0: the caller's
 };
+
+/// The path by which the caller reaches what is at `path` for a process with that view.
+std::string seen_in(pid_t view, const std::string& path);
 
 /// The value of `name` in "NAME=VALUE" entries, as getenv(3): the first.
 std::optional<std::string_view> value_in(const std::vector<std::string>& environment,

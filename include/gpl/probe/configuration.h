@@ -45,6 +45,7 @@ struct Configuration {
   std::vector<std::string> environments;
   Lending lending;
   Meeting meeting;
+  bool overlay = true;  ///< private copies of large trees may be overlays
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 

@@ -81,4 +81,7 @@ std::optional<std::uint64_t> parse_meminfo(std::string_view text);
 /// How many processors' time `cpu.max` allows, rounded up: "150000 100000" is 2. Nothing: no limit.
 std::optional<int> parse_cpu_quota(std::string_view text);
 
+/// HostFacts::arch.
+std::string architecture();
+
 }  // namespace gpl::probe

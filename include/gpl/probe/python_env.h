@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include <cstdint>
+#include <optional>
 #include "gpl/core/device.h"
 #include "gpl/core/environment.h"
 
@@ -41,5 +43,33 @@ struct FoundEnvironments {
 /// place resolved), /usr/bin/python3, conda's and pyenv's. What was asked for and is not there is a
 /// problem; the problems of one environment are in it, and hide no other.
 FoundEnvironments find_environments(const EnvironmentSearch& search);
+
+/// One environment, with what it takes to carry it elsewhere.
+struct LocalPython {
+  enum class Kind { venv, conda, installation };
+  Kind kind = Kind::venv;
+  PythonEnvironment environment;
+  std::vector<std::string> sites;  ///< its folders of packages
+  std::vector<std::string>
+      sources;  ///< outside of these: of editable installs, and what .pth files add
+  std::string
+      interpreter;  ///< the installation of a venv's, if it runs wherever it lies (uv's builds)
+};
+/// The one at `path`, a folder or an interpreter. Nothing where there is none that can run.
+std::optional<LocalPython> read_python(const std::string& path, const EnvironmentSearch& search);
+/// The one that a person means who types `python` or `uv run` here: $VIRTUAL_ENV, $CONDA_PREFIX,
+/// the project's .venv (before conda's base), python3 on PATH if it is a venv's or pyenv's. Nothing
+/// where that is the machine's own.
+std::optional<LocalPython> active_python(const EnvironmentSearch& search);
+/// The .venv of this folder, or of the project (pyproject.toml) that it lies in; "": none.
+std::string project_venv(const EnvironmentSearch& search);
+/// Notes in `python` what a machine must be for it to travel there, by the tags of its wheels (PEP
+/// 425, PEP 600).
+void read_needs(const LocalPython& local, JobPython& python);
+/// Is another one once packages have been installed in one of them, or removed. A look at a folder
+/// each.
+std::int64_t stamp_of(const std::vector<PythonEnvironment>& environments);
+/// HostFacts::libc. Asks getconf(1), since this program has a C library of its own.
+std::string libc_version();
 
 }  // namespace gpl::probe

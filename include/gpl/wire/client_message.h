@@ -37,9 +37,8 @@ struct AskChunks {
 };
 /// Not answered: one that is refused (it is not what it says) ends the intake, and CommitTree is
 /// refused for its reason.
-struct PutChunk {
-  ContentId id;
-  std::string data;
+struct PutChunks {
+  std::string bundle;  ///< artifact::Bundle
 };
 /// A piece of the tree's manifest; not answered.
 struct PutManifest {
@@ -213,9 +212,17 @@ struct FetchManifest {
   ContentId tree;
   std::uint64_t offset = 0;
 };
-/// Answered with ChunkIs, or Refused.
-struct FetchChunk {
-  ContentId id;
+/// How far a tree has come on its way to a peer.
+struct Transfer {
+  ContentId tree;
+  std::string peer;
+  std::uint64_t here_bytes = 0;
+  std::uint64_t all_bytes = 0;  ///< that it lacked
+};
+/// As many as are one bundle. Answered with ChunksAre, or Refused.
+struct FetchChunks {
+  std::vector<ContentId> chunks;
+  Transfer transfer = {};  ///< the asker's
 };
 /// Answered with JobNotes.
 struct AskJobNotes {
@@ -232,7 +239,7 @@ struct ForgetPeer {
 struct KeepCopy {
   RequestId request;
   PeerId home;
-  ContentId tree;  ///< "": none
+  std::vector<ContentId> trees;
   std::vector<Secret> secrets;
 };
 /// The peer that is asked takes the cluster over, whose other voters are gone for good. Answered
@@ -243,13 +250,39 @@ struct AskSecrets {
   RequestId request;
 };
 
+/// Answered with TreeKept if it is kept for a job already; else with Done.
+struct AskTree {
+  ContentId tree;
+};
+/// For peers. Answered with PartsAre.
+struct AskParts {
+  ContentId tree;
+};
+/// Who fetches these trees from the asked peer just now. Answered with Transfers.
+struct AskTransfers {
+  std::vector<ContentId> trees;
+};
+/// Of all peers that can be reached. Answered with DataSets: those that were meant.
+struct AskData {
+  enum class Action : std::uint8_t { list = 0, remove = 1, pin = 2, unpin = 3 };
+  Action action = Action::list;
+  ContentId tree;  ///< but for a list
+};
+/// Whether there is a Python environment in that folder. Answered with EnvironmentFound.
+struct FindEnvironment {
+  std::string folder;
+  /// With these packages, on the asked peer. "": with any, on every peer, which offers it from now
+  /// on.
+  std::string packages;
+};
+
 struct Questions
-    : Alternatives<Hello, AskChunks, PutChunk, PutManifest, CommitTree, SubmitJob, Follow, Taken,
+    : Alternatives<Hello, AskChunks, PutChunks, PutManifest, CommitTree, SubmitJob, Follow, Taken,
                    WaitFor, ListJobs, AskCluster, AskExplanation, CancelJob, HoldJob, ReleaseJob,
                    RerunJob, SignalTask, SendInput, ExecInTask, SignalExec, AskResults, FetchFile,
                    ForgetFiles, DrainPeer, ResumePeer, LeaveCluster, AskHealth, FollowAttempt,
-                   FetchManifest, FetchChunk, AskJobNotes, ForgetPeer, KeepCopy, AskSecrets,
-                   RecoverCluster> {};
+                   FetchManifest, FetchChunks, AskJobNotes, ForgetPeer, KeepCopy, AskSecrets,
+                   RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -388,8 +421,8 @@ struct TreePiece {
   std::string data;
   bool last = false;
 };
-struct ChunkIs {
-  std::string data;
+struct ChunksAre {
+  std::string bundle;  ///< artifact::Bundle
 };
 /// What the asked peer knows of a job and the cluster's state does not say.
 struct JobNotes {
@@ -413,10 +446,36 @@ struct SecretsAre {
   std::vector<Secret> secrets;
 };
 
-struct Answers : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output,
-                              TaskEnded, JobEnded, JobList, ClusterStatus, Explained, InputTaken,
-                              ExecEnded, Results, FilePiece, Health, AttemptOver, TreePiece,
-                              ChunkIs, JobNotes, Again, SecretsAre> {};
+/// The parts of a tree are its chunks, each once and in order, cut into bundles that are as full as
+/// can be.
+struct PartsAre {
+  bool whole = false;
+  std::string
+      parts;  ///< of one that is on its way there, a byte each: '-' not, '>' coming, '+' there
+};
+struct Transfers {
+  std::vector<Transfer> transfers;
+};
+struct HeldData {
+  DataSet set;
+  std::string peer;
+  Instant used_at;
+  bool pinned = false;
+};
+struct DataSets {
+  std::vector<HeldData> held;
+  std::vector<std::string> problems;  ///< for a person: what was not done, and why
+};
+struct EnvironmentFound {
+  std::string peer;        ///< the id of one that has it; "": none
+  bool is_askers = false;  ///< machine
+};
+
+struct Answers
+    : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output, TaskEnded,
+                   JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
+                   FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
+                   SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

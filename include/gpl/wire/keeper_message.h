@@ -43,7 +43,8 @@ namespace to_keeper {
 struct Start {
   AttemptOrder order;
   std::vector<Secret> secrets;
-  bool followed = false;  ///< as in Follow, from the start
+  bool followed = false;    ///< as in Follow, from the start
+  std::string remark = {};  ///< for its submitter: what its stderr begins with
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.
@@ -51,6 +52,8 @@ struct Staged {
   Fence attempt;
   std::string why_not;
   bool can_be_shared = false;  ///< with attempts that come later: they are few and small
+  std::string lower =
+      {};  ///< instead: a folder with them that is not to be written to, for an overlay
   friend bool operator==(const Staged&, const Staged&) = default;
 };
 /// An attempt that has ended: what it made was taken out of `work`, and the rest is as it was.
@@ -186,6 +189,7 @@ struct Running {
 struct NeedsFiles {
   Fence attempt;
   JobId job;
+  bool can_overlay = false;  ///< as far as is known
   friend bool operator==(const NeedsFiles&, const NeedsFiles&) = default;
 };
 struct ExecGrew {

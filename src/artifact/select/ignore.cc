@@ -206,7 +206,7 @@ bool Glob::matches_between(std::string_view text, std::size_t first, std::size_t
 IgnoreList IgnoreList::parse(std::string_view text) {
   IgnoreList list;
   if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
-  while (!text.empty()) {
+  for (std::size_t number = 1; !text.empty(); ++number) {
     const std::size_t end = std::min(text.find('\n'), text.size());
     std::string_view line = text.substr(0, end);
     text.remove_prefix(std::min(end + 1, text.size()));
@@ -214,6 +214,7 @@ IgnoreList IgnoreList::parse(std::string_view text) {
     if (line.back() == '\r') line.remove_suffix(1);
     // git's lines are C strings.
     list.rules_.push_back(read_rule(without_trailing_blanks(line.substr(0, line.find('\0')))));
+    list.rules_.back().line = number;
   }
   return list;
 }
@@ -231,15 +232,26 @@ IgnoreList::Rule IgnoreList::read_rule(std::string_view line) {
           Glob(line.substr(literal))};
 }
 
-std::optional<IgnoreVerdict> IgnoreList::verdict(std::string_view path, bool is_folder) const {
+const IgnoreList::Rule* IgnoreList::rule_for(std::string_view path, bool is_folder) const {
   const std::string_view name = path.substr(path.rfind('/') + 1);
   for (auto rule = rules_.rbegin(); rule != rules_.rend(); ++rule) {
     if (rule->folders_only && !is_folder) continue;
     const std::string_view text = rule->by_name ? name : path;
     if (text.starts_with(rule->literal) && rule->glob.matches(text.substr(rule->literal.size())))
-      return rule->negated ? IgnoreVerdict::include : IgnoreVerdict::exclude;
+      return &*rule;
   }
-  return std::nullopt;
+  return nullptr;
+}
+
+std::optional<IgnoreVerdict> IgnoreList::verdict(std::string_view path, bool is_folder) const {
+  const Rule* rule = rule_for(path, is_folder);
+  if (rule == nullptr) return std::nullopt;
+  return rule->negated ? IgnoreVerdict::include : IgnoreVerdict::exclude;
+}
+
+std::size_t IgnoreList::line_of(std::string_view path, bool is_folder) const {
+  const Rule* rule = rule_for(path, is_folder);
+  return rule != nullptr ? rule->line : 0;
 }
 
 std::optional<IgnoreVerdict> IgnoreStack::verdict(std::string_view path, bool is_folder) const {
@@ -247,6 +259,15 @@ std::optional<IgnoreVerdict> IgnoreStack::verdict(std::string_view path, bool is
     if (const auto verdict = level->list->verdict(path.substr(level->base), is_folder))
       return verdict;
   return std::nullopt;
+}
+
+std::string IgnoreStack::origin(std::string_view path, bool is_folder,
+                                std::string_view name) const {
+  for (auto level = levels_.rbegin(); level != levels_.rend(); ++level)
+    if (const std::size_t line = level->list->line_of(path.substr(level->base), is_folder))
+      return std::string(path.substr(0, level->base)).append(name) + " line " +
+             std::to_string(line);
+  return "";
 }
 
 }  // namespace gpl::artifact

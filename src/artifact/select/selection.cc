@@ -132,12 +132,19 @@ Status within_limits(const std::string& root, const std::vector<Entry>& entries,
 /// Orders by path; of one path that two walks found, that which brings content from elsewhere
 /// stays.
 void order(std::vector<Entry>& entries) {
-  std::sort(entries.begin(), entries.end(), [](const Entry& a, const Entry& b) {
-    if (const int by_path = a.path.compare(b.path); by_path != 0) return by_path < 0;
-    return a.source > b.source;
+  // An entry takes long to move.
+  std::vector<Entry*> places;
+  places.reserve(entries.size());
+  for (Entry& entry : entries) places.push_back(&entry);
+  std::sort(places.begin(), places.end(), [](const Entry* a, const Entry* b) {
+    if (const int by_path = a->path.compare(b->path); by_path != 0) return by_path < 0;
+    return a->source > b->source;
   });
-  const auto same_path = [](const Entry& a, const Entry& b) { return a.path == b.path; };
-  entries.erase(std::unique(entries.begin(), entries.end(), same_path), entries.end());
+  std::vector<Entry> ordered;
+  ordered.reserve(entries.size());
+  for (Entry* entry : places)
+    if (ordered.empty() || ordered.back().path != entry->path) ordered.push_back(std::move(*entry));
+  entries = std::move(ordered);
 }
 
 void order(std::vector<Note>& notes) {
@@ -292,7 +299,7 @@ Result<Selection> select(const std::string& root, const SelectionOptions& option
   auto real = real_root(root);
   if (!real) return real.error();
   std::vector<AlwaysTarget> targets;
-  std::set<std::string> always;
+  std::set<std::string> always(options.never.begin(), options.never.end());
   bool whole_root = false;
   for (const std::string& path : options.always) {
     auto resolved = resolve_always(real.value(), path);
@@ -318,6 +325,9 @@ Result<Selection> select(const std::string& root, const SelectionOptions& option
   note_links(real.value(), walk);
   order(walk.notes);
   Selection selection{std::move(walk.entries), std::move(walk.notes)};
+  selection.ignored = std::move(walk.left_out);
+  std::sort(selection.ignored.begin(), selection.ignored.end(),
+            [](const Ignored& a, const Ignored& b) { return a.path < b.path; });
   count(selection.entries, selection.files, selection.bytes);
   return selection;
 }

@@ -199,7 +199,11 @@ Status Walk::child(const Folder& parent, const posix::FolderName& name, const Ru
   if (!rules.all) {
     if (elsewhere_.contains(path)) return success();
     const auto own = rules.gplignores.verdict(path_, is_folder);
-    if (own == IgnoreVerdict::exclude) return success();
+    if (own == IgnoreVerdict::exclude) {
+      left_out.push_back(
+          {path, is_folder, rules.gplignores.origin(path_, is_folder, ".gplignore")});
+      return success();
+    }
     brought_back = brought_back || own == IgnoreVerdict::include;
     ignored = ignored || (own != IgnoreVerdict::include &&
                           rules.gitignores.verdict(path_, is_folder) == IgnoreVerdict::exclude);
@@ -207,7 +211,12 @@ Status Walk::child(const Folder& parent, const posix::FolderName& name, const Ru
     // core.excludesFile. It lists files and links; of folders it will tell what is in them.
     const bool is_listable = type == DT_REG || type == DT_LNK;
     const bool has_to_be_listed = ignored || (rules.git != nullptr && is_listable && !brought_back);
-    if (has_to_be_listed && !is_listed(path, is_folder, rules)) return success();
+    if (has_to_be_listed && !is_listed(path, is_folder, rules)) {
+      const std::string rule = rules.gitignores.origin(path_, is_folder, ".gitignore");
+      left_out.push_back({path, is_folder,
+                          ignored && !rule.empty() ? rule : "git (git check-ignore -v tells why)"});
+      return success();
+    }
   }
   const std::string source = rules.source.empty() ? "" : below(rules.source, name.name);
   if (!is_folder) {

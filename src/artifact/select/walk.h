@@ -46,6 +46,7 @@ class Walk {
 
   std::vector<Entry> entries;
   std::vector<Note> notes;
+  std::vector<Ignored> left_out;
 
  private:
   /// What holds in the folder where the walk stands.

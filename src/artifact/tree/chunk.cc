@@ -7,6 +7,11 @@
 #include <cassert>
 #include <memory>
 #include <utility>
+#include "gpl/core/bytes.h"
+
+#define XXH_INLINE_ALL
+#include <malloc.h>
+#include <xxhash.h>
 
 namespace gpl::artifact {
 namespace {
@@ -17,6 +22,15 @@ void choose_implementation() {
   assert(ready >= 0);
 }
 
+// Buffers of some MiB come and go from now on: to have their pages from the kernel each time takes
+// as long as to hash them.
+void keep_large_buffers() {
+  constexpr int chunk = chunk_size_bytes;
+  static const bool kept =
+      ::mallopt(M_MMAP_THRESHOLD, 4 * chunk) != 0 && ::mallopt(M_TRIM_THRESHOLD, 16 * chunk) != 0;
+  static_cast<void>(kept);
+}
+
 const unsigned char* as_bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
@@ -25,6 +39,7 @@ constexpr int level = 1;  // a submit waits for it
 constexpr std::size_t block_bytes = 4096;
 constexpr std::size_t sample_bytes = 16 << 10;
 constexpr std::size_t samples = 4;
+constexpr std::size_t bundled_head_bytes = Digest::size_bytes + sizeof(std::uint32_t);
 
 bool pays(std::size_t before, std::size_t after) {
   return after + before / 10 <= before && after + block_bytes <= before;
@@ -72,8 +87,11 @@ Digest digest_of(std::string_view bytes) {
   return *Digest::from_bytes({reinterpret_cast<const char*>(out.data()), out.size()});
 }
 
+std::uint64_t quick_sum(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+
 Chunk Chunk::of(std::string bytes) {
   assert(!bytes.empty() && bytes.size() <= chunk_size_bytes);
+  if (bytes.size() == chunk_size_bytes) keep_large_buffers();
   const Digest id = digest_of(bytes);
   return {id, std::move(bytes)};
 }
@@ -129,6 +147,50 @@ Result<std::string> decompress(std::string_view frame, std::size_t max_bytes) {
   if (ZSTD_isError(got) || got != bytes.size())
     return Error{Code::invalid, "cannot be decompressed"};
   return bytes;
+}
+
+void Bundle::add(const Chunk& chunk) {
+  assert(has_room_for(chunk));
+  bytes_ += chunk.id().bytes();
+  append_big_endian(bytes_, static_cast<std::uint32_t>(chunk.bytes().size()));
+  bytes_ += chunk.bytes();
+  ++chunks_;
+  content_bytes_ += chunk.bytes().size();
+}
+
+std::string Bundle::close(bool over_network) {
+  if (content_bytes_ > chunk_size_bytes / 2) keep_large_buffers();
+  std::string bytes = std::exchange(*this, Bundle()).bytes_;
+  if (over_network)
+    if (const auto frame = compress_if_it_pays(std::string_view(bytes).substr(1)))
+      return '\1' + *frame;
+  return bytes;
+}
+
+Result<std::vector<Chunk>> Bundle::open(std::string_view bytes) {
+  const Error damaged{Code::invalid, "what was sent as content is no bundle of chunks"};
+  if (bytes.size() > chunk_size_bytes / 4) keep_large_buffers();
+  const bool is_compressed = bytes.starts_with('\1');
+  if (!is_compressed && !bytes.starts_with('\0')) return damaged;
+  bytes.remove_prefix(1);
+  Result<std::string> plain = std::string();
+  if (is_compressed) {
+    plain = decompress(bytes, chunk_size_bytes + most_chunks * bundled_head_bytes);
+    if (!plain.ok()) return damaged;
+    bytes = plain.value();
+  }
+  std::vector<Chunk> chunks;
+  while (!bytes.empty()) {
+    if (bytes.size() < bundled_head_bytes || chunks.size() == most_chunks) return damaged;
+    const std::size_t size = read_big_endian<std::uint32_t>(bytes, Digest::size_bytes);
+    if (size > bytes.size() - bundled_head_bytes) return damaged;
+    Result<Chunk> chunk = Chunk::verified(*Digest::from_bytes(bytes.substr(0, Digest::size_bytes)),
+                                          std::string(bytes.substr(bundled_head_bytes, size)));
+    if (!chunk.ok()) return std::move(chunk).error();
+    chunks.push_back(std::move(chunk).value());
+    bytes.remove_prefix(bundled_head_bytes + size);
+  }
+  return chunks;
 }
 
 }  // namespace gpl::artifact

@@ -10,6 +10,7 @@
 #include <limits>
 #include <utility>
 
+#include "artifact/tree/chunk_index.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -77,13 +78,18 @@ bool is_worth_a_touch(const struct stat& status) {
   return posix::to_ns(status.st_mtim) + touch_after_ns < now_ns;
 }
 
-bool has_object(const StoreFolders& folders, const std::string& name) {
+bool has_object(const StoreFolders& folders, const std::string& name, bool is_use = true) {
   struct stat status;
   if (::fstatat(folders.objects.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0)
     return false;
-  if (is_worth_a_touch(status))
+  if (is_use && is_worth_a_touch(status))
     (void)::utimensat(folders.objects.get(), name.c_str(), nullptr, AT_SYMLINK_NOFOLLOW);
   return true;
+}
+
+std::string object_of(const StoreFolders& folders, const Digest& chunk) {
+  const std::optional<ChunkIndex::Place> place = folders.index->find(chunk);
+  return place ? *place->object : raw_chunk_name(chunk);
 }
 
 struct OpenObject {
@@ -141,20 +147,21 @@ Error object_failure(const StoreFolders& folders, const OpenObject& object, Erro
                              "/damaged and counts as missing; check the disk"};
 }
 
-Result<StoredChunk> load_chunk_file(const StoreFolders& folders, const Digest& id,
-                                    bool compressed) {
-  Result<OpenObject> object =
-      open_object(folders, compressed ? compressed_chunk_name(id) : raw_chunk_name(id));
-  if (!object.ok()) return std::move(object).error();
-  Result<std::string> bytes = read_file(object.value(), chunk_size_bytes);
-  if (bytes.ok() && compressed) bytes = decompress(bytes.value(), chunk_size_bytes);
-  if (!bytes.ok())
-    return object_failure(folders, object.value(), std::move(bytes).error(), nullptr);
-  Result<Chunk> chunk = Chunk::verified(id, std::move(bytes).value());
-  if (!chunk.ok())
-    return object_failure(folders, object.value(), std::move(chunk).error(), nullptr);
-  posix::Fd raw = compressed ? posix::Fd() : std::move(object.value().file);
-  return StoredChunk{std::move(chunk).value(), std::move(raw)};
+/// Code::invalid for what is damage.
+Result<Chunk> read_chunk(const OpenObject& object, const Digest& id,
+                         const std::optional<ChunkIndex::Place>& place) {
+  if (place && is_pack_name(object.name)) {
+    std::string bytes(place->size_bytes, '\0');
+    if (::pread(object.file.get(), bytes.data(), bytes.size(), place->offset) < 0 && errno != EIO)
+      return posix::io_error("cannot read " + object.name);
+    if (quick_sum(bytes) == place->sum) return Chunk::verified_before(id, std::move(bytes));
+    return Error{Code::invalid, "its content is not what its list says"};
+  }
+  Result<std::string> bytes = read_file(object, chunk_size_bytes);
+  if (!bytes.ok()) return std::move(bytes).error();
+  if (place && quick_sum(bytes.value()) == place->sum)
+    return Chunk::verified_before(id, std::move(bytes).value());
+  return Chunk::verified(id, std::move(bytes).value());
 }
 
 /// Whether a load failed because the object is not there, or no longer.
@@ -170,12 +177,14 @@ std::uint64_t bytes_on_disk(const struct stat& status) {
 // Read and check an object, and note its use for collection. Code::not_found: it is not there.
 // Code::invalid: it is damaged, and has been moved aside. Code::io.
 Result<StoredChunk> load_chunk(const StoreFolders& folders, const Digest& id) {
-  Result<StoredChunk> raw = load_chunk_file(folders, id, false);
-  if (raw.ok() || !is_absence(raw.error())) return raw;
-  Result<StoredChunk> compressed = load_chunk_file(folders, id, true);
-  // Of a damaged one and none, the damaged one is to be told.
-  if (!compressed.ok() && compressed.error().code == Code::not_found) return raw;
-  return compressed;
+  const std::optional<ChunkIndex::Place> place = folders.index->find(id);
+  Result<OpenObject> object = open_object(folders, place ? *place->object : raw_chunk_name(id));
+  if (!object.ok()) return std::move(object).error();
+  Result<Chunk> chunk = read_chunk(object.value(), id, place);
+  if (!chunk.ok())
+    return object_failure(folders, object.value(), std::move(chunk).error(), nullptr);
+  posix::Fd raw = is_pack_name(object.value().name) ? posix::Fd() : std::move(object.value().file);
+  return StoredChunk{std::move(chunk).value(), std::move(raw)};
 }
 
 /// A tree's encoding. `lock`: the caller's exclusive one, or null.
@@ -259,10 +268,12 @@ class Collection {
     for (const Pin& pin : pins.value()) {
       if (last != nullptr && *last == pin.id) continue;
       last = &pin.id;
-      if (Status added = add_pinned(pin.id); !added.ok()) return added;
+      if (Status added = add_content(pin.id, needed_); !added.ok()) return added;
     }
     return success();
   }
+
+  Status add_unwanted(const Digest& tree) { return add_content(tree, unwanted_); }
 
   /// What living intakes need; those of dead processes are removed.
   Status settle_intakes() {
@@ -276,6 +287,7 @@ class Collection {
 
   Status remove(const StoreLimits& limits) {
     std::sort(needed_.begin(), needed_.end());
+    std::sort(unwanted_.begin(), unwanted_.end());
     Result<std::vector<Found>> files = files_in(folders_.objects.get());
     if (!files.ok()) return std::move(files).error();
     std::sort(files.value().begin(), files.value().end(),
@@ -284,10 +296,13 @@ class Collection {
     for (const Found& file : files.value()) kept_bytes += file.bytes;
     for (const Found& file : files.value()) {
       const bool is_over = is_older(file, limits.max_age) || kept_bytes > limits.max_bytes;
-      if (!is_over || is_needed(file.name)) continue;
+      if (!is_over && unwanted_.empty()) continue;
+      const std::optional<std::vector<Digest>> ids = ids_in(file.name);
+      if (!ids || has_any(needed_, *ids) || (!is_over && !has_any(unwanted_, *ids))) continue;
       if (::unlinkat(folders_.objects.get(), file.name.c_str(), 0) != 0 && errno != ENOENT)
         return store_error(folders_, "cannot be collected", errno);
       kept_bytes -= file.bytes;
+      folders_.index->forget();
     }
     return success();
   }
@@ -302,8 +317,8 @@ class Collection {
   }
 
  private:
-  Status add_pinned(const Digest& id) {
-    needed_.push_back(id);
+  Status add_content(const Digest& id, std::vector<Digest>& to) {
+    to.push_back(id);
     Result<std::string> bytes = load_tree(folders_, id, &lock_);
     // A damaged manifest cannot tell its chunks: the tree is lost here, for others to bring back.
     if (!bytes.ok() && is_absence(bytes.error())) return success();
@@ -311,7 +326,7 @@ class Collection {
     Result<Manifest> manifest = decode_manifest(bytes.value());
     if (!manifest.ok()) return std::move(manifest).error();
     for (const TreeEntry& entry : manifest.value().entries)
-      needed_.insert(needed_.end(), entry.chunks.begin(), entry.chunks.end());
+      to.insert(to.end(), entry.chunks.begin(), entry.chunks.end());
     return success();
   }
 
@@ -332,10 +347,22 @@ class Collection {
     return success();
   }
 
-  bool is_needed(const std::string& name) const {
+  /// Nothing of what is none of ours, or cannot be read now: it is left alone.
+  std::optional<std::vector<Digest>> ids_in(const std::string& name) const {
     const std::optional<Digest> id = object_id(name);
-    // What is none of ours is left alone.
-    return !id || std::binary_search(needed_.begin(), needed_.end(), *id);
+    if (!id) return std::nullopt;
+    if (!is_pack_name(name)) return std::vector{*id};
+    const Result<std::vector<ChunkRow>> rows = read_pack_list(folders_.objects.get(), name);
+    if (!rows.ok()) return std::nullopt;
+    std::vector<Digest> ids;
+    for (const ChunkRow& row : rows.value()) ids.push_back(row.id);
+    return ids;
+  }
+
+  static bool has_any(const std::vector<Digest>& sorted, const std::vector<Digest>& ids) {
+    return std::any_of(ids.begin(), ids.end(), [&](const Digest& id) {
+      return std::binary_search(sorted.begin(), sorted.end(), id);
+    });
   }
 
   bool is_older(const Found& file, Duration age) const {
@@ -346,6 +373,7 @@ class Collection {
   const StoreLock& lock_;
   Instant now_;
   std::vector<Digest> needed_;
+  std::vector<Digest> unwanted_;
 };
 
 }  // namespace
@@ -366,6 +394,7 @@ Result<std::unique_ptr<StoreFolders>> StoreFolders::open(const std::string& path
                                         "the folder away"};
   Status opened = is_new ? make_store_folders(*folders) : open_all(*folders);
   if (!opened.ok()) return std::move(opened).error();
+  folders->index = std::make_shared<ChunkIndex>(folders->objects.get());
   return Result<std::unique_ptr<StoreFolders>>(std::move(folders));
 }
 
@@ -411,11 +440,13 @@ Result<ChunkStore> ChunkStore::open(const std::string& folder) {
 
 Result<StoredChunk> ChunkStore::chunk(const Digest& id) const {
   Result<StoredChunk> chunk = load_chunk(*folders_, id);
+  if (!chunk.ok()) folders_->has_missed = true;
   return chunk.ok() ? std::move(chunk) : as_missing(std::move(chunk).error());
 }
 
 Result<std::string> ChunkStore::encoded_tree(const Digest& id) const {
   Result<std::string> bytes = load_tree(*folders_, id, nullptr);
+  if (!bytes.ok() && bytes.error().code == Code::invalid) folders_->has_missed = true;
   return bytes.ok() ? std::move(bytes) : as_missing(std::move(bytes).error());
 }
 
@@ -430,11 +461,15 @@ Result<bool> ChunkStore::is_whole(const Digest& id) const {
   if (!manifest.ok() && manifest.error().code == Code::not_found) return false;
   if (!manifest.ok()) return std::move(manifest).error();
   for (const TreeEntry& entry : manifest.value().entries) {
-    const auto has = [this](const Digest& chunk) { return has_chunk(*folders_, chunk); };
+    const auto has = [this](const Digest& chunk) {
+      return has_object(*folders_, object_of(*folders_, chunk), false);
+    };
     if (!std::all_of(entry.chunks.begin(), entry.chunks.end(), has)) return false;
   }
   return true;
 }
+
+bool ChunkStore::has(const Digest& id) const { return has_chunk(*folders_, id); }
 
 Result<Intake> ChunkStore::intake() const { return Intake::begin(*folders_); }
 
@@ -459,11 +494,14 @@ Status ChunkStore::unpin(const Pin& pin) const {
 
 Result<std::vector<Pin>> ChunkStore::pins() const { return list_pins(folders_->pins.get()); }
 
-Status ChunkStore::collect(const StoreLimits& limits, Instant now) const {
+Status ChunkStore::collect(const StoreLimits& limits, Instant now,
+                           const std::vector<Digest>& unwanted) const {
   const Result<StoreLock> lock = StoreLock::exclusive(*folders_);
   if (!lock.ok()) return lock.error();
   Collection collection(*folders_, lock.value(), now);
   if (Status added = collection.add_pinned(); !added.ok()) return added;
+  for (const Digest& tree : unwanted)
+    if (Status added = collection.add_unwanted(tree); !added.ok()) return added;
   if (Status settled = collection.settle_intakes(); !settled.ok()) return settled;
   if (Status removed = collection.remove_old_damaged(); !removed.ok()) return removed;
   return collection.remove(limits);
@@ -472,12 +510,12 @@ Status ChunkStore::collect(const StoreLimits& limits, Instant now) const {
 std::optional<Digest> object_id(std::string_view name) {
   constexpr std::size_t digits = 2 * Digest::size_bytes;
   const std::string_view suffix = name.substr(std::min(digits, name.size()));
-  if (!suffix.empty() && suffix != ".z" && suffix != ".t") return std::nullopt;
+  if (!suffix.empty() && suffix != ".p" && suffix != ".t") return std::nullopt;
   return Digest::from_hex(name.substr(0, digits));
 }
 
 bool has_chunk(const StoreFolders& folders, const Digest& id) {
-  return has_object(folders, raw_chunk_name(id)) || has_object(folders, compressed_chunk_name(id));
+  return has_object(folders, object_of(folders, id));
 }
 
 bool has_tree(const StoreFolders& folders, const Digest& id) {

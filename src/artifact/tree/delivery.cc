@@ -58,15 +58,36 @@ posix::Fd open_parent(int root, const std::string& path) {
 
 std::string last_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
+bool has_same_content(int folder, int other_folder, const std::string& path) {
+  constexpr int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+  constexpr std::size_t piece_bytes = std::size_t{1} << 20U;
+  const posix::Fd one(::openat(folder, path.c_str(), flags));
+  const posix::Fd other(::openat(other_folder, path.c_str(), flags));
+  for (;;) {
+    const std::optional<std::string> piece = posix::read_bytes(one.get(), piece_bytes);
+    if (!piece || piece != posix::read_bytes(other.get(), piece_bytes)) return false;
+    if (piece->empty()) return true;
+  }
+}
+
 class Delivery {
  public:
   Delivery(posix::Fd from, posix::Fd to, Handover handover)
       : from_(std::move(from)), to_(std::move(to)), handover_(handover), copy_(nullptr) {}
 
-  Status put(const Entry& entry) {
+  bool would_undo_change(const Entry& entry, Instant since) const {
+    struct stat status;
+    if (::fstatat(to_.get(), entry.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
+        S_ISDIR(status.st_mode))
+      return false;
+    return posix::to_ns(status.st_ctim) / 1'000'000 > since.since_epoch_ms &&
+           !has_same_content(from_.get(), to_.get(), entry.path);
+  }
+
+  Status put(const Entry& entry, const std::string& suffix) {
     const posix::Fd parent = open_parent(to_.get(), entry.path);
     if (!parent.valid()) return refuse_parent();
-    const std::string name = last_name(entry.path);
+    const std::string name = last_name(entry.path) + suffix;
     if (handover_ == Handover::move) {
       if (::renameat(from_.get(), entry.path.c_str(), parent.get(), name.c_str()) == 0) {
         return success();
@@ -138,7 +159,7 @@ class Delivery {
 }  // namespace
 
 Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
-                          const std::string& to, Handover handover) {
+                          const std::string& to, Handover handover, const Sparing& sparing) {
   Result<posix::Fd> source = posix::open_folder(from);
   if (!source.ok()) return std::move(source).error();
   Result<posix::Fd> target = posix::open_folder(to);
@@ -146,9 +167,13 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
   Delivery delivery(std::move(source).value(), std::move(target).value(), handover);
   Delivered delivered;
   for (const Entry& entry : entries) {
-    Status put = delivery.put(entry);
+    const bool spares = !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing.since);
+    Status put = delivery.put(entry, spares ? sparing.suffix : "");
     if (put.ok()) {
       delivered.done.push_back(entry);
+      if (!spares) continue;
+      delivered.done.back().path += sparing.suffix;
+      delivered.spared.emplace_back(entry.path, entry.path + sparing.suffix);
     } else {
       delivered.failed.push_back({entry, put.error().message});
     }

@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "artifact/tree/chunk_index.h"
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -16,11 +17,23 @@
 namespace gpl::artifact {
 namespace {
 
-// Up to this many files are synced one by one; of more, the whole file system at once, which waits
-// for what others have written there, too.
-constexpr std::size_t single_syncs = 8;
-constexpr std::uint64_t commit_after_bytes = std::uint64_t{1} << 30U;
+// So many chunks of a commit have a file each however small they are: what a person has just edited
+// can be collected by itself.
+constexpr std::size_t unpacked_chunks = 3;
+constexpr std::size_t small_bytes = std::size_t{1} << 20U;
+constexpr std::uint64_t full_pack_bytes = std::uint64_t{16} << 20U;
+constexpr std::uint64_t commit_after_bytes = std::uint64_t{64} << 20U;
+constexpr const char* open_pack = "pack";
 constexpr unsigned max_intakes = 10'000;
+
+ChunkRow row_of(const Chunk& chunk) {
+  return {chunk.id(), static_cast<std::uint32_t>(chunk.bytes().size()), quick_sum(chunk.bytes())};
+}
+
+/// The disk works while more comes in, and the sync has little to wait for.
+void begin_writing_out(const posix::Fd& file) {
+  (void)::sync_file_range(file.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
+}
 
 std::string joined_ids(const std::set<Digest>& ids) {
   std::string bytes;
@@ -88,7 +101,7 @@ Result<std::vector<Digest>> Intake::missing(const std::vector<Digest>& ids) {
   std::set<Digest> seen;
   std::vector<Digest> absent;
   for (const Digest& id : ids) {
-    if (!seen.insert(id).second || has_staged_chunk(id)) continue;
+    if (!seen.insert(id).second || staged_chunks_.contains(id)) continue;
     if (!has_chunk(*folders_, id)) absent.push_back(id);
   }
   // Before the lock is gone: a collection that comes next knows them all.
@@ -97,10 +110,12 @@ Result<std::vector<Digest>> Intake::missing(const std::vector<Digest>& ids) {
 }
 
 Status Intake::put(const Chunk& chunk) {
-  if (has_staged_chunk(chunk.id())) return success();
-  const std::optional<std::string> frame = compress_if_it_pays(chunk.bytes());
-  Status put = frame ? stage(compressed_chunk_name(chunk.id()), *frame)
-                     : stage(raw_chunk_name(chunk.id()), chunk.bytes());
+  if (staged_chunks_.contains(chunk.id())) return success();
+  const bool is_packed =
+      chunk.bytes().size() < small_bytes && staged_chunks_.size() >= unpacked_chunks;
+  Status put = is_packed ? put_into_pack(chunk)
+                         : stage(raw_chunk_name(chunk.id()), chunk.bytes(), {row_of(chunk)});
+  if (put.ok()) staged_chunks_.insert(chunk.id());
   if (!put.ok() || staged_bytes_ < commit_after_bytes) return put;
   Result<Committed> committed = commit();
   return committed.ok() ? success() : Status(std::move(committed).error());
@@ -118,23 +133,49 @@ Result<Digest> Intake::put_tree(const Manifest& manifest) {
     if (Status kept = keep(id.bytes()); !kept.ok()) return std::move(kept).error();
     if (has_tree(*folders_, id)) return id;
   }
-  Status put = stage(std::move(name), compress(encoded.value()));
+  Status put = stage(std::move(name), compress(encoded.value()), {});
   if (!put.ok()) return std::move(put).error();
   return id;
 }
 
-bool Intake::has_staged_chunk(const Digest& id) const {
-  return staged_.count(raw_chunk_name(id)) != 0 || staged_.count(compressed_chunk_name(id)) != 0;
+/// A pack that was written in part is of no use: after an error all that was put is dropped.
+Status Intake::put_into_pack(const Chunk& chunk) {
+  if (!pack_.file.valid()) {
+    Result<posix::Fd> made = write_staged(open_pack, "");
+    if (!made.ok()) return std::move(made).error();
+    pack_.file = std::move(made).value();
+  }
+  pack_.rows.push_back(row_of(chunk));
+  pack_bytes_ += chunk.bytes().size();
+  staged_bytes_ += chunk.bytes().size();
+  Status put = posix::write_all(pack_.file.get(), chunk.bytes());
+  if (!put.ok()) put = store_error(*folders_, "cannot take a file's content in", errno);
+  if (put.ok() && pack_bytes_ >= full_pack_bytes) put = close_pack();
+  if (!put.ok()) drop_staged();
+  return put;
 }
 
-Status Intake::stage(std::string name, std::string_view bytes) {
+Status Intake::close_pack() {
+  if (!pack_.file.valid()) return success();
+  const std::string list = encode_pack_list(pack_.rows);
+  std::string name = pack_name(digest_of(list));
+  if (!posix::write_all(pack_.file.get(), list).ok() ||
+      ::renameat(folder_.get(), open_pack, folder_.get(), name.c_str()) != 0)
+    return store_error(*folders_, "cannot take a file's content in", errno);
+  begin_writing_out(pack_.file);
+  staged_.emplace(std::move(name), std::exchange(pack_, {}));
+  pack_bytes_ = 0;
+  return success();
+}
+
+Status Intake::stage(std::string name, std::string_view bytes, std::vector<ChunkRow> rows) {
   Result<posix::Fd> file = write_staged(name, bytes);
   if (!file.ok()) {
     ::unlinkat(folder_.get(), name.c_str(), 0);
     return std::move(file).error();
   }
-  posix::Fd kept = staged_.size() < single_syncs ? std::move(file).value() : posix::Fd();
-  staged_.emplace(std::move(name), std::move(kept));
+  begin_writing_out(file.value());
+  staged_.emplace(std::move(name), Object{std::move(file).value(), std::move(rows)});
   staged_bytes_ += bytes.size();
   return success();
 }
@@ -154,8 +195,9 @@ Status Intake::keep(std::string_view ids) const {
 
 Result<Committed> Intake::commit() {
   Committed committed;
+  const Status closed = close_pack();
   committed.objects = staged_.size();
-  const Result<unsigned> synced = sync_staged();
+  const Result<unsigned> synced = closed.ok() ? sync_staged() : closed.error();
   Status named = synced.ok() ? name_staged() : Status(synced.error());
   if (!named.ok()) {
     drop_staged();
@@ -171,14 +213,8 @@ Result<Committed> Intake::commit() {
 Result<unsigned> Intake::sync_staged() const {
   constexpr const char* what = "cannot bring what it took in to its disk";
   const auto count = static_cast<unsigned>(staged_.size());
-  if (count > single_syncs) {
-    // It tells of every failed write since the folder was opened, others' included. That is to err
-    // on the safe side, once: the next intake opens anew.
-    if (::syncfs(folder_.get()) != 0) return store_error(*folders_, what, errno);
-    return 1U;
-  }
-  for (const auto& [name, file] : staged_) {
-    if (::fdatasync(file.get()) != 0) return store_error(*folders_, what, errno);
+  for (const auto& [name, object] : staged_) {
+    if (::fdatasync(object.file.get()) != 0) return store_error(*folders_, what, errno);
   }
   return count;
 }
@@ -186,13 +222,14 @@ Result<unsigned> Intake::sync_staged() const {
 Status Intake::name_staged() {
   const Result<StoreLock> lock = StoreLock::shared(*folders_);
   if (!lock.ok()) return lock.error();
-  std::set<Digest> ids;
+  std::set<Digest> ids = std::exchange(staged_chunks_, {});
   for (const auto& [name, file] : staged_) ids.insert(*object_id(name));
   if (Status kept = keep(joined_ids(ids)); !kept.ok()) return kept;
   while (!staged_.empty()) {
     const std::string& name = staged_.begin()->first;
     if (::renameat(folder_.get(), name.c_str(), folders_->objects.get(), name.c_str()) != 0)
       return store_error(*folders_, "cannot take anything in", errno);
+    folders_->index->add(name, staged_.begin()->second.rows);
     staged_.erase(staged_.begin());
   }
   staged_bytes_ = 0;
@@ -201,6 +238,10 @@ Status Intake::name_staged() {
 
 void Intake::drop_staged() {
   for (const auto& [name, file] : staged_) ::unlinkat(folder_.get(), name.c_str(), 0);
+  ::unlinkat(folder_.get(), open_pack, 0);
+  pack_ = {};
+  pack_bytes_ = 0;
+  staged_chunks_.clear();
   staged_.clear();
   staged_bytes_ = 0;
 }

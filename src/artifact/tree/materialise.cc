@@ -13,6 +13,13 @@
 #include <utility>
 #include <vector>
 
+#include <atomic>
+#include <chrono>
+#include <future>
+#include <map>
+#include <mutex>
+#include <system_error>
+#include <thread>
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -74,28 +81,74 @@ bool finish_file(int file, mode_t mode, const timespec& mtime) {
 // Last, deepest first: a folder may be read-only, and its time changes with what is put in. A
 // tree's folders have none.
 template <class AnyEntry>
-Status finish_folders(int destination, const std::vector<AnyEntry>& entries, bool with_times) {
+Status finish_folders(int destination, const std::vector<AnyEntry>& entries) {
   for (auto entry = entries.rbegin(); entry != entries.rend(); ++entry) {
     if (entry->type != EntryType::directory) continue;
     const char* path = entry->path.c_str();
     const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(entry->mtime_ns)};
-    if ((with_times && ::utimensat(destination, path, times, AT_SYMLINK_NOFOLLOW) != 0) ||
+    if ((entry->mtime_ns != 0 && ::utimensat(destination, path, times, AT_SYMLINK_NOFOLLOW) != 0) ||
         ::fchmodat(destination, path, entry->mode, 0) != 0)
       return cannot_make(entry->path);
   }
   return success();
 }
 
+/// Makes folders and links, and has `make_files(first, end, stopped)` make the files among those
+/// entries: on several threads where there are many. `interrupted` is asked on this one alone.
+template <class AnyEntry, class MakeFiles>
+Status make_entries(int destination, const std::vector<AnyEntry>& entries,
+                    const std::function<bool()>& interrupted, const MakeFiles& make_files) {
+  constexpr std::size_t entries_a_run = 256;
+  constexpr std::size_t most_threads = 8;
+  std::vector<std::size_t> runs = {
+      0};  // where each begins; neighbours share a folder, and its lock
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    if (entries[i].type != EntryType::file) {
+      if (interrupted && interrupted()) return interruption();
+      if (Status made = make_folder_or_link(destination, entries[i]); !made.ok()) return made;
+    }
+    bytes += entries[i].size_bytes;
+    if (i + 1 < entries.size() && i + 1 - runs.back() < entries_a_run && bytes < step_bytes)
+      continue;
+    runs.push_back(i + 1);
+    bytes = 0;
+  }
+  std::atomic<std::size_t> next = 0;
+  std::atomic<bool> stopped = false;
+  Status first_failure = interruption();
+  const auto work = [&](const std::function<bool()>& stops) {
+    for (std::size_t run = next++; run + 1 < runs.size() && !stopped; run = next++)
+      if (Status made = make_files(runs[run], runs[run + 1], stops);
+          !made.ok() && !stopped.exchange(true))
+        first_failure = std::move(made);
+  };
+  std::vector<std::future<void>> others;
+  try {
+    while (others.size() + 1 < std::min(runs.size() - 1, most_threads) &&
+           others.size() + 1 < std::thread::hardware_concurrency())
+      others.push_back(
+          std::async(std::launch::async, [&] { work([&] { return stopped.load(); }); }));
+  } catch (const std::system_error&) {  // no more threads: those that there are do it
+  }
+  work([&] { return stopped || (interrupted && interrupted()); });
+  for (const std::future<void>& other : others)
+    while (other.wait_for(std::chrono::milliseconds(20)) != std::future_status::ready)
+      if (interrupted && interrupted()) stopped = true;
+  return stopped ? first_failure : success();
+}
+
+/// Of one run of entries, on one thread.
 class Materialisation {
  public:
   Materialisation(int root, int destination, const std::function<bool()>& interrupted)
       : root_(root), destination_(destination), interrupted_(interrupted), copy_(interrupted) {}
 
   Status add(const Entry& entry) {
-    if (interrupted_ && interrupted_()) return interruption();
+    if (interrupted_()) return interruption();
     if (entry.type == EntryType::file) return add_file(entry);
     made_.entries.push_back(entry);
-    return make_folder_or_link(destination_, entry);
+    return success();
   }
 
   Materialised take() { return std::move(made_); }
@@ -137,14 +190,12 @@ class TreeMaking {
   TreeMaking(const ChunkStore& store, int destination, const std::function<bool()>& interrupted)
       : store_(store), destination_(destination), interrupted_(interrupted) {}
 
-  Status add_all(const std::vector<TreeEntry>& entries) {
-    for (const TreeEntry& entry : entries) {
-      if (interrupted_ && interrupted_()) return interruption();
-      Status added = entry.type == EntryType::file ? add_file(entry)
-                                                   : make_folder_or_link(destination_, entry);
-      if (!added.ok()) return added;
-    }
-    return finish_folders(destination_, entries, false);
+  Status add(const TreeEntry& entry, const std::string& twin) {
+    if (interrupted_()) return interruption();
+    if (entry.type != EntryType::file) return success();
+    if (!twin.empty() && ::linkat(AT_FDCWD, twin.c_str(), destination_, entry.path.c_str(), 0) == 0)
+      return success();
+    return add_file(entry);
   }
 
  private:
@@ -310,22 +361,47 @@ Result<Materialised> materialise(const std::string& root, const std::vector<Entr
   if (!from.ok()) return std::move(from).error();
   Result<posix::Fd> to = posix::open_folder(destination);
   if (!to.ok()) return std::move(to).error();
-  Materialisation copy(from.value().get(), to.value().get(), interrupted);
-  for (const Entry& entry : entries) {
-    if (Status added = copy.add(entry); !added.ok()) return std::move(added).error();
-  }
-  if (Status finished = finish_folders(to.value().get(), entries, true); !finished.ok())
+  std::mutex mutex;
+  std::map<std::size_t, Materialised> runs;
+  Status made =
+      make_entries(to.value().get(), entries, interrupted,
+                   [&](std::size_t first, std::size_t end, const std::function<bool()>& stopped) {
+                     Materialisation copy(from.value().get(), to.value().get(), stopped);
+                     for (std::size_t i = first; i < end; ++i)
+                       if (Status added = copy.add(entries[i]); !added.ok()) return added;
+                     const std::lock_guard lock(mutex);
+                     runs.emplace(first, copy.take());
+                     return success();
+                   });
+  if (!made.ok()) return std::move(made).error();
+  if (Status finished = finish_folders(to.value().get(), entries); !finished.ok())
     return std::move(finished).error();
-  return copy.take();
+  Materialised all;
+  for (auto& [first, run] : runs) {
+    std::move(run.entries.begin(), run.entries.end(), std::back_inserter(all.entries));
+    std::move(run.notes.begin(), run.notes.end(), std::back_inserter(all.notes));
+  }
+  return all;
 }
 
 Status materialise_tree(const Manifest& manifest, const ChunkStore& store,
-                        const std::string& destination, const std::function<bool()>& interrupted) {
+                        const std::string& destination, const std::function<bool()>& interrupted,
+                        const std::vector<std::string>& twins) {
   // Also for manifests that were never decoded: no path may lead out of the destination.
   if (Status fine = check_manifest(manifest); !fine.ok()) return fine;
   const Result<posix::Fd> folder = posix::open_folder(destination);
   if (!folder.ok()) return folder.error();
-  Status made = TreeMaking(store, folder.value().get(), interrupted).add_all(manifest.entries);
+  Status made = make_entries(
+      folder.value().get(), manifest.entries, interrupted,
+      [&](std::size_t first, std::size_t end, const std::function<bool()>& stopped) {
+        TreeMaking making(store, folder.value().get(), stopped);
+        for (std::size_t i = first; i < end; ++i)
+          if (Status added = making.add(manifest.entries[i], i < twins.size() ? twins[i] : "");
+              !added.ok())
+            return added;
+        return success();
+      });
+  if (made.ok()) made = finish_folders(folder.value().get(), manifest.entries);
   if (!made.ok()) empty(folder.value().get());
   return made;
 }

@@ -15,8 +15,8 @@
 namespace gpl::artifact {
 namespace {
 
-// "gplstat" u8 version, rows of five numbers and their chunks' ids, and the digest of all that.
-constexpr std::string_view cache_magic("gplstat\1", 8);
+// "gplstat" u8 version, rows of five numbers and their chunks' ids, and the quick_sum of all that.
+constexpr std::string_view cache_magic("gplstat\2", 8);
 constexpr std::size_t state_bytes = 5 * sizeof(std::uint64_t);
 constexpr std::size_t max_cache_bytes = std::size_t{1} << 30U;
 constexpr Duration kept = seconds(std::int64_t{30} * 86'400);
@@ -71,12 +71,14 @@ StatCache StatCache::load(const std::string& folder, const std::string& root) {
 }
 
 bool StatCache::read(std::string_view bytes, std::vector<Row>& rows) {
-  if (bytes.size() < cache_magic.size() + Digest::size_bytes) return false;
-  const std::string_view sum = bytes.substr(bytes.size() - Digest::size_bytes);
+  if (bytes.size() < cache_magic.size() + sizeof(std::uint64_t)) return false;
+  const std::string_view sum = bytes.substr(bytes.size() - sizeof(std::uint64_t));
   bytes.remove_suffix(sum.size());
-  if (bytes.substr(0, cache_magic.size()) != cache_magic || digest_of(bytes).bytes() != sum)
+  if (bytes.substr(0, cache_magic.size()) != cache_magic ||
+      quick_sum(bytes) != read_big_endian<std::uint64_t>(sum, 0))
     return false;
   bytes.remove_prefix(cache_magic.size());
+  rows.reserve(bytes.size() / (state_bytes + Digest::size_bytes));
   while (!bytes.empty()) {
     if (bytes.size() < state_bytes) return false;
     Row row{read_state(bytes), {}, false};
@@ -116,7 +118,7 @@ Status StatCache::save(Instant now) const {
   Result<posix::Fd> folder = posix::open_folder(folder_);
   if (!folder.ok()) return std::move(folder).error();
   if (loaded_.empty()) remove_old(folder.value().get(), now);
-  // Two that save at once may garble it: then it does not have its digest, and is none.
+  // Two that save at once may garble it: then it does not have its sum, and is none.
   return posix::replace_file_at(folder.value().get(), name_, encoded());
 }
 
@@ -140,7 +142,7 @@ std::string StatCache::encoded() const {
       append_big_endian(bytes, number);
     for (const Digest& id : row->chunks) bytes += id.bytes();
   }
-  bytes += digest_of(bytes).bytes();
+  append_big_endian(bytes, quick_sum(bytes));
   return bytes;
 }
 

@@ -72,31 +72,41 @@ class Snapshotting {
         now_(now),
         interrupted_(interrupted) {}
 
-  Status add(const Entry& entry) {
-    if (entry.path.size() > max_path_bytes) {
-      taken_.notes.push_back({Note::Kind::left_out, entry.path, "has too long a path"});
-      return success();
-    }
-    TreeEntry made;
+  void expect(std::size_t entries) { taken_.manifest.entries.reserve(entries); }
+
+  /// Opens nothing.
+  void add(const Entry& entry) {
+    if (entry.path.size() > max_path_bytes)
+      return taken_.notes.push_back({Note::Kind::left_out, entry.path, "has too long a path"});
+    const File file{&entry, taken_.manifest.entries.size()};
+    TreeEntry& made = taken_.manifest.entries.emplace_back();
     made.path = entry.path;
     made.type = entry.type;
-    switch (entry.type) {
-      case EntryType::directory:
-        made.mode = entry.mode;
-        break;
-      case EntryType::symlink:
-        made.link_target = entry.link_target;
-        break;
-      case EntryType::file:
-        return add_file(entry);
-    }
-    taken_.manifest.entries.push_back(std::move(made));
-    return success();
+    made.link_target = entry.link_target;
+    if (entry.type != EntryType::symlink) made.mode = entry.mode;
+    if (entry.type != EntryType::file) return;
+    const FileState state{entry.device, entry.inode, entry.size_bytes, entry.mtime_ns,
+                          entry.ctime_ns};
+    const std::vector<Digest>* chunks = cache_ != nullptr ? cache_->find(state) : nullptr;
+    if (chunks == nullptr) return unread_.push_back(file);
+    made.mtime_ns = entry.mtime_ns;
+    made.size_bytes = entry.size_bytes;
+    made.chunks = *chunks;
+    known_.push_back(file);
   }
 
   Result<TreeSnapshot> finish() {
-    if (Status flushed = outbox_.flush(); !flushed.ok()) return std::move(flushed).error();
+    if (Status read = read_files(); !read.ok()) return std::move(read).error();
+    const bool is_complete =
+        std::none_of(taken_.manifest.entries.begin(), taken_.manifest.entries.end(),
+                     [](const TreeEntry& entry) { return entry.path.empty(); });
+    if (is_complete && !known_.empty()) {
+      const Result<bool> is_there = sink_.has_all_of(taken_.manifest);
+      if (!is_there.ok()) return is_there.error();
+      if (is_there.value()) return std::move(taken_);
+    }
     if (Status offered = offer_known(); !offered.ok()) return std::move(offered).error();
+    if (Status read = read_files(); !read.ok()) return std::move(read).error();
     if (Status flushed = outbox_.flush(); !flushed.ok()) return std::move(flushed).error();
     std::erase_if(taken_.manifest.entries,
                   [](const TreeEntry& entry) { return entry.path.empty(); });
@@ -105,49 +115,28 @@ class Snapshotting {
   }
 
  private:
-  /// A file that was not opened: it is in the manifest at `index`.
-  struct Known {
+  /// It is in the manifest at `index`.
+  struct File {
     const Entry* entry;
     std::size_t index;
   };
 
-  Status add_file(const Entry& entry) {
-    std::optional<TreeEntry> known = look_up(entry);
-    if (known) {
-      known_.push_back({&entry, taken_.manifest.entries.size()});
-      taken_.manifest.entries.push_back(std::move(*known));
-      return success();
+  Status read_files() {
+    for (const File& file : unread_) all_bytes_ += file.entry->disk_bytes;
+    for (const File& file : std::exchange(unread_, {})) {
+      Result<TreeEntry> read = read_file(*file.entry);
+      if (!read.ok()) return std::move(read).error();
+      taken_.manifest.entries[file.index] = std::move(read).value();
     }
-    Result<TreeEntry> read = read_file(entry);
-    if (!read.ok()) return std::move(read).error();
-    if (!read.value().path.empty()) taken_.manifest.entries.push_back(std::move(read).value());
     return success();
   }
 
-  std::optional<TreeEntry> look_up(const Entry& entry) {
-    if (cache_ == nullptr) return std::nullopt;
-    const std::string& path = entry.source.empty() ? entry.path : entry.source;
-    struct stat status;
-    if (::fstatat(root_.get(), path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
-        !S_ISREG(status.st_mode))
-      return std::nullopt;
-    const FileState state = FileState::of(status);
-    // One that has changed since it was listed is read, and noted then.
-    if (state.size_bytes != entry.size_bytes || state.mtime_ns != entry.mtime_ns)
-      return std::nullopt;
-    const std::vector<Digest>* chunks = cache_->find(state);
-    if (chunks == nullptr) return std::nullopt;
-    return file_of(entry, status, *chunks);
-  }
-
-  static TreeEntry file_of(const Entry& entry, const struct stat& status,
-                           std::vector<Digest> chunks) {
+  static TreeEntry file_of(const Entry& entry, const struct stat& status) {
     TreeEntry made;
     made.path = entry.path;
     made.mode = status.st_mode & 0777U;
     made.mtime_ns = posix::to_ns(status.st_mtim);
     made.size_bytes = static_cast<std::uint64_t>(status.st_size);
-    made.chunks = std::move(chunks);
     return made;
   }
 
@@ -157,7 +146,7 @@ class Snapshotting {
     if (!opened.ok()) return cannot_take(entry, opened.error());
     if (!opened.value()) return TreeEntry();
     const SourceFile& source = *opened.value();
-    TreeEntry made = file_of(entry, source.before, {});
+    TreeEntry made = file_of(entry, source.before);
     if (Status read = read_chunks(source, made); !read.ok())
       return cannot_take(entry, read.error());
     ++taken_.files_read;
@@ -192,6 +181,7 @@ class Snapshotting {
       made.size_bytes += got;
       made.chunks.push_back(chunk.id());
       if (Status added = outbox_.add(std::move(chunk)); !added.ok()) return added;
+      sink_.progressed(read_bytes_ += got, all_bytes_);
       if (got < want) break;
     }
     return success();
@@ -205,7 +195,7 @@ class Snapshotting {
     return outbox_.add(Chunk::zeros());
   }
 
-  /// Sees to it that the sink has the content of the files that were not opened.
+  /// Those that were not opened are to be read after all where the sink lacks content of theirs.
   Status offer_known() {
     for (std::size_t begin = 0; begin < known_.size();) {
       std::vector<Digest> ids;
@@ -216,24 +206,20 @@ class Snapshotting {
       }
       const Result<std::vector<Digest>> missing = sink_.missing(ids);
       if (!missing.ok()) return missing.error();
-      if (Status read = read_missing(begin, end, missing.value()); !read.ok()) return read;
+      note_missing(begin, end, missing.value());
       begin = end;
     }
     return success();
   }
 
-  Status read_missing(std::size_t begin, std::size_t end, const std::vector<Digest>& missing) {
-    if (missing.empty()) return success();
+  void note_missing(std::size_t begin, std::size_t end, const std::vector<Digest>& missing) {
     const std::set<Digest> wanted(missing.begin(), missing.end());
     for (std::size_t i = begin; i < end; ++i) {
-      TreeEntry& known = taken_.manifest.entries[known_[i].index];
-      const auto is_wanted = [&](const Digest& id) { return wanted.count(id) != 0; };
-      if (std::none_of(known.chunks.begin(), known.chunks.end(), is_wanted)) continue;
-      Result<TreeEntry> read = read_file(*known_[i].entry);
-      if (!read.ok()) return std::move(read).error();
-      known = std::move(read).value();
+      const std::vector<Digest>& chunks = taken_.manifest.entries[known_[i].index].chunks;
+      if (std::any_of(chunks.begin(), chunks.end(),
+                      [&](const Digest& id) { return wanted.contains(id); }))
+        unread_.push_back(known_[i]);
     }
-    return success();
   }
 
   posix::Fd root_;
@@ -242,7 +228,10 @@ class Snapshotting {
   Outbox outbox_;
   Instant now_;
   const std::function<bool()>& interrupted_;
-  std::vector<Known> known_;
+  std::vector<File> known_;
+  std::vector<File> unread_;
+  std::uint64_t read_bytes_ = 0;
+  std::uint64_t all_bytes_ = 0;
   bool zeros_added_ = false;
   TreeSnapshot taken_;
 };
@@ -255,9 +244,10 @@ Result<TreeSnapshot> snapshot_tree(const std::string& root, const std::vector<En
   Result<posix::Fd> folder = posix::open_folder(root);
   if (!folder.ok()) return std::move(folder).error();
   Snapshotting snapshotting(std::move(folder).value(), cache, sink, now, interrupted);
+  snapshotting.expect(entries.size());
   for (const Entry& entry : entries) {
     if (interrupted && interrupted()) return Error{Code::busy, "interrupted"};
-    if (Status added = snapshotting.add(entry); !added.ok()) return std::move(added).error();
+    snapshotting.add(entry);
   }
   return snapshotting.finish();
 }

@@ -28,6 +28,8 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t most_execs = 64;
+// What forbade one may have been a full disk.
+constexpr Duration overlays_again_after = seconds(60);
 
 std::uint64_t random_number() {
   if (const Result<std::uint64_t> drawn = posix::drawn_number(); drawn.ok()) return drawn.value();
@@ -132,9 +134,7 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
               return ending_ ? std::nullopt : held_.may_begin(loop_.now(), fence, after);
             }},
       copies_(attempts_, beginning_.folders,
-              [this](const KeptAttempt& run) {
-                tell(wire::from_keeper::NeedsFiles{run.order().fence, run.order().job});
-              }),
+              [this](const KeptAttempt& run) { ask_for_files(run); }),
       held_(options_.times),
       ends_({beginning_, attempts_, copies_, held_, removal_,
              [this](const wire::KeeperToPeer& news) { tell(news); },
@@ -191,6 +191,8 @@ bool Keeper::is_over() const {
   if (ends_.is_busy()) return false;
   for (const auto& [fence, run] : attempts_)
     if (run->has_begun() || run->follows()) return false;
+  const auto lives = [&](const auto& holder) { return family_.has(holder); };
+  if (attempts_.empty() && std::any_of(site_.views.begin(), site_.views.end(), lives)) return false;
   if (retiring_ || ending_) return true;
   const Moment now{posix::boot_clock().since_epoch_ms};
   return !peer_ && now >= peer_expected_until_ && !removal_.is_busy();
@@ -445,8 +447,14 @@ void Keeper::start_attempt(const wire::to_keeper::Start& start) {
   }
   KeptAttempt& begun = *(attempts_[fence] = std::move(run).value());
   begun.follow(start.followed, 0, 0);
+  begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
   if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
   begun.begin(start.secrets);
+}
+
+void Keeper::ask_for_files(const KeptAttempt& run) {
+  tell(wire::from_keeper::NeedsFiles{run.order().fence, run.order().job,
+                                     loop_.now() >= overlays_from_});
 }
 
 void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
@@ -455,13 +463,20 @@ void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
   KeptAttempt* run = find(staged.attempt);
   if (run == nullptr || !run->preparing() || !copies_.awaits(staged.attempt)) {
     // It was ended meanwhile.
-    if (staged.why_not.empty()) removal_.remove_tree(beginning_.folders.descriptor(), from);
+    if (staged.why_not.empty() && staged.lower.empty())
+      removal_.remove_tree(beginning_.folders.descriptor(), from);
     return;
   }
   const auto fail = [&](FailedToStart failed) { run->end_as(std::move(failed), {}); };
   if (!staged.why_not.empty()) return fail({0, 125, staged.why_not});
-  if (Status taken = run->folder().take_staged(from); !taken.ok())
-    return fail(failure_of(taken.error()));
+  if (!staged.lower.empty() && !run->mount(staged.lower)) {
+    overlays_from_ = loop_.now() + overlays_again_after;
+    return ask_for_files(*run);
+  }
+  const Status taken = staged.lower.empty()
+                           ? run->folder().take_staged(from)
+                           : run->folder().write_staged(run->order().description.tree);
+  if (!taken.ok()) return fail(failure_of(taken.error()));
   copies_.staged(*run, staged.can_be_shared);
 }
 

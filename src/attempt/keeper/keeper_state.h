@@ -72,6 +72,7 @@ class Keeper {
   void hang_up();
   void obey(const wire::PeerToKeeper& message);
   void start_attempt(const wire::to_keeper::Start& start);
+  void ask_for_files(const KeptAttempt& run);
   void take_staged(const wire::to_keeper::Staged& staged);
   void take_copy_back(const wire::to_keeper::TakeCopy& taken);
   void end_attempt(const wire::to_keeper::End& end);
@@ -106,6 +107,7 @@ class Keeper {
   Moment peer_expected_until_;            ///< while there is none
   std::map<Fence, Watched> watched_;
   std::map<Fence, std::uint64_t> input_told_;
+  Moment overlays_from_;  ///< none is tried before
   bool retiring_ = false;
   bool ending_ = false;
 };

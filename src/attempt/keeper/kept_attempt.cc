@@ -44,8 +44,9 @@ void KeptAttempt::exec(std::uint64_t number, const std::vector<std::string>& com
     return refuse("the attempt does not run (any more)");
   if (command.empty()) return refuse("no command");
   auto made = std::make_unique<AttemptExec>(site(), number);
-  made->start({command, this->command().environment, this->command().working_folder},
-              folder().descriptor());
+  made->start(
+      {command, this->command().environment, this->command().working_folder, this->command().view},
+      folder().descriptor());
   execs_.insert_or_assign(number, std::move(made));
 }
 

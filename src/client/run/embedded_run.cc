@@ -16,6 +16,7 @@
 #include "client/run/embedded_attempt.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/attempt/device_ledger.h"
+#include "gpl/client/callers_python.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/core/scheduler.h"
@@ -55,7 +56,9 @@ PeerOffer offer_for(const Requirement& requirement, const probe::Configuration& 
   } else if (requirement.cpus || requirement.memory_bytes) {
     offer.host = probe::host_facts(probe::SystemRoot());
   }
-  if (requirement.wants_environment()) {
+  // A refusal names one that can drive the GPU.
+  if (requirement.wants_environment() || (requirement.python && requirement.gpus > 0 &&
+                                          !requirement.python->environment.frameworks.empty())) {
     probe::EnvironmentSearch search = probe::own_environment_search();
     search.configured = configuration.environments;
     // A folder that the user names need not be a place where gpl would look.
@@ -98,8 +101,7 @@ class Workplace {
 
   /// After an error nothing is left; see `stopped_by`.
   Status make() {
-    Result<artifact::Selection> selection =
-        select_files(request_.job.spec, request_.source, request_.listing, voice_);
+    Result<artifact::Selection> selection = select_with_python(request_, voice_);
     Status made = selection.ok() ? begin() : Status(selection.error());
     for (const DataWish& wish : request_.data)
       if (made.ok()) made = add_data(selection.value(), wish.path, wish.name);
@@ -237,7 +239,7 @@ void keep_output(const RunFolders::Run& run, std::vector<artifact::Entry>& kept)
 /// Writes what --out names to the caller's folder, keeps every other new or changed file, and
 /// removes the rest. Whatever goes wrong, no file that the command made is removed.
 Results settle(const RunFolders& runs, const RunFolders::Run& run, const SubmissionRequest& request,
-               const std::vector<artifact::Entry>& staged, const Outcome& outcome,
+               const std::vector<artifact::Entry>& staged, Instant taken_at, const Outcome& outcome,
                const Voice& voice) {
   Results results;
   const JobSpec& spec = request.job.spec;
@@ -257,7 +259,7 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     if (!files.ok()) return fail(files.error());
     const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
       return artifact::deliver(run.folder.files_path(), wanted, request.source,
-                               artifact::Handover::move);
+                               artifact::Handover::move, sparing_of(run.job, taken_at));
     };
     results = bring_results(std::move(files).value(), spec, bring, voice);
   }
@@ -319,6 +321,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   Result<RunFolders> runs = RunFolders::open(state_folder);
   if (!runs.ok()) return std::move(runs).error();
   runs.value().sweep();
+  const Instant taken_at = posix::wall_clock();
   Workplace place(runs.value(), request, voice);
   Status ready = place.make();
   // A git that nobody has waited for ends here: who waits for the job's processes would take it,
@@ -352,7 +355,8 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     run.folder = attempt.take_folder();
   }
   keeper.tidy();
-  report.results = settle(runs.value(), run, request, place.staged(), *report.outcome, voice);
+  report.results =
+      settle(runs.value(), run, request, place.staged(), taken_at, *report.outcome, voice);
   if (!report.results.complete && report.exit_status == 0) report.exit_status = 125;
   return report;
 }

@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 
+#include "gpl/client/progress_line.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -28,8 +29,13 @@ struct Landing {
 /// Brings one file after the other.
 class Fetching {
  public:
-  Fetching(Session& session, JobId job, const FetchProgress& progress, const bool& interrupted)
-      : session_(session), job_(job), progress_(progress), interrupted_(interrupted) {}
+  Fetching(Session& session, JobId job, TransferLine& line, std::uint64_t all_bytes,
+           const bool& interrupted)
+      : session_(session),
+        job_(job),
+        line_(line),
+        all_bytes_(all_bytes),
+        interrupted_(interrupted) {}
 
   /// Makes the file at the same path below `landing`.
   Status bring(const wire::ResultFile& file, const std::string& landing) {
@@ -84,7 +90,7 @@ class Fetching {
         return Error{put.error().code, "cannot be written: " + put.error().message};
       }
       offset += got.value().data.size();
-      if (progress_) progress_(file, offset);
+      line_.show(file.path, here_bytes_ += got.value().data.size(), all_bytes_);
     }
     const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.mtime_ns)};
     if (::fchmod(to.get(), file.mode & 0777U) != 0 || ::futimens(to.get(), times) != 0) {
@@ -95,7 +101,9 @@ class Fetching {
 
   Session& session_;
   JobId job_;
-  const FetchProgress& progress_;
+  TransferLine& line_;
+  std::uint64_t all_bytes_;
+  std::uint64_t here_bytes_ = 0;
   const bool& interrupted_;
 };
 
@@ -131,8 +139,8 @@ std::vector<artifact::Entry> JobFiles::entries() const {
 }
 
 Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& wanted,
-                                            const std::string& target,
-                                            const FetchProgress& progress) {
+                                            const std::string& target, bool shows_progress,
+                                            const artifact::Sparing& sparing) {
   std::set<std::string> paths;
   for (const artifact::Entry& entry : wanted) paths.insert(entry.path);
   bool interrupted = false;
@@ -143,7 +151,10 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   if (::mkdtemp(made.data()) == nullptr)
     return posix::io_error("cannot write to the folder " + target);
   const Landing landing{std::move(made)};
-  Fetching fetching(session_, job_, progress, interrupted);
+  std::uint64_t all_bytes = 0;
+  for (const artifact::Entry& entry : wanted) all_bytes += entry.size_bytes;
+  TransferLine line(shows_progress);
+  Fetching fetching(session_, job_, line, all_bytes, interrupted);
   artifact::Delivered delivered;
   std::map<std::string, TaskId> of_tasks;
   for (const wire::ResultFile& file : files_) {
@@ -164,10 +175,11 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
       continue;
     }
     Result<artifact::Delivered> put =
-        artifact::deliver(landing.path, {entry}, target, artifact::Handover::move);
+        artifact::deliver(landing.path, {entry}, target, artifact::Handover::move, sparing);
     if (!put.ok()) return std::move(put).error();
     if (put.value().failed.empty()) {
-      delivered.done.push_back(entry);
+      delivered.done.push_back(put.value().done.front());
+      if (!put.value().spared.empty()) delivered.spared.push_back(put.value().spared.front());
       brought_.push_back(file);
       continue;
     }

@@ -65,7 +65,9 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     return results;
   }
   const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-    Result<artifact::Delivered> brought = made.value().bring(wanted, attachment.target_folder);
+    Result<artifact::Delivered> brought =
+        made.value().bring(wanted, attachment.target_folder, attachment.on_terminal,
+                           sparing_of(report.job, attachment.taken_at));
     if (const Status forgotten = made.value().forget_brought(); !forgotten.ok())
       voice.complain("the peer could not be told which files are here: " +
                      forgotten.error().message);
@@ -196,6 +198,7 @@ class Attendance {
   Asked look_question_;
   posix::Timer look_;
   ProgressLine progress_;
+  std::optional<TransferWatch> transfers_;
   std::optional<NotTaken> not_taken_;
   bool said_lost_ = false;
   int looks_after_end_ = 0;  ///< while its end is not told here
@@ -228,11 +231,14 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
                              [this](int number) { on_signal(number); });
   if (!signals.ok()) return std::move(signals).error();
   first_ = first;
+  const auto* submit = std::get_if<wire::SubmitJob>(&first);
+  transfers_.emplace(
+      session_, submit != nullptr ? submit->job.requirement.data : std::vector<DataSet>(), voice_);
   look_ = session_.loop().after(look_every, [this] { look(); });
   if (job)
     begun(*job);
   else
-    not_taken_.emplace(session_, voice_);
+    not_taken_.emplace(session_, *transfers_, voice_);
   question_ = session_.ask(
       std::move(first), [this](wire::Answer&& answer) { told(std::move(answer)); },
       [this] { return anew(); });
@@ -242,6 +248,7 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
   look_question_.forget();
   not_taken_.reset();
   input_.reset();
+  transfers_.reset();
   progress_.clear();
   if (leave_) return success();
   if (!waited.ok()) return waited;
@@ -262,6 +269,7 @@ void Attendance::look() {
 
 void Attendance::listed(const wire::JobSummary& job) {
   const std::string name = name_of_job(job.id);
+  if (job.state == "running") transfers_->stop();
   if (attachment_.shows_progress && !waits(job)) return show_progress(job);
   // One look may come between the end and its telling.
   if (job.state == "ended" && ++looks_after_end_ == 2)
@@ -339,6 +347,7 @@ void Attendance::told(wire::Answer&& answer) {
   if (const auto* submitted = std::get_if<wire::Submitted>(&answer)) {
     begun(submitted->job);
   } else if (auto* output = std::get_if<wire::Output>(&answer)) {
+    transfers_->stop();
     tells_queue_ = false;
     output_.take(std::move(*output));
   } else if (auto* task = std::get_if<wire::TaskEnded>(&answer)) {

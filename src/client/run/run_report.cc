@@ -49,6 +49,7 @@ void wait_for_space(artifact::Delivered& delivered, const Bring& bring, const Vo
     if (!more.ok()) return;
     delivered.failed.erase(first, delivered.failed.end());
     for (artifact::Entry& done : more.value().done) delivered.done.push_back(std::move(done));
+    for (auto& spared : more.value().spared) delivered.spared.push_back(std::move(spared));
     for (artifact::Undelivered& failed : more.value().failed)
       delivered.failed.push_back(std::move(failed));
   }
@@ -99,6 +100,9 @@ Results bring_results(
     results.complete = false;
     results.kept.push_back(std::move(failed.entry));
   }
+  for (const auto& [path, beside] : delivered.value().spared)
+    voice.complain(
+        joined({path, "was changed here meanwhile, and stays: the job's is", beside}, " "));
   results.brought = std::move(delivered.value().done);
   return results;
 }
@@ -128,6 +132,10 @@ std::string name_some(const std::vector<artifact::Entry>& files) {
   }
   if (files.size() > named) names += ", and " + std::to_string(files.size() - named) + " more";
   return names;
+}
+
+artifact::Sparing sparing_of(JobId job, Instant taken_at) {
+  return {taken_at, ".gpl-" + std::to_string(job.value)};
 }
 
 }  // namespace gpl::client

@@ -9,10 +9,14 @@
 #include <map>
 #include <utility>
 
+#include <filesystem>
+#include "client/run/python_files.h"
+#include "client/run/tree_upload.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/artifact/stat_cache.h"
 #include "gpl/artifact/tree_snapshot.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/client/callers_python.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/taken_files.h"
@@ -20,6 +24,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/random.h"
+#include "gpl/probe/machine.h"
 
 namespace gpl::client {
 namespace {
@@ -27,74 +32,47 @@ namespace {
 constexpr Duration told_after = seconds(3);
 
 using artifact::Digest;
-
-constexpr std::size_t chunk_piece_bytes = std::size_t{1} << 20U;
-constexpr std::size_t on_its_way_bytes = std::size_t{8} << 20U;
 constexpr int most_uploads = 5;
 constexpr int most_submits = 5;
 
-/// The store of the peer at the other end of a session, for as long as that connection lives:
-/// Code::busy once it is another one.
-class PeerStore : public artifact::ChunkSink {
+constexpr Duration ask_transfers_every = milliseconds(300);
+/// A folder of less is as well on one peer as on another.
+constexpr std::uint64_t worth_a_name_bytes = std::uint64_t{1} << 20U;
+
+std::uint64_t size_of(const artifact::Manifest& manifest) {
+  std::uint64_t bytes = 0;
+  for (const artifact::TreeEntry& entry : manifest.entries) bytes += entry.size_bytes;
+  return bytes;
+}
+
+/// What is at `path` as a tree of its own, which is the same whatever a job calls it.
+artifact::Manifest part_of(const artifact::Manifest& all, const std::string& path) {
+  artifact::Manifest part;
+  const std::string below = path + "/";
+  for (const artifact::TreeEntry& entry : all.entries) {
+    if (entry.path != path && !entry.path.starts_with(below)) continue;
+    part.entries.push_back(entry);
+    part.entries.back().path.replace(0, path.size(), "data");
+  }
+  return part;
+}
+
+/// Has everything: a tree is only named.
+class NoSink : public artifact::ChunkSink {
  public:
-  explicit PeerStore(Session& session) : session_(session), connection_(session.connection()) {}
-
-  Result<std::vector<Digest>> missing(const std::vector<Digest>& ids) override {
-    if (ids.empty()) return std::vector<Digest>();
-    wire::AskChunks question;
-    for (const Digest& id : ids) question.chunks.emplace_back(id.bytes());
-    Result<wire::ChunksMissing> answer = session_.ask_for<wire::ChunksMissing>(std::move(question));
-    if (!answer.ok()) return std::move(answer).error();
-    if (Status there = still_there(); !there.ok()) return std::move(there).error();
-    std::vector<Digest> missing;
-    for (const ContentId& id : answer.value().chunks) {
-      const std::optional<Digest> digest = Digest::from_bytes(id);
-      if (!digest) return Error{Code::io, "the peer sent what names no content"};
-      missing.push_back(*digest);
-    }
-    return missing;
+  Result<std::vector<Digest>> missing(const std::vector<Digest>&) override {
+    return std::vector<Digest>();
   }
-
-  Status put(const artifact::Chunk& chunk) override {
-    return send(wire::PutChunk{ContentId(chunk.id().bytes()), chunk.bytes()});
-  }
-
-  /// Puts the manifest of what was put. Nothing when the peer lacks chunks of it after all.
-  Result<std::optional<ContentId>> commit(const artifact::Manifest& manifest) {
-    Result<std::string> bytes = artifact::encode_manifest(manifest);
-    if (!bytes.ok()) return std::move(bytes).error();
-    const std::string& all = bytes.value();
-    for (std::size_t at = 0; at < all.size(); at += chunk_piece_bytes)
-      if (Status sent = send(wire::PutManifest{all.substr(at, chunk_piece_bytes)}); !sent.ok())
-        return std::move(sent).error();
-    std::optional<wire::Answer> answer;
-    const Asked asked = session_.ask(wire::CommitTree{},
-                                     [&](wire::Answer&& told) { answer.emplace(std::move(told)); });
-    Status waited = session_.run_until([&] { return answer || !still_there().ok(); });
-    if (!waited.ok()) return std::move(waited).error();
-    if (!answer) return still_there().error();
-    if (std::holds_alternative<wire::ChunksMissing>(*answer)) return std::optional<ContentId>();
-    if (const auto* refused = std::get_if<wire::Refused>(&*answer)) return refusal(*refused);
-    const auto* kept = std::get_if<wire::TreeKept>(&*answer);
-    if (kept == nullptr || kept->tree != artifact::digest_of(all).bytes())
-      return Error{Code::io, "the peer keeps another tree than it was sent: report this as a bug"};
-    return std::optional<ContentId>(kept->tree);
-  }
-
- private:
-  Status still_there() const {
-    if (session_.connected() && session_.connection() == connection_) return success();
-    return Error{Code::busy, "the connection to the peer was lost"};
-  }
-  Status send(const wire::Question& piece) {
-    if (Status there = still_there(); !there.ok()) return there;
-    session_.say(0, piece);
-    return session_.flush(on_its_way_bytes);
-  }
-
-  Session& session_;
-  std::uint32_t connection_;
+  Status put(const artifact::Chunk&) override { return success(); }
 };
+
+/// Only its id where there is no upload.
+Result<ContentId> commit_to(std::optional<TreeUpload>& upload, const artifact::Manifest& manifest) {
+  if (upload) return upload->commit(manifest);
+  const Result<std::string> bytes = artifact::encode_manifest(manifest);
+  if (!bytes.ok()) return bytes.error();
+  return ContentId(artifact::digest_of(bytes.value()).bytes());
+}
 
 }  // namespace
 
@@ -115,8 +93,10 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   Result<RequestId> id = draw_request_id();
   if (!id.ok()) return std::move(id).error();
   submission.id_ = id.value();
-  Result<artifact::Selection> selection = select_files(
-      submission.request_.job.spec, submission.request_.source, submission.request_.listing, voice);
+  if (Status placed = settle_python(session, submission.request_); !placed.ok())
+    return std::move(placed).error();
+  if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
+  Result<artifact::Selection> selection = select_with_python(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();
   for (const DataWish& wish : submission.request_.data) {
@@ -178,53 +158,162 @@ Status Submission::take_lines() {
   return add_data(selection_, path, std::string(attempt::lines_path));
 }
 
-Status Submission::bring_tree(Session& session, const Voice& voice) {
-  if (selection_.entries.empty()) {
-    if (!std::exchange(notes_told_, true)) say_notes(selection_.notes, voice);
-    return success();
-  }
-  artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, request_.source);
-  for (int tries = 0; tries < most_uploads; ++tries) {
-    Status connected = session.run_until([&] { return session.connected(); });
-    if (!connected.ok()) return connected;
-    Result<std::optional<ContentId>> kept = upload(session, cache, voice);
-    if (!kept.ok()) return std::move(kept).error();
-    if (!kept.value()) continue;
-    (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
-    request_.job.tree = *std::move(kept).value();
-    return success();
-  }
-  return Error{Code::io, "the files could not be brought to the peer in " +
-                             std::to_string(most_uploads) +
-                             " tries: the connection was lost in each; try again"};
+Status Submission::take_python() {
+  Boxed<JobPython>& python = request_.job.requirement.python;
+  if (!python || !python->travels) return success();
+  if (Status made = make_temp_folder(); !made.ok()) return made;
+  const bool has_copy =
+      request_.job.spec.staging == StagingMode::none || !is_home_or_root(request_.source);
+  Result<std::vector<artifact::Entry>> files =
+      python_files(*request_.python, has_copy ? request_.source : "", temp_->path());
+  if (!files.ok())
+    return Error{files.error().code,
+                 "cannot take " + python->environment.name +
+                     " along (--environment none runs without it): " + files.error().message};
+  python_files_ = std::move(files).value();
+  // What pip did not install has no tags.
+  if (std::any_of(python_files_.begin(), python_files_.end(),
+                  [](const artifact::Entry& entry) { return entry.path.ends_with(".so"); }))
+    python->arch = probe::architecture();
+  return success();
 }
 
-Result<std::optional<ContentId>> Submission::upload(Session& session, artifact::StatCache& cache,
-                                                    const Voice& voice) {
-  PeerStore store(session);
-  Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
-      request_.source, selection_.entries, &cache, store, posix::wall_clock(), {});
-  if (!taken.ok() && taken.error().code == Code::busy) return std::optional<ContentId>();
-  if (!taken.ok()) return std::move(taken).error();
-  if (!std::exchange(notes_told_, true)) {
-    std::vector<artifact::Note> notes = selection_.notes;
-    notes.insert(notes.end(), taken.value().notes.begin(), taken.value().notes.end());
-    say_notes(notes, voice);
+Status Submission::bring_tree(Session& session, const Voice& voice) {
+  // No gigabytes are sent for a refusal.
+  if (!python_files_.empty() && !request_.job.allow_pending) {
+    const auto said = session.ask_for<wire::Explained>(
+        wire::AskExplanation{std::nullopt, request_.job.requirement});
+    if (!said.ok()) return said.error();
+    const Explanation& why = said.value().explanation;
+    if (why.verdict == Verdict::never)
+      return refusal({125, why.headline.substr(why.headline.find(' ') + 1), why});
   }
-  Result<std::optional<ContentId>> kept = store.commit(taken.value().manifest);
-  if (!kept.ok() && kept.error().code == Code::busy) return std::optional<ContentId>();
-  return kept;
+  for (int tries = 0; tries < most_uploads; ++tries) {
+    Status brought = session.run_until([&] { return session.connected(); });
+    if (!brought.ok()) return brought;
+    brought = take_trees(&session, voice);
+    if (brought.ok() || brought.error().code != Code::busy) return brought;
+  }
+  return Error{Code::io,
+               "the files could not be brought to the peer in " + std::to_string(most_uploads) +
+                   " tries: the connection was lost in each; try again, what has come stays there"};
+}
+
+Status Submission::take_trees(Session* session, const Voice& voice) {
+  std::vector<DataSet>& sets = request_.job.requirement.data;
+  sets.clear();
+  std::vector<artifact::Note> notes = selection_.notes;
+  if (!python_files_.empty()) {
+    const PythonEnvironment& own = request_.python->environment;
+    const Result<Tree> tree = take_tree(session, own.root, python_files_, notes, voice);
+    if (!tree.ok()) return tree.error();
+    sets.push_back(
+        {DataSet::Kind::python, own.root, tree.value().id, size_of(tree.value().manifest)});
+  }
+  if (!selection_.entries.empty()) {
+    const Result<Tree> tree = take_tree(session, request_.source, selection_.entries, notes, voice);
+    if (!tree.ok()) return tree.error();
+    request_.job.tree = tree.value().id;
+    if (Status named = name_parts(session, tree.value(), voice); !named.ok()) return named;
+  }
+  if (!std::exchange(notes_told_, true)) say_notes(notes, voice);
+  return success();
+}
+
+Result<Submission::Tree> Submission::take_tree(Session* session, const std::string& root,
+                                               const std::vector<artifact::Entry>& entries,
+                                               std::vector<artifact::Note>& notes,
+                                               const Voice& voice) const {
+  // A run without some data must not make the cache forget them.
+  std::string cached = root;
+  if (root == request_.source)
+    for (const DataWish& wish : request_.data) cached.append(1, '\0').append(wish.path);
+  artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, cached);
+  std::optional<TreeUpload> upload;
+  if (session != nullptr) upload.emplace(*session, root.substr(root.rfind('/') + 1), voice);
+  NoSink nowhere;
+  Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
+      root, entries, &cache, upload ? static_cast<artifact::ChunkSink&>(*upload) : nowhere,
+      posix::wall_clock(), {});
+  (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
+  if (!taken.ok()) return std::move(taken).error();
+  notes.insert(notes.end(), taken.value().notes.begin(), taken.value().notes.end());
+  Result<ContentId> id = commit_to(upload, taken.value().manifest);
+  if (!id.ok()) return std::move(id).error();
+  return Tree{std::move(id).value(), std::move(taken.value().manifest)};
+}
+
+Status Submission::name_parts(Session* session, const Tree& tree, const Voice& voice) {
+  std::vector<DataSet>& sets = request_.job.requirement.data;
+  const std::uint64_t all_bytes = size_of(tree.manifest);
+  std::uint64_t rest_bytes = all_bytes;
+  for (const DataWish& wish : request_.data) {
+    if (sets.size() + 1 == most_data_sets) break;  // the others travel without a name
+    const artifact::Manifest part = part_of(tree.manifest, wish.name);
+    std::optional<TreeUpload> upload;
+    if (session != nullptr)
+      if (const Result<bool> has = upload.emplace(*session, wish.name, voice).has_all_of(part);
+          !has.ok())
+        return has.error();
+    Result<ContentId> id = commit_to(upload, part);
+    if (!id.ok()) return std::move(id).error();
+    const std::string name =
+        wish.job.empty()
+            ? (std::filesystem::path(request_.source) / wish.path).lexically_normal().string()
+            : wish.job + ":" + wish.path;
+    sets.push_back({DataSet::Kind::data, name, std::move(id).value(), size_of(part)});
+    rest_bytes -= std::min(rest_bytes, sets.back().size_bytes);
+  }
+  if (all_bytes >= worth_a_name_bytes)
+    sets.push_back({DataSet::Kind::folder, request_.source, tree.id, rest_bytes});
+  return success();
+}
+
+TransferWatch::TransferWatch(Session& session, std::vector<DataSet> sets, const Voice& voice)
+    : session_(session), sets_(std::move(sets)), shows_(voice.shows_progress()) {
+  if (!sets_.empty()) due_ = session_.loop().after(ask_transfers_every, [this] { ask(); });
+}
+
+void TransferWatch::ask() {
+  wire::AskTransfers question;
+  for (const DataSet& set : sets_) question.trees.push_back(set.tree);
+  asked_ = session_.ask(std::move(question), [this](wire::Answer&& answer) {
+    due_ = session_.loop().after(ask_transfers_every, [this] { ask(); });
+    const auto* said = std::get_if<wire::Transfers>(&answer);
+    if (said == nullptr || said->transfers.empty()) return line_.reset();
+    // The latest of the peer that was shown, or else of any.
+    const std::vector<wire::Transfer>& all = said->transfers;
+    const auto same = std::find_if(all.rbegin(), all.rend(), [&](const wire::Transfer& each) {
+      return each.peer == shown_.peer;
+    });
+    const wire::Transfer& now = same != all.rend() ? *same : all.back();
+    if (!line_ || now.peer != shown_.peer || now.tree != shown_.tree) line_.emplace(shows_);
+    shown_ = now;
+    for (const DataSet& set : sets_)
+      if (set.tree == now.tree)
+        line_->show(set.name.substr(set.name.rfind('/') + 1) + " to " + now.peer, now.here_bytes,
+                    now.all_bytes);
+  });
+}
+
+void TransferWatch::stop() {
+  due_.cancel();
+  asked_.forget();
+  line_.reset();
 }
 
 wire::SubmitJob Submission::question(bool attached) const {
   return {id_, request_.job, request_.secrets, attached};
 }
 
-NotTaken::NotTaken(Session& session, const Voice& voice)
-    : session_(session), voice_(voice), due_(session.loop().after(told_after, [this] { ask(); })) {}
+NotTaken::NotTaken(Session& session, const TransferWatch& transfers, const Voice& voice)
+    : session_(session),
+      transfers_(transfers),
+      voice_(voice),
+      due_(session.loop().after(told_after, [this] { ask(); })) {}
 
 void NotTaken::ask() {
-  if (!session_.connected()) {  // which the session tells
+  if (!session_.connected() || transfers_.sees_one()) {  // which others tell
     due_ = session_.loop().after(told_after, [this] { ask(); });
     return;
   }
@@ -237,11 +326,12 @@ void NotTaken::ask() {
 }
 
 Result<JobId> submit_detached(Session& session, Submission& submission, const Voice& voice) {
-  const NotTaken not_taken(session, voice);
   for (int tries = 1;; ++tries) {
     if (Status brought = submission.bring_tree(session, voice); !brought.ok()) {
       return std::move(brought).error();
     }
+    const TransferWatch transfers(session, submission.job().requirement.data, voice);
+    const NotTaken not_taken(session, transfers, voice);
     const std::uint32_t connection = session.connection();
     Result<wire::Submitted> submitted =
         session.ask_for<wire::Submitted>(submission.question(false));

@@ -30,12 +30,6 @@ bool same_folder(const std::string& one, const std::string& other) {
          a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-bool is_home_or_root(const std::string& folder) {
-  const std::string homes[] = {"/", from_environment("HOME"), probe::current_user().home};
-  return std::any_of(std::begin(homes), std::end(homes),
-                     [&](const std::string& home) { return same_folder(folder, home); });
-}
-
 std::string sentence(const artifact::Note& note) {
   const bool left_out = note.kind == artifact::Note::Kind::left_out;
   return (left_out ? "not staged: " : "") + note.path + " " + note.reason;
@@ -156,6 +150,9 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
     entries.insert_or_assign(key, std::move(entry));
   }
   selection.entries.clear();
+  std::erase_if(selection.ignored, [&](const artifact::Ignored& each) {
+    return (each.path + "/").starts_with(name + "/");
+  });
   Status done = clear(entries, name);
   if (done.ok() && S_ISDIR(status.st_mode)) {
     done = add_folder(entries, selection.notes, real, name, status.st_mode & 0777U);
@@ -182,10 +179,11 @@ std::shared_ptr<artifact::GitListing> begin_listing(const std::string& source) {
 
 Result<artifact::Selection> select_files(const JobSpec& spec, const std::string& source,
                                          std::shared_ptr<artifact::GitListing> listing,
-                                         const Voice& voice) {
+                                         const Voice& voice, std::vector<std::string> never) {
   if (spec.staging == StagingMode::none) return artifact::Selection();
   artifact::SelectionOptions options;
   options.always = spec.stage;
+  options.never = std::move(never);
   options.listing = std::move(listing);
   options.only_always = is_home_or_root(source);
   if (options.only_always && spec.stage.empty()) {
@@ -194,6 +192,12 @@ Result<artifact::Selection> select_files(const JobSpec& spec, const std::string&
               "run from a project's folder");
   }
   return artifact::select(source, options);
+}
+
+bool is_home_or_root(const std::string& folder) {
+  const std::string homes[] = {"/", from_environment("HOME"), probe::current_user().home};
+  return std::any_of(std::begin(homes), std::end(homes),
+                     [&](const std::string& home) { return same_folder(folder, home); });
 }
 
 }  // namespace gpl::client

@@ -6,6 +6,10 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdio>
+#include "gpl/client/text_table.h"
+#include "gpl/client/voice.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 
 namespace gpl::client {
 namespace {
@@ -39,6 +43,35 @@ void ProgressLine::show(std::string words) {
 void ProgressLine::clear() {
   if (shown_) std::fputs("\r\x1b[K", stderr);
   shown_ = false;
+}
+
+void TransferLine::show(const std::string& what, std::uint64_t here_bytes,
+                        std::uint64_t all_bytes) {
+  if (!shows_) return;
+  const Instant now = posix::awake_clock();
+  if (!began_ || here_bytes < first_bytes_) {
+    began_ = now;
+    first_bytes_ = here_bytes;
+  }
+  if (now - *began_ < milliseconds(500) || now - shown_at_ < milliseconds(100)) return;
+  shown_at_ = now;
+  all_bytes = std::max({all_bytes, here_bytes, std::uint64_t{1}});
+  const std::uint64_t rate =
+      (here_bytes - first_bytes_) * 1000 / static_cast<std::uint64_t>((now - *began_).count_ms);
+  std::string figures =
+      "  " + format_file_size(all_bytes) + "  " +
+      progress_bar(static_cast<double>(here_bytes) / static_cast<double>(all_bytes)) + " " +
+      std::to_string(here_bytes * 100 / all_bytes) + " %  " + format_file_size(rate) + "/s";
+  if (rate > 0 && here_bytes < all_bytes)
+    figures +=
+        "  " +
+        format_short(seconds(static_cast<std::int64_t>((all_bytes - here_bytes) / rate + 1))) +
+        " left";
+  constexpr std::size_t least_words = 10;
+  line_.show(
+      shortened(printable(what),
+                std::max(width_of_terminal(), figures.size() + least_words) - figures.size() - 3) +
+      figures);
 }
 
 }  // namespace gpl::client

@@ -97,4 +97,6 @@ std::string shell_words(const std::vector<std::string>& argv) {
   return line;
 }
 
+bool Voice::shows_progress() const { return !quiet_ && ::isatty(to_) != 0; }
+
 }  // namespace gpl::client

@@ -115,6 +115,9 @@ constexpr auto variants = std::to_array<FrameworkVariant>({
     {"numpy", "numpy"},
 });
 
+constexpr auto device_frameworks = std::to_array<std::string_view>(
+    {"torch", "jax", "tensorflow", "mlx", "cupy", "onnxruntime", "tensorrt"});
+
 struct CondaPackage {
   std::string_view name;
   std::string_view framework;
@@ -170,6 +173,40 @@ std::optional<std::string_view> framework_of_conda_package(std::string_view name
     if (package.name == name) return package.framework;
   }
   return std::nullopt;
+}
+
+bool computes_on_devices(std::string_view framework) {
+  return std::find(device_frameworks.begin(), device_frameworks.end(), framework) !=
+         device_frameworks.end();
+}
+
+std::string minor_of(std::string_view python_version) {
+  return std::string(
+      python_version.substr(0, python_version.find('.', python_version.find('.') + 1)));
+}
+
+const PythonEnvironment* same_as(const JobPython& python,
+                                 const std::vector<PythonEnvironment>& environments) {
+  const PythonEnvironment* same = nullptr;
+  for (const PythonEnvironment& each : environments) {
+    if (python.has_sources || each.python.empty() || each.packages != python.environment.packages)
+      continue;
+    if (same == nullptr || each.root == python.environment.root) same = &each;
+  }
+  return same;
+}
+
+/// The system's is the one that stays.
+const PythonEnvironment* interpreter_for(const JobPython& python,
+                                         const std::vector<PythonEnvironment>& environments) {
+  const PythonEnvironment* found = nullptr;
+  for (const PythonEnvironment& each : environments) {
+    if (each.python.empty() ||
+        minor_of(each.python_version) != minor_of(python.environment.python_version))
+      continue;
+    if (found == nullptr || each.name == "system") found = &each;
+  }
+  return found;
 }
 
 }  // namespace gpl

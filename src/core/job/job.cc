@@ -209,6 +209,8 @@ Status validate(const JobDescription& job) {
     return invalid_description("time limit: at most " + format_duration(longest_duration));
   Status requirement = validate(job.requirement);
   if (!requirement.ok()) return requirement;
+  if (job.requirement.python && job.requirement.python->travels && python_tree_of(job).empty())
+    return invalid_description("environment: it travels, and has no tree");
   Status shape = std::visit(Shapes{}, job.shape);
   if (!shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);
@@ -256,6 +258,20 @@ Result<JobSelector> parse_job_selector(std::string_view text) {
     selector.ranges.push_back(*range);
   }
   return selector;
+}
+
+std::vector<ContentId> trees_of(const JobDescription& job) {
+  std::vector<ContentId> trees;
+  if (!job.tree.empty()) trees.push_back(job.tree);
+  for (const DataSet& set : job.requirement.data)
+    if (std::find(trees.begin(), trees.end(), set.tree) == trees.end()) trees.push_back(set.tree);
+  return trees;
+}
+
+ContentId python_tree_of(const JobDescription& job) {
+  for (const DataSet& set : job.requirement.data)
+    if (set.kind == DataSet::Kind::python) return set.tree;
+  return {};
 }
 
 }  // namespace gpl

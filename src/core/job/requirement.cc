@@ -248,7 +248,27 @@ Status check_kinds(const Requirement& requirement) {
 
 }  // namespace
 
+static Status validate_carried(const Requirement& requirement) {
+  constexpr std::size_t id_bytes = 32;
+  constexpr std::size_t most_name_bytes = 4096;
+  constexpr std::uint64_t most_bytes = std::uint64_t{1} << 56U;
+  if (requirement.data.size() > most_data_sets)
+    return invalid_requirement("data: more than " + std::to_string(most_data_sets) + " sets");
+  for (const DataSet& set : requirement.data)
+    if (set.tree.size() != id_bytes || set.name.size() > most_name_bytes ||
+        set.size_bytes > most_bytes)
+      return invalid_requirement("data: " + in_quotes(set.name) + " names no content");
+  if (!requirement.python) return success();
+  const PythonEnvironment& own = requirement.python->environment;
+  const bool is_path = own.root.starts_with('/') && own.root.find('\0') == std::string::npos;
+  if (!is_path || own.python_version.find_first_not_of("0123456789.") != std::string::npos ||
+      !requirement.environment.empty())
+    return invalid_requirement("environment: " + in_quotes(own.name) + " cannot be the job's own");
+  return success();
+}
+
 Status validate(const Requirement& requirement) {
+  if (Status carried = validate_carried(requirement); !carried.ok()) return carried;
   if (requirement.gpus < 0) return invalid_requirement("--gpus: cannot be negative");
   if (requirement.gpus == 0 &&
       (requirement.kind || requirement.gpu_memory_bytes || !requirement.gpu_model.empty() ||

@@ -63,4 +63,10 @@ void choose_devices(const Requirement& requirement, const PeerView& peer, Instan
 void choose_environment(const Requirement& requirement, const PeerView& peer, Placement& placement,
                         std::vector<Reason>& reasons);
 
+/// Where the peer has GPUs of several kinds, and the chosen environment cannot drive all: the one
+/// that the job gets.
+std::optional<AcceleratorKind> kind_for_environment(const Requirement& requirement,
+                                                    const PeerView& peer,
+                                                    const Placement& placement);
+
 }  // namespace gpl

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <set>
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -159,6 +160,42 @@ void judge_framework(const FrameworkWish& wish, const PeerView& peer,
   }
 }
 
+// Of the GPUs that the job may get there, now or once they are free.
+std::set<AcceleratorKind> kinds_offered(const Requirement& requirement, const PeerView& peer) {
+  std::set<AcceleratorKind> kinds;
+  for (const Accelerator& device : peer.accelerators)
+    if (requirement.gpus > 0 && device.usable &&
+        requirement.kind.value_or(device.kind) == device.kind)
+      kinds.insert(device.kind);
+  return kinds;
+}
+
+// One of the frameworks that compute on devices has to drive the job's: of those that it names,
+// else of those in an environment that is meant. Without any the GPU is for something else.
+std::optional<Reason> cannot_drive(const Requirement& requirement,
+                                   const PythonEnvironment& environment, AcceleratorKind kind) {
+  std::vector<std::string> names;
+  for (const FrameworkWish& wish : requirement.frameworks) {
+    if (wish.backend) return std::nullopt;  // it has said which
+    if (computes_on_devices(wish.name)) names.push_back(wish.name);
+  }
+  if (names.empty() && (requirement.python || !requirement.environment.empty()))
+    for (const auto& [name, build] : environment.frameworks)
+      if (computes_on_devices(name)) names.push_back(name);
+  std::optional<Reason> reason;
+  for (const std::string& name : names) {
+    const FrameworkBuild* build = find_build(environment, name);
+    if (build == nullptr) continue;
+    if (std::find(build->backends.begin(), build->backends.end(), kind) != build->backends.end())
+      return std::nullopt;
+    reason = wrong_build({name, kind, {}}, *build, environment);
+    reason->subject = name;
+    reason->text = name + " " + build->version + " of " + environment.name + " cannot drive its " +
+                   upper(name_of(kind)) + " GPUs";
+  }
+  return reason;
+}
+
 std::vector<Reason> judge_environment(const Requirement& requirement, const PeerView& peer,
                                       const PythonEnvironment& environment) {
   std::vector<Reason> reasons;
@@ -174,6 +211,12 @@ std::vector<Reason> judge_environment(const Requirement& requirement, const Peer
   for (const FrameworkWish& wish : requirement.frameworks) {
     judge_framework(wish, peer, environment, reasons);
   }
+  const std::set<AcceleratorKind> kinds = kinds_offered(requirement, peer);
+  const auto is_useless = [&](AcceleratorKind kind) {
+    return cannot_drive(requirement, environment, kind).has_value();
+  };
+  if (!kinds.empty() && std::all_of(kinds.begin(), kinds.end(), is_useless))
+    reasons.push_back(*cannot_drive(requirement, environment, *kinds.begin()));
   return reasons;
 }
 
@@ -238,18 +281,115 @@ std::vector<Reason> judge_environments(const Requirement& requirement, const Pee
   return reasons;
 }
 
+// "--environment '~/venvs/llm' (torch 2.4.0+cu121)": one of the peer's that has what the job's own
+// lacks.
+std::string other_environment(const Requirement& requirement, const PeerView& peer,
+                              const Reason& lack) {
+  const std::string framework = lack.subject.substr(0, lack.subject.find('.'));
+  for (const PythonEnvironment& other : peer.environments) {
+    const FrameworkBuild* build = find_build(other, framework);
+    if (build == nullptr || !judge_environment(requirement, peer, other).empty()) continue;
+    // A shell would make the caller's home of a ~.
+    const std::string name =
+        other.name.find_first_of("~ ") == std::string::npos ? other.name : "'" + other.name + "'";
+    return joined({"--environment", name, "(" + framework, build->version + ")"}, " ");
+  }
+  return "";
+}
+
+bool is_older_libc(const std::string& has, const std::string& needed) {
+  const Result<Version> one = Version::parse(has);
+  const Result<Version> other = Version::parse(needed);
+  return one.ok() && other.ok() && one.value() < other.value();
+}
+
+// Why the job's own cannot come to a peer that does not have it.
+std::optional<Reason> cannot_travel(const JobPython& python, const PeerView& peer) {
+  const auto because = [&](ReasonCode code, const std::string& what, const std::string& asked,
+                           const std::string& has) {
+    return Reason{.code = code,
+                  .text = in_environment(python.environment) + " " + what,
+                  .subject = "environment",
+                  .asked = asked,
+                  .has = has,
+                  .remedies = {{"--environment names one of its own, or none", "", 20}}};
+  };
+  if (!python.travels)
+    return because(ReasonCode::environment_stayed,
+                   "is not there, and was not taken along at the submit", python.environment.name,
+                   "");
+  if (!python.arch.empty() && python.arch != peer.host.arch)
+    return because(ReasonCode::environment_architecture,
+                   "is built for " + python.arch + ", it is " + peer.host.arch, python.arch,
+                   peer.host.arch);
+  if (is_older_libc(peer.host.libc, python.libc))
+    return because(
+        ReasonCode::environment_libc,
+        "needs glibc " + python.libc + " for " + python.libc_for + ", it has " + peer.host.libc,
+        python.libc, peer.host.libc);
+  if (python.has_interpreter || interpreter_for(python, peer.environments) != nullptr)
+    return std::nullopt;
+  std::set<std::string> versions;
+  for (const PythonEnvironment& each : peer.environments)
+    if (!each.python.empty()) versions.insert(minor_of(each.python_version));
+  const std::string has = joined({versions.begin(), versions.end()}, ", ");
+  const std::string minor = minor_of(python.environment.python_version);
+  return because(ReasonCode::environment_interpreter,
+                 "needs Python " + minor + ", it has " + (has.empty() ? "none" : has), minor, has);
+}
+
+std::vector<Reason> judge_own_python(const Requirement& requirement, const PeerView& peer,
+                                     Placement& placement) {
+  const JobPython& python = *requirement.python;
+  std::vector<Reason> reasons = judge_environment(requirement, peer, python.environment);
+  for (Reason& reason : reasons) {
+    if (reason.code == ReasonCode::framework_missing)
+      reason.text = reason.text.substr(0, reason.text.find('(') + 1) +
+                    in_environment(python.environment) + ", the job's own)";
+    const std::string other = other_environment(requirement, peer, reason);
+    if (!other.empty()) {
+      reason.text += ": " + other;
+      reason.remedies = {{"it runs with " + other}};
+    } else if (requirement.frameworks.empty()) {
+      reason.text += " (--environment none runs without it)";
+    }
+  }
+  if (peer.id == python.peer) return reasons;
+  if (const PythonEnvironment* same = same_as(python, peer.environments))
+    placement.environment = static_cast<std::size_t>(same - peer.environments.data());
+  else if (auto reason = cannot_travel(python, peer); reason && reasons.empty())
+    reasons.push_back(std::move(*reason));
+  return reasons;
+}
+
 }  // namespace
 
 void choose_environment(const Requirement& requirement, const PeerView& peer, Placement& placement,
                         std::vector<Reason>& reasons) {
-  if (!requirement.wants_environment()) return;
-  const std::vector<Reason> lacks = judge_environments(requirement, peer, placement);
+  if (!requirement.wants_environment() && !requirement.python) return;
+  const std::vector<Reason> lacks = requirement.python
+                                        ? judge_own_python(requirement, peer, placement)
+                                        : judge_environments(requirement, peer, placement);
   reasons.insert(reasons.end(), lacks.begin(), lacks.end());
   for (const FrameworkWish& wish : requirement.frameworks) {
     if (wish.backend && !usable_device(peer, *wish.backend)) {
       reasons.push_back(no_device(requirement, wish, peer));
     }
   }
+}
+
+std::optional<AcceleratorKind> kind_for_environment(const Requirement& requirement,
+                                                    const PeerView& peer,
+                                                    const Placement& placement) {
+  if (!requirement.python && !placement.environment) return std::nullopt;
+  const PythonEnvironment& environment = requirement.python
+                                             ? requirement.python->environment
+                                             : peer.environments[*placement.environment];
+  std::set<AcceleratorKind> kinds = kinds_offered(requirement, peer);
+  const std::size_t useless = std::erase_if(kinds, [&](AcceleratorKind kind) {
+    return cannot_drive(requirement, environment, kind).has_value();
+  });
+  return useless == 0 || kinds.empty() ? std::nullopt : std::optional(*kinds.begin());
 }
 
 }  // namespace gpl

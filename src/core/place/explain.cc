@@ -19,7 +19,8 @@ namespace {
 // Facts this old are told with their age.
 constexpr Duration stale_after = seconds(60);
 
-std::string describe(const Placement& placement, const PeerView& peer) {
+std::string describe(const Requirement& requirement, const Placement& placement,
+                     const PeerView& peer) {
   std::vector<std::string> parts;
   for (const DeviceChoice& choice : placement.devices) {
     std::string id = shown_name(choice, peer.accelerators);
@@ -31,6 +32,13 @@ std::string describe(const Placement& placement, const PeerView& peer) {
   }
   if (placement.environment) {
     parts.push_back("environment " + peer.environments[*placement.environment].name);
+  } else if (requirement.python) {
+    parts.push_back("environment " + requirement.python->environment.name +
+                    (has_python(peer, *requirement.python) ? "" : " travels"));
+  }
+  for (const DataSet& set : requirement.data) {
+    const std::string what = set.name + " (" + format_file_size(set.size_bytes) + ")";
+    parts.push_back(has_data(peer, requirement, set) ? "preferred: has " + what : "lacks " + what);
   }
   return joined(parts, ", ");
 }
@@ -62,9 +70,11 @@ PeerAnswer answer_of(const Requirement& requirement, const PeerView& peer, Insta
   if (peer.reported_at) answer.report_age = now - *peer.reported_at;
   if (answer.fit.fits()) {
     answer.fits = PeerAnswer::Fits::yes;
-    answer.why = describe(*answer.fit.placement, peer);
+    answer.why = describe(requirement, *answer.fit.placement, peer);
     if (const auto& chosen = answer.fit.placement->environment) {
       answer.environment = peer.environments[*chosen].name;
+    } else if (requirement.python) {
+      answer.environment = requirement.python->environment.name;
     }
   } else {
     answer.fits = answer.fit.will_fit() ? PeerAnswer::Fits::soon : PeerAnswer::Fits::no;
@@ -454,6 +464,12 @@ Explanation explain(const Requirement& requirement, const std::vector<PeerView>&
   for (const PeerAnswer& peer : explanation.peers) {
     if (peer.fits == PeerAnswer::Fits::yes) fitting.push_back(&peer);
   }
+  const auto lacks = [&](const PeerAnswer* answer) {
+    return lacking_bytes(peers[static_cast<std::size_t>(answer - explanation.peers.data())],
+                         requirement);
+  };
+  std::stable_sort(fitting.begin(), fitting.end(),
+                   [&](const PeerAnswer* a, const PeerAnswer* b) { return lacks(a) < lacks(b); });
   if (!fitting.empty()) {
     explanation.verdict = Verdict::fits;
     explanation.headline = fits_headline(fitting);

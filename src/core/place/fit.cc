@@ -197,14 +197,36 @@ Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   FreeTimes free_times;
   judge_cpus(requirement, peer, now, fit.reasons, free_times);
   judge_memory(requirement, peer, now, fit.reasons, free_times);
-  choose_devices(requirement, peer, now, placement, fit);
-  choose_environment(requirement, peer, placement, fit.reasons);
+  std::vector<Reason> of_environment;
+  choose_environment(requirement, peer, placement, of_environment);
+  std::optional<Requirement> narrowed;
+  if (const auto kind = kind_for_environment(requirement, peer, placement))
+    narrowed.emplace(requirement).kind = kind;
+  choose_devices(narrowed ? *narrowed : requirement, peer, now, placement, fit);
+  fit.reasons.insert(fit.reasons.end(), of_environment.begin(), of_environment.end());
   leave_out_twice_said(fit.reasons);
   if (std::any_of(fit.reasons.begin(), fit.reasons.end(), is_of_devices))
     free_times.push_back(fit.free_by);
   fit.free_by = last_free(fit.reasons, free_times);
   if (fit.reasons.empty()) fit.placement = std::move(placement);
   return fit;
+}
+
+bool has_python(const PeerView& peer, const JobPython& python) {
+  return peer.id == python.peer || same_as(python, peer.environments) != nullptr;
+}
+
+bool has_data(const PeerView& peer, const Requirement& requirement, const DataSet& set) {
+  if (std::find(peer.data.begin(), peer.data.end(), set.tree) != peer.data.end()) return true;
+  return set.kind == DataSet::Kind::python && requirement.python &&
+         has_python(peer, *requirement.python);
+}
+
+std::uint64_t lacking_bytes(const PeerView& peer, const Requirement& requirement) {
+  std::uint64_t bytes = 0;
+  for (const DataSet& set : requirement.data)
+    if (!has_data(peer, requirement, set)) bytes += set.size_bytes;
+  return bytes;
 }
 
 }  // namespace gpl

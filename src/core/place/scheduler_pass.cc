@@ -180,6 +180,7 @@ void Search::look(Wish& wish, std::size_t number) {
   if (!fit.fits()) return;
   seen.allocation = allocation_of(wish.asked, *fit.placement, room.view());
   seen.rank = rank_of(room, room.view(), *seen.allocation);
+  seen.lacking_bytes = lacking_bytes(room.view(), wish.asked);
 }
 
 std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
@@ -195,7 +196,9 @@ std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
   const auto order = [&](std::size_t room) {
     const auto& [memory, capability, unwanted, cpus, memory_left, devices, peer] =
         wish.seen[room].rank;
-    return std::tuple(memory, capability, unwanted, cpus, peer != home, memory_left, devices, peer);
+    const std::uint64_t lacking = peer == home ? 0 : wish.seen[room].lacking_bytes;
+    return std::tuple(memory, capability, unwanted, lacking, cpus, peer != home, memory_left,
+                      devices, peer);
   };
   std::sort(fitting.begin(), fitting.end(),
             [&](std::size_t a, std::size_t b) { return order(a) < order(b); });

@@ -99,7 +99,8 @@ struct Wish {
     std::optional<std::uint64_t> changes;  ///< the room's, when it was looked at; nothing: never
     std::optional<Allocation> allocation;  ///< nothing: it does not fit
     Rank rank;
-    bool not_beside = false;  ///< a reservation does not let it in beside
+    std::uint64_t lacking_bytes = 0;  ///< of its data sets
+    bool not_beside = false;          ///< a reservation does not let it in beside
   };
 
   Requirement requirement;  ///< as the job has it
@@ -128,6 +129,7 @@ class Search {
   /// The number of the best room that fits and that `lets` (it is asked of the best first, with the
   /// number of the room), or nothing.
   ///
+  /// Where the devices are as good, who lacks least of the data comes first.
   /// Of peers on which as many processors and devices are left, `home` comes first: its files are
   /// there, and nothing has to come from elsewhere.
   std::optional<std::size_t> best(Wish& wish, PeerId home,

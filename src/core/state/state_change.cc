@@ -63,6 +63,11 @@ class Digest {
     if (value) add(*value);
   }
   template <class T>
+  void add(const Boxed<T>& value) {
+    word(value.has_value());
+    if (value) add(*value);
+  }
+  template <class T>
   void add(const std::vector<T>& values) {
     word(values.size());
     for (const T& value : values) add(value);

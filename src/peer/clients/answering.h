@@ -110,6 +110,10 @@ class Answering {
   /// once where there is nobody to ask.
   void ask_notes(JobId job, const std::vector<PeerId>& peers,
                  std::function<void(const Notes&)> told) const;
+  /// The same for any question that has one answer.
+  using Said = std::map<PeerId, wire::Answer>;
+  void ask_each(const std::vector<PeerId>& peers, const wire::Question& question, Duration within,
+                std::function<void(const Said&)> told) const;
   /// For what comes back after this may be over.
   template <class F>
   auto guarded(F f) const {

@@ -42,6 +42,11 @@ void tell_explanation(ClientSession& session, const OpenQuestion& question,
                       const wire::AskExplanation& asked);
 void tell_health(ClientSession& session, const OpenQuestion& question);
 
+// data_answer.cc: what lies on the peers for jobs to use.
+void tell_data(ClientSession& session, const OpenQuestion& question, const wire::AskData& asked);
+void find_environment(ClientSession& session, const OpenQuestion& question,
+                      const wire::FindEnvironment& asked);
+
 // peer_answer.cc: peers come and go.
 void drain_peer(ClientSession& session, const OpenQuestion& question, wire::DrainPeer& asked);
 void resume_peer(ClientSession& session, const OpenQuestion& question, wire::ResumePeer& asked);

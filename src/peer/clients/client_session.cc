@@ -70,26 +70,35 @@ void Answering::refuse(const Error& error) { answer(refusal(error)); }
 
 void Answering::ask_notes(JobId job, const std::vector<PeerId>& peers,
                           std::function<void(const Notes&)> told) const {
-  struct Round {
+  ask_each(peers, wire::AskJobNotes{job}, notes_within, [told = std::move(told)](const Said& said) {
     Notes notes;
+    for (const auto& [peer, answer] : said)
+      if (const auto* known = std::get_if<wire::JobNotes>(&answer)) notes.emplace(peer, *known);
+    told(notes);
+  });
+}
+
+void Answering::ask_each(const std::vector<PeerId>& peers, const wire::Question& question,
+                         Duration within, std::function<void(const Said&)> told) const {
+  struct Round {
+    Said said;
     std::size_t awaited;
-    std::function<void(const Notes&)> told;
+    std::function<void(const Said&)> told;
     posix::Timer limit;
 
     void end() {
-      if (const auto tell = std::exchange(told, nullptr)) tell(notes);
+      if (const auto tell = std::exchange(told, nullptr)) tell(said);
     }
   };
   if (peers.empty()) return told({});
   const auto round = std::make_shared<Round>(Round{{}, peers.size(), std::move(told), {}});
   for (const PeerId peer : peers)
-    static_cast<void>(parts().far->ask(
-        peer, wire::AskJobNotes{job}, guarded([round, peer](const Result<wire::Answer>& said) {
-          if (const auto* notes = said.ok() ? std::get_if<wire::JobNotes>(&said.value()) : nullptr)
-            round->notes.emplace(peer, *notes);
-          if (--round->awaited == 0) round->end();
-        })));
-  round->limit = parts().loop.after(notes_within, guarded([late = std::weak_ptr(round)] {
+    static_cast<void>(
+        parts().far->ask(peer, question, guarded([round, peer](const Result<wire::Answer>& said) {
+                           if (said.ok()) round->said.emplace(peer, said.value());
+                           if (--round->awaited == 0) round->end();
+                         })));
+  round->limit = parts().loop.after(within, guarded([late = std::weak_ptr(round)] {
                                       if (const auto open = late.lock()) open->end();
                                     }));
 }
@@ -196,12 +205,14 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
 bool ClientSession::may_ask(const wire::Question& body) const {
   const bool is_of_peers = std::holds_alternative<wire::FollowAttempt>(body) ||
                            std::holds_alternative<wire::FetchManifest>(body) ||
-                           std::holds_alternative<wire::FetchChunk>(body) ||
+                           std::holds_alternative<wire::FetchChunks>(body) ||
+                           std::holds_alternative<wire::AskParts>(body) ||
                            std::holds_alternative<wire::AskJobNotes>(body) ||
                            std::holds_alternative<wire::KeepCopy>(body) ||
                            std::holds_alternative<wire::AskSecrets>(body);
   if (is_of_peers) return caller_.is_peer;
-  if (std::holds_alternative<wire::AskHealth>(body)) return has_every_right();
+  if (std::holds_alternative<wire::AskHealth>(body) || std::holds_alternative<wire::AskData>(body))
+    return has_every_right();
   if (caller_.rights != Caller::Rights::looking) return true;
   return std::holds_alternative<wire::ListJobs>(body) ||
          std::holds_alternative<wire::AskCluster>(body) ||
@@ -233,11 +244,18 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [](const wire::Taken&) {},
           [](const wire::SignalExec&) {},
           [&](wire::AskChunks& asked) { trees.ask(question, asked); },
-          [&](wire::PutChunk& asked) { trees.put(asked); },
+          [&](wire::PutChunks& asked) { trees.put(asked); },
           [&](wire::PutManifest& asked) { trees.put(asked); },
           [&](const wire::CommitTree&) { trees.commit(question); },
           [&](const wire::FetchManifest& asked) { trees.fetch(question, asked); },
-          [&](const wire::FetchChunk& asked) { trees.fetch(question, asked); },
+          [&](wire::FetchChunks& asked) { trees.fetch(question, asked); },
+          [&](const wire::AskTree& asked) { trees.look_for(question, asked); },
+          [&](const wire::AskParts& asked) { trees.tell_parts(question, asked); },
+          [&](const wire::AskTransfers& asked) {
+            answer(question, wire::Transfers{parts_.pulls->served(asked.trees)});
+          },
+          [&](const wire::AskData& asked) { tell_data(*this, question, asked); },
+          [&](const wire::FindEnvironment& asked) { find_environment(*this, question, asked); },
           [&](const wire::KeepCopy& asked) { keep_copy(*this, question, asked); },
           [&](const wire::AskSecrets& asked) { tell_secrets(*this, question, asked); },
           [&](wire::SubmitJob& asked) { submit_job(*this, question, asked); },

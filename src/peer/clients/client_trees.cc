@@ -24,9 +24,9 @@ void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
                }));
 }
 
-void ClientTrees::put(wire::PutChunk& asked) {
+void ClientTrees::put(wire::PutChunks& asked) {
   if (!failed_) failed_ = session_.parts().disk.shortage();
-  if (!failed_) intake().put(std::move(asked.id), std::move(asked.data));
+  if (!failed_) intake().put(std::move(asked.bundle));
 }
 
 void ClientTrees::put(const wire::PutManifest& asked) { intake().put_manifest(asked.piece); }
@@ -68,21 +68,53 @@ void ClientTrees::fetch(const OpenQuestion& question, const wire::FetchManifest&
       });
 }
 
-void ClientTrees::fetch(const OpenQuestion& question, const wire::FetchChunk& asked) {
-  const auto id = artifact::Digest::from_bytes(asked.id);
-  if (!id) return session_.refuse(question, Error{Code::invalid, "its name is no content's"});
+void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) {
   Parts& parts = session_.parts();
+  parts.pulls->serves(asked.transfer);
   parts.pool->ask(
       ticket_,
-      [store = parts.store.get(), id = *id]() -> Result<std::string> {
-        const Result<artifact::StoredChunk> chunk = store->chunk(id);
-        if (!chunk.ok()) return chunk.error();
-        return std::string(chunk.value().chunk.bytes());
+      [store = parts.store.get(), ids = std::move(asked.chunks),
+       is_far = session_.connection_->crosses_network()]() -> Result<std::string> {
+        artifact::Bundle bundle;
+        for (const ContentId& name : ids) {
+          const auto id = artifact::Digest::from_bytes(name);
+          if (!id) return Error{Code::invalid, "its name is no content's"};
+          const Result<artifact::StoredChunk> stored = store->chunk(*id);
+          if (!stored.ok()) return stored.error();
+          if (!bundle.has_room_for(stored.value().chunk))
+            return Error{Code::too_large, "that is more than one bundle"};
+          bundle.add(stored.value().chunk);
+        }
+        return bundle.close(is_far);
       },
       [this, question](Result<std::string> read) {
         if (!read.ok()) return session_.refuse(question, read.error());
-        session_.answer(question, wire::ChunkIs{std::move(read).value()});
-      });
+        session_.answer(question, wire::ChunksAre{std::move(read).value()});
+      },
+      Pool::length_of(asked.transfer.all_bytes));
+}
+
+/// Only a job's is known to be whole without a look at all its chunks, and not once the store has
+/// found damage.
+void ClientTrees::look_for(const OpenQuestion& question, const wire::AskTree& asked) {
+  Parts& parts = session_.parts();
+  if (!parts.trees->is_pinned(asked.tree) || parts.store->has_missed_content())
+    return session_.answer(question, wire::Done{});
+  session_.answer(question, wire::TreeKept{asked.tree});
+}
+
+void ClientTrees::tell_parts(const OpenQuestion& question, const wire::AskParts& asked) {
+  const auto id = artifact::Digest::from_bytes(asked.tree);
+  if (!id) return session_.refuse(question, Error{Code::invalid, "its tree is no content's name"});
+  Parts& parts = session_.parts();
+  if (auto marks = parts.pulls->marks_of(asked.tree))
+    return session_.answer(question, wire::PartsAre{false, std::move(*marks)});
+  parts.pool->ask(
+      ticket_, [store = parts.store.get(), id = *id] { return store->is_whole(id); },
+      [this, question](const Result<bool>& whole) {
+        session_.answer(question, wire::PartsAre{whole.ok() && whole.value(), {}});
+      },
+      Pool::Length::lengthy);
 }
 
 }  // namespace gpl::peer

@@ -25,11 +25,13 @@ class ClientTrees {
   bool has_kept(const ContentId& tree) const { return kept_.contains(tree); }
 
   void ask(const OpenQuestion& question, wire::AskChunks& asked);
-  void put(wire::PutChunk& asked);
+  void put(wire::PutChunks& asked);
   void put(const wire::PutManifest& asked);
   void commit(const OpenQuestion& question);
   void fetch(const OpenQuestion& question, const wire::FetchManifest& asked);
-  void fetch(const OpenQuestion& question, const wire::FetchChunk& asked);
+  void fetch(const OpenQuestion& question, wire::FetchChunks& asked);
+  void look_for(const OpenQuestion& question, const wire::AskTree& asked);
+  void tell_parts(const OpenQuestion& question, const wire::AskParts& asked);
 
  private:
   TreeIntake& intake();

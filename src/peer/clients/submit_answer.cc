@@ -81,16 +81,17 @@ class SubmitAnswer : public Answering {
       return refuse(Error{Code::busy, "this peer leaves its cluster"});
     if (const auto full = parts().disk.shortage()) return refuse(*full);
     if (Status fine = check_secrets(asked_); !fine.ok()) return refuse(fine.error());
-    const ContentId& tree = asked_.job.tree;
-    if (tree.empty() || session().trees.has_kept(tree) || parts().trees->is_pinned(tree))
-      return admit_job();
-    find_tree();
+    if (Status valid = validate(asked_.job.requirement); !valid.ok()) return refuse(valid.error());
+    find_trees();
   }
 
-  /// It was brought in by a connection that is gone: its pin went with that.
-  void find_tree() {
-    const ContentId& tree = asked_.job.tree;
-    if (!artifact::Digest::from_bytes(tree))
+  /// They may have been brought in by a connection that is gone: their pins went with that.
+  void find_trees() {
+    std::vector<ContentId> trees = trees_of(asked_.job);
+    std::erase_if(trees, [&](const ContentId& tree) {
+      return session().trees.has_kept(tree) || parts().trees->is_pinned(tree);
+    });
+    if (!asked_.job.tree.empty() && !artifact::Digest::from_bytes(asked_.job.tree))
       return refuse(Error{Code::invalid, "its tree is no content's name"});
     const auto found = [this](const Status& brought) {
       if (brought.ok()) return admit_job();
@@ -99,7 +100,8 @@ class SubmitAnswer : public Answering {
       refuse(is_missing ? Error{Code::not_found, "its files are not here: submit it again"}
                         : brought.error());
     };
-    parts().pulls->bring(tree, has_tree_, session().number(), guarded(found), !has_tree_);
+    parts().pulls->bring_all(std::move(trees), has_tree_, session().number(), guarded(found),
+                             !has_tree_);
   }
 
   /// The tree is pinned until the job's own pin has been asked for, and after.
@@ -128,7 +130,10 @@ class SubmitAnswer : public Answering {
       parts().note("a job's files are still on their way to a second peer: it begins without");
       held();
     });
-    parts().trees->hold_elsewhere(asked_, held);
+    std::optional<PeerId> worker;
+    for (const command::Placing& placing : std::get<command::Submit>(command).placings)
+      if (placing.peer != parts().identity.peer) worker = placing.peer;
+    parts().trees->hold_elsewhere(asked_, worker, held);
     parts().consensus->propose(std::move(command),
                                [secrets = parts().secrets.get(), request = asked_.request,
                                 told = guarded([this](Result<Applied> applied) {

@@ -11,13 +11,51 @@ constexpr Duration hold_at_most = seconds(3600);
 
 }  // namespace
 
-bool JobTrees::is_pinned(const ContentId& tree) const {
-  return std::any_of(pinned_.begin(), pinned_.end(),
-                     [&](const auto& entry) { return entry.second == tree; });
+std::uint64_t JobTrees::bring(const JobRecord& job, const std::vector<ContentId>& trees, bool again,
+                              std::function<void(Status)> done) {
+  std::vector<ContentId> lacking;
+  for (const ContentId& tree : trees)
+    is_pinned(tree) && !again ? pin(job.id, tree) : lacking.push_back(tree);
+  const std::uint64_t client = parts_.next_client();
+  const PeerId home = job.submitter.peer;
+  parts_.pulls->bring_all(
+      lacking, home == parts_.identity.peer ? std::nullopt : std::optional(home), client,
+      [this, id = job.id, lacking, client, done = std::move(done)](const Status& brought) {
+        if (brought.ok())
+          for (const ContentId& tree : lacking) pin(id, tree);
+        parts_.pins->then([this, client, brought, done] {
+          parts_.pulls->release(client);
+          done(brought);
+        });
+      });
+  return client;
+}
+
+std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
+  // The second holder of a job that waits is the leader, mostly.
+  std::vector<PeerId> peers = parts_.linked(parts_.consensus->facts().leader);
+  const ClusterState* state = parts_.consensus->state();
+  const auto is_among = [&](const std::vector<ContentId>& trees) {
+    return std::find(trees.begin(), trees.end(), tree) != trees.end();
+  };
+  std::stable_partition(peers.begin(), peers.end(), [&](PeerId peer) {
+    const PeerRecord* record = state != nullptr ? state->find_peer(peer) : nullptr;
+    if (record == nullptr) return false;
+    const std::vector<AttemptId> placed = state->placed_on(peer);
+    return is_among(record->offer.data) ||
+           (!placed.empty() &&
+            is_among(
+                trees_of(*state->find_job(state->find_placed(placed.back())->job)->description)));
+  });
+  return peers;
 }
 
 void JobTrees::pin(JobId job, const ContentId& tree) {
-  if (tree.empty() || !pinned_.emplace(job, tree).second) return;
+  if (tree.empty() || !pinned_[tree].insert(job).second) return;
+  const ClusterState* state = parts_.consensus->state();
+  if (const JobRecord* record = state != nullptr ? state->find_job(job) : nullptr)
+    for (const DataSet& set : record->description->requirement.data)
+      if (set.tree == tree) parts_.data->used(set);
   parts_.pins->pin(job_pin(job, tree), [this](const Status& status) {
     if (!status.ok()) parts_.note(status.error().message);
   });
@@ -29,10 +67,12 @@ void JobTrees::release_after_pins(std::uint64_t pin) {
 
 /// Of a job that another peer took in only a second holder has the tree already.
 void JobTrees::submitted(const JobRecord& job) {
-  const ContentId& tree = job.description->tree;
-  const auto held = held_.find(tree);
-  if (job.submitter.peer == parts_.identity.peer || held != held_.end() || is_pinned(tree))
-    pin(job.id, tree);
+  const auto held = held_.find(job.request);
+  for (const ContentId& tree : trees_of(*job.description)) {
+    const bool is_held = held != held_.end() &&
+                         std::count(held->second.trees.begin(), held->second.trees.end(), tree) > 0;
+    if (job.submitter.peer == parts_.identity.peer || is_held || is_pinned(tree)) pin(job.id, tree);
+  }
   if (held == held_.end()) return;
   release_after_pins(held->second.pin);
   held_.erase(held);
@@ -41,22 +81,26 @@ void JobTrees::submitted(const JobRecord& job) {
 void JobTrees::restore(std::vector<std::pair<JobId, ContentId>> trees) {
   pinned_.clear();
   const bool first = !std::exchange(asked_, true);
-  std::map<JobId, ContentId> of_jobs(trees.begin(), trees.end());
-  const auto restored = [this, of_jobs = std::move(of_jobs)](Result<std::vector<JobId>> whole) {
+  const auto restored = [this](Result<TreePins::OfJobs> whole) {
     if (!whole.ok()) return parts_.note(whole.error().message);
     restored_ = true;
-    for (const JobId job : whole.value()) pinned_.emplace(job, of_jobs.at(job));
+    for (const auto& [job, tree] : whole.value()) pinned_[tree].insert(job);
   };
   parts_.pins->restore(std::move(trees), !first, restored);
 }
 
-void JobTrees::unpin_forgotten(const ClusterState& state) {
-  std::erase_if(pinned_, [&](const auto& entry) {
-    if (state.find_job(entry.first) != nullptr) return false;
-    parts_.watch->forget(entry.first);
-    parts_.pins->unpin(job_pin(entry.first, entry.second));
-    return true;
-  });
+void JobTrees::unpin_ended(const ClusterState& state,
+                           const std::function<bool(const JobRecord&)>& goes) {
+  for (auto& entry : pinned_) {
+    std::erase_if(entry.second, [&](JobId id) {
+      const JobRecord* job = state.find_job(id);
+      if (job != nullptr && !(job->has_ended() && goes(*job))) return false;
+      if (job == nullptr) parts_.watch->forget(id);
+      parts_.pins->unpin(job_pin(id, entry.first));
+      return true;
+    });
+  }
+  std::erase_if(pinned_, [](const auto& entry) { return entry.second.empty(); });
 }
 
 void JobTrees::keep_copy(const wire::KeepCopy& asked, const std::function<void(Status)>& told) {
@@ -68,22 +112,26 @@ void JobTrees::keep_copy(const wire::KeepCopy& asked, const std::function<void(S
     return told(Error{Code::too_large, "its secrets are too long"});
   if (Status kept = parts_.secrets->keep(asked.request, asked.secrets); !kept.ok())
     return told(kept);
-  if (asked.tree.empty() || is_pinned(asked.tree) || held_.contains(asked.tree))
-    return told(success());
+  std::vector<ContentId> lacking = asked.trees;
+  std::erase_if(lacking, [&](const ContentId& tree) { return is_pinned(tree); });
+  if (lacking.empty() || held_.contains(asked.request)) return told(success());
   const std::uint64_t pin = parts_.next_client();
-  parts_.pulls->bring(asked.tree, asked.home, pin, [this, asked, pin, told](const Status& brought) {
-    if (brought.ok()) hold_until_submitted(asked, pin);
-    if (!brought.ok()) parts_.pulls->release(pin);
-    told(brought);
-  });
+  parts_.pulls->bring_all(lacking, asked.home, pin,
+                          [this, asked, pin, told](const Status& brought) {
+                            if (brought.ok()) hold_until_submitted(asked, pin);
+                            if (!brought.ok()) parts_.pulls->release(pin);
+                            told(brought);
+                          });
 }
 
 /// The job's own pin takes over; its Submit may have been quicker than the tree.
 void JobTrees::hold_until_submitted(const wire::KeepCopy& asked, std::uint64_t pin) {
   const ClusterState* state = parts_.consensus->state();
   const auto job = state != nullptr ? state->find_request(asked.request) : std::nullopt;
-  if (job) this->pin(*job, asked.tree);
-  const bool is_held = !job && held_.emplace(asked.tree, Held{pin, parts_.loop.now()}).second;
+  if (job)
+    for (const ContentId& tree : asked.trees) this->pin(*job, tree);
+  const bool is_held =
+      !job && held_.emplace(asked.request, Held{pin, parts_.loop.now(), asked.trees}).second;
   if (!is_held) release_after_pins(pin);
 }
 
@@ -96,13 +144,14 @@ void JobTrees::let_go_of_old() {
   });
 }
 
-/// The leader first: it stays.
-void JobTrees::hold_elsewhere(const wire::SubmitJob& job, std::function<void()> done) {
-  std::vector<PeerId> others = parts_.linked(parts_.consensus->facts().leader);
-  if (others.empty() || (job.job.tree.empty() && job.secrets.empty())) return done();
+/// Else the leader first: it stays.
+void JobTrees::hold_elsewhere(const wire::SubmitJob& job, std::optional<PeerId> worker,
+                              std::function<void()> done) {
+  const std::vector<ContentId> trees = trees_of(job.job);
+  std::vector<PeerId> others = parts_.linked(worker.value_or(parts_.consensus->facts().leader));
+  if (others.empty() || (trees.empty() && job.secrets.empty())) return done();
   parts_.far->ask_in_turn<wire::Done>(
-      std::move(others),
-      wire::KeepCopy{job.request, parts_.identity.peer, job.job.tree, job.secrets},
+      std::move(others), wire::KeepCopy{job.request, parts_.identity.peer, trees, job.secrets},
       [this, done = std::move(done)](PeerId, const Result<wire::Done>& kept) {
         if (!kept.ok()) parts_.note("no second peer holds a job's files: " + kept.error().message);
         done();

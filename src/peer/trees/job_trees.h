@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include <set>
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
@@ -23,12 +24,18 @@ class JobTrees {
  public:
   explicit JobTrees(Parts& parts) : parts_(parts) {}
 
-  /// The job's tree is whole here, and stays.
-  bool has(JobId job) const { return pinned_.contains(job); }
-  /// Of any job.
-  bool is_pinned(const ContentId& tree) const;
+  /// It is whole here, and stays: for some job.
+  bool is_pinned(const ContentId& tree) const { return pinned_.contains(tree); }
   void pin(JobId job, const ContentId& tree);
-
+  /// Sees to it that these of its trees are whole here and pinned for it. `again`: also those that
+  /// were, of which something has turned out to be damaged. Given up by `release` of what it
+  /// returns, and need not be told then.
+  std::uint64_t bring(const JobRecord& job, const std::vector<ContentId>& trees, bool again,
+                      std::function<void(Status)> done);
+  /// Linked peers, those first that have the tree or are about to.
+  std::vector<PeerId> likely_holders(const ContentId& tree) const;
+  /// Of ended jobs of which `goes` says so, and those that are forgotten.
+  void unpin_ended(const ClusterState& state, const std::function<bool(const JobRecord&)>& goes);
   /// The log has it: its tree is kept if it is here.
   void submitted(const JobRecord& job);
   /// These are all that there are, with trees: what is whole here is pinned anew. Pins need not
@@ -36,14 +43,14 @@ class JobTrees {
   void restore(std::vector<std::pair<JobId, ContentId>> trees);
   /// Whether that is done: before, a tree whose pin is not set anew yet could be collected.
   bool is_restored() const { return restored_; }
-  /// Jobs may have been forgotten.
-  void unpin_forgotten(const ClusterState& state);
 
   /// Another peer asks for it. The tree stays pinned until the job's own pin takes over.
   void keep_copy(const wire::KeepCopy& asked, const std::function<void(Status)>& told);
   /// Sees to it that a second peer has the job's tree and secrets, where there is one. `done` also
   /// when none could, which is noted.
-  void hold_elsewhere(const wire::SubmitJob& job, std::function<void()> done);
+  /// `worker`: where it begins, which needs them anyway.
+  void hold_elsewhere(const wire::SubmitJob& job, std::optional<PeerId> worker,
+                      std::function<void()> done);
   /// Those whose job never came: it was refused, or who took it is gone.
   void let_go_of_old();
 
@@ -51,13 +58,14 @@ class JobTrees {
   struct Held {
     std::uint64_t pin = 0;
     Moment since;
+    std::vector<ContentId> trees;
   };
   void hold_until_submitted(const wire::KeepCopy& asked, std::uint64_t pin);
   void release_after_pins(std::uint64_t pin);
 
   Parts& parts_;
-  std::map<JobId, ContentId> pinned_;
-  std::map<ContentId, Held> held_;
+  std::map<ContentId, std::set<JobId>> pinned_;
+  std::map<RequestId, Held> held_;
   bool asked_ = false;
   bool restored_ = false;
 };

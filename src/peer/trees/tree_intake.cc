@@ -75,9 +75,13 @@ artifact::Pin client_pin(std::uint64_t client, const ContentId& tree) {
 struct TreeIntake::State {
   State(const artifact::ChunkStore& chunk_store, std::string pin_owner)
       : store(chunk_store), owner(std::move(pin_owner)) {}
+  /// What has come need not come again, if it can be kept.
+  ~State() {
+    if (intake) (void)intake->commit();
+  }
 
   Result<std::vector<ContentId>> missing(const std::vector<ContentId>& ids);
-  void put(const ContentId& id, std::string data);
+  void put(const std::string& bundle);
   Result<Answer> commit(const std::string& encoded, bool manifest_too_large);
   void unpin_all();
 
@@ -90,7 +94,7 @@ struct TreeIntake::State {
 
  private:
   Status begin();
-  Status take(const ContentId& id, std::string data);
+  Status put_all(const std::string& bundle);
   void end();
   Result<Answer> keep_tree();
   Status pin(const artifact::Digest& tree);
@@ -130,16 +134,17 @@ Result<std::vector<ContentId>> TreeIntake::State::missing(const std::vector<Cont
   return content_ids(absent.value());
 }
 
-Status TreeIntake::State::take(const ContentId& id, std::string data) {
+Status TreeIntake::State::put_all(const std::string& bundle) {
   if (Status begun = begin(); !begun.ok()) return begun;
-  const Result<artifact::Digest> digest = digest_from(id);
-  if (!digest.ok()) return digest.error();
-  const Result<artifact::Chunk> chunk = artifact::Chunk::verified(digest.value(), std::move(data));
-  return chunk.ok() ? intake->put(chunk.value()) : chunk.error();
+  const Result<std::vector<artifact::Chunk>> chunks = artifact::Bundle::open(bundle);
+  if (!chunks.ok()) return chunks.error();
+  for (const artifact::Chunk& chunk : chunks.value())
+    if (Status taken = intake->put(chunk); !taken.ok()) return taken;
+  return success();
 }
 
-void TreeIntake::State::put(const ContentId& id, std::string data) {
-  const Status taken = take(id, std::move(data));
+void TreeIntake::State::put(const std::string& bundle) {
+  const Status taken = put_all(bundle);
   if (taken.ok() || failed) return;
   failed = taken.error();
   intake.reset();  // what was put is of no use any more, and takes space
@@ -212,11 +217,10 @@ void TreeIntake::ask(std::vector<ContentId> ids, Asked done) {
                std::move(done));
 }
 
-void TreeIntake::put(ContentId id, std::string data) {
-  const std::size_t bytes = data.size();
-  strand_->submit([state = state_, id = std::move(id),
-                   data = std::move(data)]() mutable { state->put(id, std::move(data)); },
-                  [this, bytes] { taken(bytes); });
+void TreeIntake::put(std::string bundle) {
+  const std::size_t bytes = bundle.size();
+  strand_->submit([state = state_, bundle = std::move(bundle)] { state->put(bundle); },
+                  [this, bytes] { taken(bytes); }, Pool::length_of(bytes));
   queued_bytes_ += bytes;
   if (high_ || queued_bytes_ <= high_water_bytes) return;
   high_ = true;
@@ -250,9 +254,9 @@ void TreeIntake::commit(Committed done) {
 void TreePins::restore(std::vector<std::pair<JobId, ContentId>> jobs, bool keep_clients,
                        Restored done) {
   strand_.ask(
-      [&store = store_, jobs = std::move(jobs), keep_clients]() -> Result<std::vector<JobId>> {
+      [&store = store_, jobs = std::move(jobs), keep_clients]() -> Result<OfJobs> {
         std::map<ContentId, bool> is_whole;  // many jobs run on one tree
-        std::vector<JobId> restored;
+        OfJobs restored;
         std::vector<artifact::Pin> wanted;
         for (const auto& [job, tree] : jobs) {
           artifact::Pin pin = job_pin(job, tree);
@@ -262,7 +266,7 @@ void TreePins::restore(std::vector<std::pair<JobId, ContentId>> jobs, bool keep_
             known->second = whole.ok() && whole.value();
           }
           if (!known->second) continue;
-          restored.push_back(job);
+          restored.emplace_back(job, tree);
           wanted.push_back(std::move(pin));
         }
         if (Status set = set_pins(store, wanted, keep_clients); !set.ok())

@@ -35,7 +35,8 @@ class TreePins {
 
   /// The pins that there should be at start: of these jobs those whose trees are whole here, which
   /// `done` is told. Removes those of other jobs and, at the process's start, of all clients.
-  using Restored = std::function<void(Result<std::vector<JobId>>)>;
+  using OfJobs = std::vector<std::pair<JobId, ContentId>>;
+  using Restored = std::function<void(Result<OfJobs>)>;
   void restore(std::vector<std::pair<JobId, ContentId>> jobs, bool keep_clients, Restored done);
   void pin(artifact::Pin pin, Done done);
   void unpin(artifact::Pin pin);
@@ -50,10 +51,10 @@ class TreePins {
   Strand strand_;
 };
 
-/// What one client connection brings in (AskChunks, PutChunk, PutManifest, CommitTree), tree after
-/// tree, in order. A tree that was kept stays pinned until this ends; what is
-/// not committed by then is dropped. On the loop's thread; pool, store and pins must outlive it,
-/// and the store the pool.
+/// What one client connection brings in (AskChunks, PutChunks, PutManifest, CommitTree), tree after
+/// tree, in order. A tree that was kept stays pinned until this ends; chunks that have come by then
+/// are kept, for the next try. On the loop's thread; pool, store and pins must outlive it, and the
+/// store the pool.
 class TreeIntake {
  public:
   using Asked = std::function<void(Result<std::vector<ContentId>> missing)>;
@@ -79,7 +80,7 @@ class TreeIntake {
   void ask(std::vector<ContentId> ids, Asked done);
   /// What goes wrong (a chunk that is not what its id says, a full disk) is told by `commit`; until
   /// then nothing more is taken.
-  void put(ContentId id, std::string data);
+  void put(std::string bundle);
   void put_manifest(const std::string& piece);
   /// TreeKept: whole, pinned, and survives a power loss. After that, or an error, the next tree
   /// begins. Code::invalid, too_large, io.

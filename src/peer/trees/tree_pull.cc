@@ -1,328 +1,306 @@
 #include "peer/trees/tree_pull.h"
 
 #include <algorithm>
-#include <deque>
-#include <map>
 #include <set>
-#include <string>
 #include <utility>
 
-#include "gpl/artifact/chunk.h"
-#include "gpl/artifact/manifest.h"
-#include "gpl/posix/loop.h"
-#include "gpl/wire/client_message.h"
-#include "peer/trees/tree_intake.h"
+#include "gpl/posix/random.h"
 
 namespace gpl::peer {
 namespace {
 
-/// Numbers above those of the sessions with clients.
-constexpr std::uint64_t first_client = std::uint64_t{1} << 63U;
-constexpr unsigned most_faults = 5;
+constexpr char part_absent = '-';
+constexpr char part_coming = '>';
+constexpr char part_there = '+';
+constexpr Duration ask_fellows_every = milliseconds(50);
+constexpr std::size_t most_sources = 16;
+
+using PullPlan = Result<std::vector<TreePull::Part>>;
+
+PullPlan missing_parts(const artifact::ChunkStore& store, const artifact::Manifest& manifest) {
+  std::vector<TreePull::Part> parts(1);
+  std::set<artifact::Digest> seen;
+  std::size_t chunks = 0;
+  std::uint64_t bytes = 0;
+  for (const artifact::TreeEntry& entry : manifest.entries) {
+    std::uint64_t left = entry.size_bytes;
+    for (const artifact::Digest& id : entry.chunks) {
+      const std::uint64_t size = std::min(left, artifact::chunk_size_bytes);
+      left -= size;
+      if (!seen.insert(id).second) continue;
+      if (!artifact::Bundle::holds(++chunks, bytes += size)) {
+        parts.emplace_back();
+        chunks = 1;
+        bytes = size;
+      }
+      if (store.has(id)) continue;
+      parts.back().chunks.emplace_back(id.bytes());
+      parts.back().bytes += size;
+    }
+  }
+  return parts;
+}
+
+/// `encoded`: the manifest, which is kept first, so that the tree's pin keeps its chunks; "": it
+/// may be here. Code::not_found: it is not, or that is another one.
+PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
+                 const std::string& encoded) {
+  if (!encoded.empty() && artifact::digest_of(encoded) != id)
+    return Error{Code::not_found, "it is the manifest of another tree"};
+  const Result<artifact::Manifest> manifest =
+      encoded.empty() ? store.tree(id) : artifact::decode_manifest(encoded);
+  if (!manifest.ok()) return manifest.error();
+  if (!encoded.empty()) {
+    Result<artifact::Intake> intake = store.intake();
+    if (!intake.ok()) return intake.error();
+    if (const auto put = intake.value().put_tree(manifest.value()); !put.ok()) return put.error();
+    if (const auto kept = intake.value().commit(); !kept.ok()) return kept.error();
+  }
+  return missing_parts(store, manifest.value());
+}
+
+/// Code::invalid: they are not those that were asked for.
+Status keep_bundle(const artifact::ChunkStore& store, const std::vector<ContentId>& asked,
+                   const std::string& bundle) {
+  const Result<std::vector<artifact::Chunk>> chunks = artifact::Bundle::open(bundle);
+  if (!chunks.ok()) return chunks.error();
+  const auto is_it = [](const ContentId& id, const artifact::Chunk& chunk) {
+    return chunk.id().bytes() == id;
+  };
+  if (!std::equal(asked.begin(), asked.end(), chunks.value().begin(), chunks.value().end(), is_it))
+    return Error{Code::invalid, "other chunks were sent"};
+  Result<artifact::Intake> intake = store.intake();
+  if (!intake.ok()) return intake.error();
+  for (const artifact::Chunk& chunk : chunks.value())
+    if (Status put = intake.value().put(chunk); !put.ok()) return put;
+  const Result<artifact::Committed> kept = intake.value().commit();
+  return kept.ok() ? success() : kept.error();
+}
+
+std::uint64_t seed_of_pull() {
+  const Result<std::uint64_t> drawn = posix::drawn_number();
+  return drawn.ok() ? drawn.value() : 0;
+}
 
 }  // namespace
 
-struct TreePulls::State : std::enable_shared_from_this<TreePulls::State> {
-  struct Waiter {
-    std::uint64_t pin = 0;
-    Done done;
-    std::shared_ptr<Status> pinned;
-  };
-  /// One tree that is being brought.
-  struct Pull {
-    std::uint64_t number = 0;  ///< no two have the same
-    artifact::Digest id;
-    std::vector<Waiter> waiters;
-    std::deque<PeerId> holders;  ///< who may have it, to be asked next
-    std::optional<PeerId> holder;
-    bool asks_others = false;  ///< when these are through
-    std::unique_ptr<TreeIntake> intake;
-    std::string manifest;                            ///< as much as has come
-    bool manifest_given = false;                     ///< to the intake
-    std::deque<ContentId> chunks;                    ///< to be asked for
-    std::map<ContentId, FarSessions::Number> asked;  ///< chunks; "": a piece of the manifest
-    bool high = false;                               ///< the intake has enough to do
-    unsigned faults = 0;  ///< so often, what came was not what it was said to be
-    Moment give_up_at;    ///< unless something comes
-    posix::Timer timer;   ///< for an answer, or until all are asked again
-  };
-
-  State(Around with, PullLimits most) : around(std::move(with)), limits(most) {}
-
-  /// F(State&, Pull&), if both are still there by then.
-  template <class F>
-  auto of(const Pull& pull, F f) {
-    return [weak = weak_from_this(), tree = ContentId(pull.id.bytes()), number = pull.number,
-            f = std::move(f)](auto&&... told) mutable {
-      const auto state = weak.lock();
-      if (!state) return;
-      const auto entry = state->pulls.find(tree);
-      if (entry == state->pulls.end() || entry->second->number != number) return;
-      f(*state, *entry->second, std::forward<decltype(told)>(told)...);
-    };
-  }
-
-  void wait_for(Pull& pull, std::uint64_t pin, Done done);
-  void check(Pull& pull);
-  void ask_next_holder(Pull& pull);
-  void ask_others(Pull& pull);
-  void ask_holder(Pull& pull);
-  void ask_manifest(Pull& pull);
-  void take_piece(Pull& pull, const wire::TreePiece& piece);
-  void check_manifest(Pull& pull);
-  void commit(Pull& pull);
-  void committed(Pull& pull, Result<TreeIntake::Answer> answer);
-  void ask_chunks(Pull& pull);
-  void ask(Pull& pull, const ContentId& chunk, const wire::Question& question);
-  void take(Pull& pull, const ContentId& chunk, Result<wire::Answer> answer);
-  void await_answer(Pull& pull);
-  void end_questions(Pull& pull);
-  void end(Pull& pull, Status how);
-
-  Around around;
-  PullLimits limits;
-  std::map<ContentId, std::unique_ptr<Pull>> pulls;
-  std::map<std::uint64_t, std::set<ContentId>> pinned;  ///< by whom
-  std::uint64_t last_number = 0;
-  Ticket ticket;
-};
-
-void TreePulls::State::wait_for(Pull& pull, std::uint64_t pin, Done done) {
-  auto pinned_so = std::make_shared<Status>(success());
-  const ContentId tree(pull.id.bytes());
-  around.pins.pin(client_pin(pin, tree),
-                  [pinned_so](Status status) { *pinned_so = std::move(status); });
-  pull.waiters.push_back({pin, std::move(done), std::move(pinned_so)});
-  pinned[pin].insert(tree);
+TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Digest& id,
+                   std::function<void(Status)> done)
+    : site_(site),
+      limits_(limits),
+      id_(id),
+      done_(std::move(done)),
+      chance_(seed_of_pull()),
+      transfer_{ContentId(id.bytes()), site.name, 0, 0} {
+  // Once it is pinned, so that what is there stays.
+  site_.pins.then(ticket_.guard([this] { make_plan(""); }));
 }
 
-/// Once it is pinned, so that what is there stays.
-void TreePulls::State::check(Pull& pull) {
-  around.pins.then(of(pull, [](State& state, Pull& pinned_pull) {
-    state.around.pool.ask(
-        state.ticket,
-        [&store = state.around.store, id = pinned_pull.id] { return store.is_whole(id); },
-        state.of(pinned_pull,
-                 [](State& then, Pull& checked, const Result<bool>& whole) {
-                   if (whole.ok() && whole.value()) return then.end(checked, success());
-                   then.ask_next_holder(checked);
-                 }),
-        // A client that only asks whether it is here does not wait behind whole trees.
-        pinned_pull.asks_others ? Pool::Length::lengthy : Pool::Length::brief);
-  }));
+TreePull::~TreePull() {
+  site_.far.forget(manifest_asked_);
+  for (auto& [peer, source] : sources_) drop(source);
 }
 
-void TreePulls::State::ask_next_holder(Pull& pull) {
-  end_questions(pull);
-  pull.holder.reset();
-  if (!pull.holders.empty()) {
-    pull.holder = pull.holders.front();
-    pull.holders.pop_front();
-    return ask_holder(pull);
-  }
-  if (std::exchange(pull.asks_others, false)) return ask_others(pull);
-  if (around.loop.now() >= pull.give_up_at)
-    return end(pull, Error{Code::not_found, "its files (tree " + pull.id.hex().substr(0, 12) +
-                                                ") are on no machine that can be reached now"});
-  pull.timer = around.loop.after(
-      limits.ask_again, of(pull, [](State& state, Pull& waiting) { state.ask_others(waiting); }));
+void TreePull::search(std::optional<PeerId> first) {
+  searches_ = asks_others_ = true;
+  give_up_at_ = site_.loop.now() + limits_.look;
+  if (!first) return;
+  holders_.push_front(*first);
+  sources_[*first].has.whole = true;
 }
 
-void TreePulls::State::ask_others(Pull& pull) {
-  const std::vector<PeerId> others = around.others();
-  pull.holders.insert(pull.holders.end(), others.begin(), others.end());
-  ask_next_holder(pull);
-}
-
-void TreePulls::State::ask_holder(Pull& pull) {
-  if (!pull.intake)
-    pull.intake = std::make_unique<TreeIntake>(around.pool, around.store, around.pins,
-                                               first_client + pull.number,
-                                               of(pull, [](State& state, Pull& filling, bool high) {
-                                                 filling.high = high;
-                                                 if (!high && filling.holder)
-                                                   state.ask_chunks(filling);
-                                               }));
-  if (!pull.manifest_given) return ask_manifest(pull);
-  if (pull.chunks.empty()) return commit(pull);
-  ask_chunks(pull);
-}
-
-void TreePulls::State::ask_manifest(Pull& pull) {
-  ask(pull, "", wire::FetchManifest{ContentId(pull.id.bytes()), pull.manifest.size()});
-  await_answer(pull);
-}
-
-void TreePulls::State::take_piece(Pull& pull, const wire::TreePiece& piece) {
-  if (piece.data.size() > artifact::max_manifest_bytes - pull.manifest.size() ||
-      (piece.data.empty() && !piece.last)) {
-    pull.manifest.clear();
-    return ask_next_holder(pull);
-  }
-  pull.manifest += piece.data;
-  piece.last ? check_manifest(pull) : ask_manifest(pull);
-}
-
-/// Whether it is the one that was asked for: else chunks would come that nobody wants.
-void TreePulls::State::check_manifest(Pull& pull) {
-  using Checked = std::pair<std::string, artifact::Digest>;
-  around.pool.ask(
-      ticket,
-      [manifest = std::exchange(pull.manifest, {})]() mutable {
-        const artifact::Digest found = artifact::digest_of(manifest);
-        return Checked(std::move(manifest), found);
+void TreePull::make_plan(std::string manifest) {
+  const Pool::Length length = Pool::length_of(manifest.size());
+  site_.pool.ask(
+      ticket_,
+      [&store = site_.store, id = id_, manifest = std::move(manifest)] {
+        return plan_of(store, id, manifest);
       },
-      of(pull,
-         [](State& state, Pull& checked, Checked manifest) {
-           if (manifest.second != checked.id) return state.ask_next_holder(checked);
-           checked.intake->put_manifest(manifest.first);
-           checked.manifest_given = true;
-           state.commit(checked);
-         }),
-      Pool::Length::lengthy);
+      [this](PullPlan parts) { planned(std::move(parts)); }, length);
 }
 
-/// Tells what is missing, too.
-void TreePulls::State::commit(Pull& pull) {
-  pull.intake->commit(of(pull, [](State& state, Pull& filled, Result<TreeIntake::Answer> answer) {
-    state.committed(filled, std::move(answer));
-  }));
-}
-
-void TreePulls::State::committed(Pull& pull, Result<TreeIntake::Answer> answer) {
-  if (answer.ok()) {
-    auto* missing = std::get_if<wire::ChunksMissing>(&answer.value());
-    if (missing == nullptr) return end(pull, success());
-    pull.chunks = {missing->chunks.begin(), missing->chunks.end()};
-    return pull.holder ? ask_chunks(pull) : ask_next_holder(pull);
+void TreePull::planned(PullPlan parts) {
+  if (!parts.ok())
+    return parts.error().code == Code::not_found ? next_holder() : end(parts.error());
+  parts_ = std::move(parts).value();
+  for (const Part& part : parts_) {
+    marks_ += part.chunks.empty() ? part_there : part_absent;
+    transfer_.all_bytes += part.bytes;
   }
-  if (answer.error().code != Code::invalid || ++pull.faults == most_faults)
-    return end(pull, std::move(answer).error());
-  // A chunk was not what it was said to be: the intake begins anew, with another holder.
-  pull.manifest_given = false;
-  pull.chunks.clear();
-  ask_next_holder(pull);
+  if (transfer_.all_bytes == 0) return end(success());
+  if (!searches_) return give_up();
+  if (site_.lacks_room)
+    if (auto full = site_.lacks_room(transfer_.all_bytes)) return end(std::move(*full));
+  if (holder_) sources_[*holder_].has.whole = true;  // until it says otherwise
+  look();
 }
 
-void TreePulls::State::ask_chunks(Pull& pull) {
-  while (!pull.high && !pull.chunks.empty() && pull.asked.size() < limits.outstanding) {
-    const ContentId chunk = std::move(pull.chunks.front());
-    pull.chunks.pop_front();
-    ask(pull, chunk, wire::FetchChunk{chunk});
+void TreePull::next_holder() {
+  site_.far.forget(std::exchange(manifest_asked_, 0));
+  if (holder_) sources_.erase(*std::exchange(holder_, std::nullopt));
+  manifest_.clear();
+  if (holders_.empty() && std::exchange(asks_others_, false))
+    for (const PeerId peer : site_.others(transfer_.tree)) holders_.push_back(peer);
+  if (!holders_.empty()) {
+    holder_ = holders_.front();
+    holders_.pop_front();
+    return ask_manifest();
   }
-  await_answer(pull);
+  if (site_.loop.now() >= give_up_at_) return give_up();
+  asks_others_ = true;
+  timer_ = site_.loop.after(limits_.ask_again, [this] { next_holder(); });
 }
 
-void TreePulls::State::ask(Pull& pull, const ContentId& chunk, const wire::Question& question) {
-  pull.asked[chunk] =
-      around.far.ask(*pull.holder, question,
-                     of(pull, [chunk](State& state, Pull& asking, Result<wire::Answer> answer) {
-                       state.take(asking, chunk, std::move(answer));
-                     }));
+void TreePull::ask_manifest() {
+  timer_ = site_.loop.after(limits_.silence, [this] { next_holder(); });
+  manifest_asked_ = site_.far.ask(
+      *holder_, wire::FetchManifest{transfer_.tree, manifest_.size()},
+      [this](const Result<wire::Answer>& said) {
+        const auto* piece = said.ok() ? std::get_if<wire::TreePiece>(&said.value()) : nullptr;
+        if (piece == nullptr || piece->data.empty() ||
+            piece->data.size() > artifact::max_manifest_bytes - manifest_.size())
+          return next_holder();
+        manifest_ += piece->data;
+        if (!piece->last) return ask_manifest();
+        timer_.cancel();
+        make_plan(std::exchange(manifest_, {}));
+      });
 }
 
-void TreePulls::State::take(Pull& pull, const ContentId& chunk, Result<wire::Answer> answer) {
-  auto* piece = answer.ok() ? std::get_if<wire::TreePiece>(&answer.value()) : nullptr;
-  auto* data = answer.ok() ? std::get_if<wire::ChunkIs>(&answer.value()) : nullptr;
-  if (chunk.empty() ? piece == nullptr : data == nullptr) return ask_next_holder(pull);
-  pull.asked.erase(chunk);
-  pull.give_up_at = around.loop.now() + limits.look;
-  if (piece != nullptr) {
-    pull.timer.cancel();
-    return take_piece(pull, *piece);
+void TreePull::look() {
+  const Moment now = site_.loop.now();
+  timer_ = site_.loop.after(ask_fellows_every, [this] { look(); });
+  bool is_asking = false;
+  for (auto& [peer, source] : sources_) {
+    if ((!source.fetching.empty() || source.asking != 0) &&
+        now - source.heard_at >= limits_.silence)
+      drop(source);
+    is_asking = is_asking || source.ask_at == Moment{};
   }
-  pull.intake->put(chunk, std::move(data->data));
-  ask_chunks(pull);
-  if (pull.asked.empty() && pull.chunks.empty()) commit(pull);
+  fetch_more();
+  if (under_way_ == 0 && !is_asking && now >= give_up_at_) return give_up();
+  // Of what one holder sends in a moment nobody else need hear.
+  if (under_way_ == 0 || marks_.find(part_absent) != std::string::npos) ask_what_they_have(now);
 }
 
-/// As long as something is asked for.
-void TreePulls::State::await_answer(Pull& pull) {
-  pull.timer.cancel();
-  if (pull.asked.empty()) return;
-  pull.timer = around.loop.after(
-      limits.silence, of(pull, [](State& state, Pull& silent) { state.ask_next_holder(silent); }));
-}
-
-/// What was asked for is to be asked for again.
-void TreePulls::State::end_questions(Pull& pull) {
-  pull.timer.cancel();
-  for (const auto& [chunk, number] : std::exchange(pull.asked, {})) {
-    around.far.forget(number);
-    if (!chunk.empty()) pull.chunks.push_front(chunk);
+/// Who has nothing is asked less and less often.
+void TreePull::ask_what_they_have(Moment now) {
+  for (const PeerId peer : site_.others(transfer_.tree))
+    if (sources_.size() < most_sources || under_way_ == 0) sources_.try_emplace(peer);
+  for (auto& [peer, source] : sources_) {
+    if (source.has.whole || source.lied || source.asking != 0 || now < source.ask_at) continue;
+    if (source.fetching.empty()) source.heard_at = now;
+    source.asking = site_.far.ask(
+        peer, wire::AskParts{transfer_.tree}, [this, &asked = source](Result<wire::Answer> said) {
+          auto* has = said.ok() ? std::get_if<wire::PartsAre>(&said.value()) : nullptr;
+          if (has == nullptr) return drop(asked);
+          if (has->parts.size() != marks_.size()) has->parts.clear();
+          asked.asking = 0;
+          asked.has = std::move(*has);
+          asked.pause =
+              asked.has.parts.empty()
+                  ? std::min(milliseconds(asked.pause.count_ms + ask_fellows_every.count_ms),
+                             limits_.ask_again)
+                  : Duration{};
+          asked.ask_at = site_.loop.now() + asked.pause;
+          fetch_more();
+        });
   }
 }
 
-/// Those who ask for the tree from now on ask anew.
-void TreePulls::State::end(Pull& pull, Status how) {
-  end_questions(pull);
-  const ContentId tree(pull.id.bytes());
-  auto waiters = std::make_shared<std::vector<Waiter>>(std::move(pull.waiters));
-  pulls.erase(tree);
-  // The pins of all of them are set by then.
-  around.pins.then([weak = weak_from_this(), waiters, tree, how = std::move(how)] {
-    for (Waiter& waiter : *waiters) {
-      const auto state = weak.lock();
-      if (!state) return;
-      const auto pins = state->pinned.find(waiter.pin);
-      if (pins == state->pinned.end()) continue;
-      const Status status = how.ok() ? *waiter.pinned : how;
-      if (!status.ok() && pins->second.erase(tree) > 0)
-        state->around.pins.unpin(client_pin(waiter.pin, tree));
-      waiter.done(status);
-    }
+/// One part from each who has some; more from one only while nobody else fetches the tree, for whom
+/// that one's line would be the longer.
+void TreePull::fetch_more() {
+  const bool has_fellows = std::any_of(sources_.begin(), sources_.end(), [](const auto& each) {
+    return !each.second.has.parts.empty();
   });
-}
-
-TreePulls::TreePulls(Around around, PullLimits limits)
-    : state_(std::make_shared<State>(std::move(around), limits)) {}
-
-TreePulls::~TreePulls() {
-  for (const auto& [tree, pull] : state_->pulls) state_->end_questions(*pull);
-  state_->pulls.clear();
-}
-
-void TreePulls::bring(const ContentId& tree, std::optional<PeerId> from, std::uint64_t pin,
-                      Done done, bool only_here) {
-  const auto id = artifact::Digest::from_bytes(tree);
-  if (!id) {
-    state_->around.loop.post([done = std::move(done), bytes = tree.size()] {
-      done(Error{Code::invalid, "a tree's id has 32 bytes, not " + std::to_string(bytes)});
-    });
-    return;
-  }
-  std::unique_ptr<State::Pull>& pull = state_->pulls[tree];
-  const bool begins = !pull;
-  if (begins) {
-    pull = std::make_unique<State::Pull>();
-    pull->number = ++state_->last_number;
-    pull->id = *id;
-  }
-  if (!only_here) {
-    pull->asks_others = true;
-    pull->give_up_at = state_->around.loop.now() + state_->limits.look;
-  }
-  if (from) pull->holders.push_front(*from);
-  state_->wait_for(*pull, pin, std::move(done));
-  if (begins) state_->check(*pull);
-}
-
-void TreePulls::release(std::uint64_t pin) {
-  const auto entry = state_->pinned.find(pin);
-  if (entry == state_->pinned.end()) return;
-  const std::set<ContentId> trees = std::move(entry->second);
-  state_->pinned.erase(entry);
-  for (const ContentId& tree : trees) {
-    if (const auto found = state_->pulls.find(tree); found != state_->pulls.end()) {
-      State::Pull& pull = *found->second;
-      std::erase_if(pull.waiters, [&](const State::Waiter& waiter) { return waiter.pin == pin; });
-      if (pull.waiters.empty()) {
-        state_->end_questions(pull);
-        state_->pulls.erase(found);
+  const std::size_t most_each = has_fellows || transfer_.here_bytes == 0 ? 1 : limits_.outstanding;
+  for (std::size_t each = 1; each <= most_each; ++each)
+    for (const bool whole : {true, false})
+      for (auto& [peer, source] : sources_) {
+        if (under_way_ >= limits_.outstanding) return;
+        if (source.has.whole != whole || source.fetching.size() >= each) continue;
+        if (const auto part = choose_part(source)) fetch(peer, *part);
       }
-    }
-    state_->around.pins.unpin(client_pin(pin, tree));
-  }
 }
+
+std::optional<std::size_t> TreePull::choose_part(const Source& source) {
+  if (!source.has.whole && source.has.parts.empty()) return std::nullopt;
+  std::optional<std::size_t> rarest;
+  std::ptrdiff_t fewest = 0;
+  const std::size_t first = chance_.next() % marks_.size();
+  for (std::size_t i = 0; i < marks_.size(); ++i) {
+    const std::size_t part = (first + i) % marks_.size();
+    if (marks_[part] != part_absent || (!source.has.whole && source.has.parts[part] != part_there))
+      continue;
+    const std::ptrdiff_t others =
+        std::count_if(sources_.begin(), sources_.end(), [&](const auto& each) {
+          const std::string& has = each.second.has.parts;
+          return &each.second != &source && !has.empty() && has[part] != part_absent;
+        });
+    if (others == 0) return part;
+    if (rarest && others >= fewest) continue;
+    rarest = part;
+    fewest = others;
+  }
+  return rarest;
+}
+
+void TreePull::fetch(PeerId peer, std::size_t part) {
+  Source& source = sources_.at(peer);
+  if (source.fetching.empty()) source.heard_at = site_.loop.now();
+  marks_[part] = part_coming;
+  ++under_way_;
+  source.fetching[part] = site_.far.ask(
+      peer, wire::FetchChunks{parts_[part].chunks, transfer_},
+      [this, peer, part, &source](Result<wire::Answer> said) {
+        auto* chunks = said.ok() ? std::get_if<wire::ChunksAre>(&said.value()) : nullptr;
+        if (chunks == nullptr) return drop(source);
+        source.fetching.erase(part);
+        source.heard_at = site_.loop.now();
+        keep(peer, part, std::move(chunks->bundle));
+        fetch_more();
+      });
+}
+
+void TreePull::keep(PeerId peer, std::size_t part, std::string bundle) {
+  site_.pool.ask(
+      ticket_,
+      [&store = site_.store, asked = parts_[part].chunks, bundle = std::move(bundle)] {
+        return keep_bundle(store, asked, bundle);
+      },
+      [this, peer, part](const Status& kept) {
+        if (!kept.ok() && kept.error().code != Code::invalid) return end(kept);
+        --under_way_;
+        marks_[part] = kept.ok() ? part_there : part_absent;
+        if (!kept.ok()) {
+          sources_.at(peer).lied = true;
+          return drop(sources_.at(peer));
+        }
+        give_up_at_ = site_.loop.now() + limits_.look;
+        transfer_.here_bytes += parts_[part].bytes;
+        transfer_.here_bytes == transfer_.all_bytes ? end(success()) : fetch_more();
+      },
+      Pool::length_of(parts_[part].bytes));
+}
+
+/// What it was asked for is for others; after a while it is asked what it has.
+void TreePull::drop(Source& source) {
+  site_.far.forget(std::exchange(source.asking, 0));
+  for (const auto& [part, number] : std::exchange(source.fetching, {})) {
+    site_.far.forget(number);
+    marks_[part] = part_absent;
+    --under_way_;
+  }
+  source.has = {};
+  source.ask_at = site_.loop.now() + limits_.ask_again;
+}
+
+void TreePull::give_up() {
+  end(Error{Code::not_found, "its files (tree " + id_.hex().substr(0, 12) +
+                                 ") are on no machine that can be reached now"});
+}
+
+void TreePull::end(Status how) { std::exchange(done_, nullptr)(std::move(how)); }
 
 }  // namespace gpl::peer

@@ -47,7 +47,11 @@ void Assignments::take(const wire::from_keeper::Listed&) {
 void Assignments::keeper_lost() { worker_.keeper_lost(); }
 
 void Assignments::failed(const Fence& attempt, Outcome outcome) {
-  worker_.ended({attempt, std::nullopt, std::move(outcome), posix::wall_clock()});
+  const EndedAttempt ended{attempt, std::nullopt, std::move(outcome), posix::wall_clock()};
+  worker_.ended(ended);
+  // No keeper will tell those who wait for its output.
+  if (const LocalAttempt* known = parts_.attempts->find(attempt))
+    parts_.attempts->take(wire::from_keeper::Ended{known->job, known->task, ended, false, true});
   look_again();
 }
 

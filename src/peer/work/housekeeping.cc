@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include <malloc.h>
 #include "gpl/posix/clock.h"
 #include "peer/parts.h"
 
@@ -12,8 +13,7 @@ namespace {
 constexpr Duration secrets_wait = seconds(600);
 constexpr Duration first_hour = seconds(60);
 constexpr Duration hour = seconds(3600);
-constexpr artifact::StoreLimits store_limits{std::uint64_t{10} << 30U,
-                                             seconds(std::int64_t{30} * 24 * 3600)};
+constexpr Duration make_room_every = seconds(30);
 
 }  // namespace
 
@@ -23,6 +23,10 @@ Housekeeping::Housekeeping(Parts& parts)
       next_hour_(parts.loop.after(first_hour, [this] { each_hour(); })) {}
 
 void Housekeeping::look() {
+  if (!made_room_.pending() && parts_.disk.shortage()) {
+    made_room_ = parts_.loop.after(make_room_every, [] {});
+    parts_.data->collect(DataSets::Need::room);
+  }
   const ClusterState* state = parts_.known_state();
   if (state != nullptr && state->job_count() > JobAges::most_remembered + command::Prune::most_jobs)
     prune();
@@ -43,10 +47,8 @@ void Housekeeping::each_hour() {
   if (Status looked = ages_.look(state, kept); !looked.ok()) parts_.note(looked.error().message);
   parts_.results->sweep([this](JobId job) { return ages_.is_old(job); });
   parts_.trees->let_go_of_old();
-  if (parts_.trees->is_restored())
-    parts_.pool->submit(
-        [store = parts_.store.get()] { (void)store->collect(store_limits, posix::wall_clock()); },
-        Pool::Length::lengthy);
+  parts_.data->collect(DataSets::Need::limits);
+  ::malloc_trim(0);  // what the buffers of transfers have left
   if (state == nullptr) return;
   drop_old_secrets();
   prune();

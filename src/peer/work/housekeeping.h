@@ -15,7 +15,7 @@ class Housekeeping {
  public:
   explicit Housekeeping(Parts& parts);
 
-  /// Has what is many pruned at once; all else goes by the hour.
+  /// Has what is many pruned at once, and room made on a full disk; all else goes by the hour.
   void look();
   /// Of jobs that have ended, or were never submitted: a Submit may be on its way. Requires the
   /// state.
@@ -29,6 +29,7 @@ class Housekeeping {
   JobAges ages_;
   bool prunes_ = false;  ///< one is proposed
   posix::Timer next_hour_;
+  posix::Timer made_room_;
 };
 
 }  // namespace gpl::peer

@@ -3,8 +3,10 @@
 #include <memory>
 #include <utility>
 
+#include <algorithm>
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
+#include "gpl/probe/python_env.h"
 #include "peer/parts.h"
 
 namespace gpl::peer {
@@ -25,11 +27,43 @@ void Lender::start() {
   again_ = parts_.loop.after(probe_every, [this] { start(); });
   if (std::exchange(probing_, true)) return;
   parts_.pool->ask(
-      ticket_, [this] { return probe_offer(configuration_, lending_, &ends_); },
-      [this](PeerOffer offer) { take(std::move(offer)); }, Pool::Length::lengthy);
+      ticket_,
+      [this, configuration = configuration_] {
+        PeerOffer offer = probe_offer(configuration, lending_, &ends_);
+        const std::int64_t stamp = probe::stamp_of(offer.environments);
+        return std::pair(std::move(offer), stamp);
+      },
+      [this, asked = configuration_.environments.size()](std::pair<PeerOffer, std::int64_t> found) {
+        // One that was added meanwhile is looked for at the next look.
+        stamp_ = asked == configuration_.environments.size() ? found.second : -1;
+        probed_as(std::move(found.first));
+      },
+      Pool::Length::lengthy);
 }
 
-void Lender::take(PeerOffer offer) {
+/// On the pool: they may lie on a server that does not answer.
+void Lender::look_at_environments() {
+  if (!probed_ || probing_ || std::exchange(stamping_, true)) return;
+  parts_.pool->ask(
+      ticket_, [environments = probed_->environments] { return probe::stamp_of(environments); },
+      [this](std::int64_t stamp) {
+        stamping_ = false;
+        if (stamp != stamp_) start();
+      },
+      Pool::Length::lengthy);
+}
+
+void Lender::add_environment(PythonEnvironment environment) {
+  const auto is_it = [&](const PythonEnvironment& each) { return each.root == environment.root; };
+  if (!probed_ || std::any_of(probed_->environments.begin(), probed_->environments.end(), is_it))
+    return;
+  configuration_.environments.push_back(environment.root);
+  probed_->environments.push_back(std::move(environment));
+  probed_ = fitted(std::move(*probed_));
+  tell();
+}
+
+void Lender::probed_as(PeerOffer offer) {
   probing_ = false;
   if (probed_ && same_for_placing(*probed_, offer)) return;
   const bool first = !std::exchange(probed_, std::move(offer)).has_value();
@@ -54,12 +88,14 @@ void Lender::look() {
     disk_full_ = full.has_value();
     parts_.note(full ? full->message : "there is space again in " + parts_.state_folder);
   }
+  look_at_environments();
   if (probed_ && offered_ && !(offer_now() == *offered_)) tell();
 }
 
 PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
+  offer.data = parts_.data->latest();
   if (disk_full_ && offer.closed.empty()) offer.closed = "its disk is full";
   if (leaving_ && offer.closed.empty()) offer.closed = "it leaves the cluster";
   return offer;

@@ -32,6 +32,9 @@ class Lender {
   /// Every few seconds: the owner's hours may have begun, the disk be full.
   void look();
 
+  /// It is offered from now on, although it lies where nobody looks by itself.
+  void add_environment(PythonEnvironment environment);
+
   Status set_draining(bool draining);
   bool is_draining() const;
   /// Nothing new is taken, or again: the peer leaves its cluster.
@@ -44,7 +47,8 @@ class Lender {
   const Lending& lending() const { return lending_; }
 
  private:
-  void take(PeerOffer offer);
+  void probed_as(PeerOffer offer);
+  void look_at_environments();
   PeerOffer offer_now() const;
 
   Parts& parts_;
@@ -54,6 +58,8 @@ class Lender {
   std::optional<PeerOffer> probed_;
   std::optional<PeerOffer> offered_;
   bool probing_ = false;
+  bool stamping_ = false;
+  std::int64_t stamp_ = 0;  ///< of the environments, when they were read
   bool disk_full_ = false;
   bool leaving_ = false;
   std::atomic<bool> ends_ = false;  ///< the pool's threads are waited for

@@ -63,8 +63,8 @@ Result<std::uint64_t> parse_memory(const std::string& text) {
   return size;
 }
 
-/// For what apply_limits says when it closes.
-constexpr std::size_t closing_reserve_bytes = 1024;
+/// For what apply_limits says when it closes, and for the data sets.
+constexpr std::size_t closing_reserve_bytes = 1024 + most_data_sets * 34;
 constexpr std::size_t most_problems_when_cut = 8;
 constexpr std::size_t most_words_when_cut = 200;
 
@@ -237,6 +237,7 @@ PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& 
   PeerOffer offer;
   offer.name = probe::host_name();
   offer.host = std::move(report.host);
+  offer.host.libc = probe::libc_version();
   offer.accelerators = std::move(report.accelerators);
   offer.environments = std::move(found.environments);
   offer.problems = std::move(report.problems);

@@ -24,7 +24,28 @@ auto Preparation::then(std::map<Fence, Entry>& all, const Fence& attempt, F&& ne
 void Preparation::begin(AttemptOrder order) {
   const Fence attempt = order.fence;
   const auto [entry, is_new] = starting_.try_emplace(attempt, Starting{std::move(order), {}});
-  if (is_new) find_secrets(attempt, entry->second);
+  if (is_new) find_python(attempt, entry->second);
+}
+
+void Preparation::find_python(const Fence& attempt, Starting& starting) {
+  if (!starting.order.description.requirement.python || starting.remark)
+    return find_secrets(attempt, starting);
+  parts_.pythons->find(
+      starting.order, starting.failed_once,
+      then(starting_, attempt,
+           [this, attempt](Starting& asked, const Result<JobPythons::Found>& found) {
+             if (found.ok()) {
+               asked.order.allocation.environment = found.value().root;
+               asked.remark = found.value().remark;
+               return find_secrets(attempt, asked);
+             }
+             if (tries_again(attempt, found.error(), asked.failed_once)) return;
+             starting_.erase(attempt);
+             parts_.assignments->failed(
+                 attempt, FailedToStart{0, 125,
+                                        "cannot have the job's Python on " + parts_.identity.name +
+                                            ": " + found.error().message});
+           }));
 }
 
 /// Here, or with the peer that took the submit, or its second holder: one of them may be without a
@@ -57,14 +78,16 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
 }
 
 void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets) {
-  AttemptOrder order = std::move(starting_.extract(attempt).mapped().order);
-  const bool followed = parts_.watch->is_attached(order.job);
-  parts_.keeper->send(wire::to_keeper::Start{std::move(order), std::move(secrets), followed});
+  Starting starting = std::move(starting_.extract(attempt).mapped());
+  const bool followed = parts_.watch->is_attached(starting.order.job);
+  parts_.keeper->send(wire::to_keeper::Start{std::move(starting.order), std::move(secrets),
+                                             followed, starting.remark.value_or("")});
   parts_.watch->tell(attempt);
 }
 
-void Preparation::take(const wire::from_keeper::NeedsFiles& needs) {
-  const auto [entry, is_new] = bringing_.try_emplace(needs.attempt, Bringing{needs.job, {}, {}});
+void Preparation::bring_files(const wire::from_keeper::NeedsFiles& needs) {
+  const auto [entry, is_new] = bringing_.try_emplace(
+      needs.attempt, Bringing{needs.job, {}, {}, needs.can_overlay && overlays_});
   if (is_new) bring(needs.attempt, entry->second);
 }
 
@@ -74,42 +97,55 @@ void Preparation::bring(const Fence& attempt, Bringing& bringing) {
   // This peer may just have begun; and what is of no job any more is ended soon.
   if (job == nullptr) return put_off(attempt);
   bringing.tree = job->description->tree;
-  const auto stage_it = [this, attempt](Bringing& here) { stage(attempt, here); };
-  if (parts_.trees->has(bringing.job)) return parts_.pins->then(then(bringing_, attempt, stage_it));
-  const PeerId home = job->submitter.peer;
-  const std::uint64_t pin = parts_.next_client();
-  bringing.pin = pin;
-  parts_.pulls->bring(bringing.tree,
-                      home == parts_.identity.peer ? std::nullopt : std::optional(home), pin,
-                      [this, attempt, pin](const Status& brought) {
-                        then(bringing_, attempt, [this, attempt, &brought](Bringing& here) {
-                          here.pin.reset();
-                          if (!brought.ok())
-                            return fail_to_bring(attempt, "its files could not be brought here: " +
-                                                              brought.error().message);
-                          parts_.trees->pin(here.job, here.tree);
-                          stage(attempt, here);
-                        })();
-                        parts_.pins->then([this, pin] { parts_.pulls->release(pin); });
-                      });
-}
-
-void Preparation::stage(const Fence& attempt, const Bringing& bringing) {
-  parts_.staging->prepare(
-      attempt, bringing.tree,
-      then(bringing_, attempt, [this, attempt](Bringing&, const Result<bool>& can_be_shared) {
-        if (!can_be_shared.ok())
-          return fail_to_bring(attempt, "cannot bring the job's files to where it runs: " +
-                                            can_be_shared.error().message);
-        bringing_.erase(attempt);
-        parts_.keeper->send(wire::to_keeper::Staged{attempt, {}, can_be_shared.value()});
+  std::vector<ContentId> trees = trees_of(*job->description);
+  std::erase(trees, python_tree_of(*job->description));
+  const bool is_array = std::holds_alternative<Array>(job->description->shape);
+  bringing.pin = parts_.trees->bring(
+      *job, trees, bringing.failed_once,
+      then(bringing_, attempt, [this, attempt, is_array](Bringing& here, const Status& brought) {
+        brought.ok() ? stage(attempt, here, is_array)
+                     : fail_to_bring(attempt, here, brought.error());
       }));
 }
 
-void Preparation::fail_to_bring(const Fence& attempt, const std::string& why) {
-  if (parts_.disk.shortage()) return put_off(attempt);
+/// To mount an overlay takes longer than a short task: those of an array hand their copies on.
+void Preparation::stage(const Fence& attempt, const Bringing& bringing, bool is_array) {
+  using Overlay = Staging::Overlay;
+  parts_.staging->prepare(
+      attempt, bringing.tree,
+      then(bringing_, attempt,
+           [this, attempt](Bringing& here, const Result<Staging::Files>& files) {
+             if (!files.ok()) return fail_to_bring(attempt, here, files.error());
+             bringing_.erase(attempt);
+             parts_.keeper->send(wire::to_keeper::Staged{
+                 attempt, {}, files.value().can_be_shared, files.value().lower});
+             if (files.value().unpacked) parts_.data->collect(DataSets::Need::tidy);
+           }),
+      !bringing.can_overlay ? Overlay::never
+      : is_array            ? Overlay::unless_shared
+                            : Overlay::gladly);
+}
+
+/// Else once: after room was made, and with what the store has found damaged fetched anew.
+bool Preparation::tries_again(const Fence& attempt, const Error& why, bool& failed_once) {
+  if (why.code != Code::busy && !parts_.disk.shortage()) {
+    if ((why.code != Code::io && why.code != Code::not_found) || std::exchange(failed_once, true))
+      return false;
+    if (why.code == Code::io) {
+      parts_.data->collect(DataSets::Need::room, [this, attempt] { put_off(attempt); });
+      return true;
+    }
+  }
+  put_off(attempt);
+  return true;
+}
+
+void Preparation::fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why) {
+  if (tries_again(attempt, why, bringing.failed_once)) return;
   bringing_.erase(attempt);
-  parts_.keeper->send(wire::to_keeper::Staged{attempt, why, false});
+  parts_.keeper->send(wire::to_keeper::Staged{
+      attempt, "cannot bring the job's files to " + parts_.identity.name + ": " + why.message,
+      false});
 }
 
 void Preparation::put_off(const Fence& attempt) {
@@ -117,7 +153,7 @@ void Preparation::put_off(const Fence& attempt) {
   if (again_.pending()) return;
   again_ = parts_.loop.after(prepare_again_after, [this] {
     for (const Fence& each : std::exchange(put_off_, {})) {
-      then(starting_, each, [&](Starting& starting) { find_secrets(each, starting); })();
+      then(starting_, each, [&](Starting& starting) { find_python(each, starting); })();
       then(bringing_, each, [&](Bringing& bringing) { bring(each, bringing); })();
     }
   });
@@ -129,7 +165,13 @@ bool Preparation::stop(const Fence& attempt) {
     parts_.staging->cancel(attempt);
     if (brought.mapped().pin) parts_.pulls->release(*brought.mapped().pin);
   }
-  return starting_.erase(attempt) > 0;
+  const auto stopped = starting_.extract(attempt);
+  if (stopped.empty()) return false;
+  const JobId job = stopped.mapped().order.job;
+  if (std::none_of(starting_.begin(), starting_.end(),
+                   [&](const auto& each) { return each.second.order.job == job; }))
+    parts_.pythons->give_up(job);
+  return true;
 }
 
 }  // namespace gpl::peer

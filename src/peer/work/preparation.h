@@ -17,43 +17,51 @@ namespace gpl::peer {
 
 struct Parts;
 
-/// Brings attempts what they need before they begin, from here or from other peers: their secrets,
-/// with which the keeper is told to start them, and the files that it then asks for.
+/// Brings attempts what they need before they begin, from here or from other peers: their Python
+/// and secrets, with which the keeper is told to start them, and the files that it then asks for.
 class Preparation {
  public:
-  explicit Preparation(Parts& parts) : parts_(parts) {}
+  /// `overlays`: the owner allows them.
+  explicit Preparation(Parts& parts, bool overlays = true) : parts_(parts), overlays_(overlays) {}
 
   /// One that is being prepared goes on.
   void begin(AttemptOrder order);
   /// Attempts that come one after the other use the same files: the keeper knows what it has.
-  void take(const wire::from_keeper::NeedsFiles& needs);
+  void bring_files(const wire::from_keeper::NeedsFiles& needs);
   /// A large tree is not brought and copied for nothing. False: it is with the keeper.
   bool stop(const Fence& attempt);
 
  private:
   struct Starting {
     AttemptOrder order;
-    std::optional<Moment> secrets_due;  ///< they were not found yet
+    std::optional<Moment> secrets_due;       ///< they were not found yet
+    std::optional<std::string> remark = {};  ///< nothing: its Python is not found yet
+    bool failed_once = false;
   };
   struct Bringing {
     JobId job;
     ContentId tree;
     std::optional<std::uint64_t> pin;  ///< that it comes under
+    bool can_overlay = false;
+    bool failed_once = false;
   };
 
   /// Calls `next` with the attempt's entry in `all` if it is still there, when something is done.
   template <class Entry, class F>
   static auto then(std::map<Fence, Entry>& all, const Fence& attempt, F&& next);
 
+  void find_python(const Fence& attempt, Starting& starting);
   void find_secrets(const Fence& attempt, Starting& starting);
   void start(const Fence& attempt, std::vector<wire::Secret> secrets);
   void bring(const Fence& attempt, Bringing& bringing);
-  void stage(const Fence& attempt, const Bringing& bringing);
+  void stage(const Fence& attempt, const Bringing& bringing, bool is_array);
   /// Not for good where the disk is full: that is not the job's fault, and over by itself.
-  void fail_to_bring(const Fence& attempt, const std::string& why);
+  bool tries_again(const Fence& attempt, const Error& why, bool& failed_once);
+  void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);
   void put_off(const Fence& attempt);
 
   Parts& parts_;
+  bool overlays_;
   std::map<Fence, Starting> starting_;
   std::map<Fence, Bringing> bringing_;
   std::set<Fence> put_off_;

@@ -10,6 +10,9 @@
 #include <optional>
 #include <utility>
 
+#include <linux/fs.h>
+#include <sys/ioctl.h>
+#include <tuple>
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/materialise.h"
@@ -61,44 +64,18 @@ bool can_be_shared(const std::vector<Entry>& entries) {
   return entries.size() <= most_shared_entries && bytes <= most_shared_bytes;
 }
 
-/// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
-/// keeper.
-Result<bool> stage(const artifact::ChunkStore& store, const std::string& path,
-                   const ContentId& tree, const std::atomic<bool>& interrupted) {
-  const Result<artifact::Digest> id = digest_of_tree(tree);
-  if (!id.ok()) return id.error();
-  const Result<artifact::Manifest> manifest = store.tree(id.value());
-  if (!manifest.ok()) return manifest.error();
-  const bool is_small = can_be_shared(manifest.value().entries);
-  if (const Result<AttemptFolder> there = AttemptFolder::open(path); there.ok()) {
-    const Result<std::optional<attempt::StagedMark>> mark = there.value().staged();
-    if (mark.ok() && mark.value() && mark.value()->tree == tree) return is_small;
-    if (Status removed = posix::remove_tree_at(AT_FDCWD, path); !removed.ok())
-      return removed.error();
-  }
-  const Result<AttemptFolder> made = AttemptFolder::make(path);
-  if (!made.ok()) return made.error();
-  Status staged = artifact::materialise_tree(manifest.value(), store, made.value().work_path(),
-                                             [&interrupted] { return interrupted.load(); });
-  if (staged.ok()) staged = made.value().write_staged(tree);
-  if (staged.ok()) return is_small;
-  (void)posix::remove_tree_at(AT_FDCWD, path);
-  return staged.error();
+bool is_worth_unpacking(const artifact::Manifest& manifest) {
+  constexpr std::size_t few_entries = 200;
+  constexpr std::uint64_t few_bytes = std::uint64_t{8} << 20U;
+  std::uint64_t bytes = 0;
+  for (const artifact::TreeEntry& entry : manifest.entries) bytes += entry.size_bytes;
+  return manifest.entries.size() > few_entries || bytes > few_bytes;
 }
 
-// How the tree's files lay in `work` when the command began. Nothing when that is not known any
-// more: they were collected from the store, and the attempt's end is told late.
-std::optional<std::vector<artifact::Entry>> staged_entries(const artifact::ChunkStore& store,
-                                                           const attempt::StagedMark& mark) {
+std::vector<artifact::Entry> entries_of(const artifact::Manifest& manifest) {
   std::vector<artifact::Entry> entries;
-  if (!mark.tree) return std::nullopt;
-  if (mark.tree->empty()) return entries;
-  const Result<artifact::Digest> id = digest_of_tree(*mark.tree);
-  if (!id.ok()) return std::nullopt;
-  const Result<artifact::Manifest> manifest = store.tree(id.value());
-  if (!manifest.ok()) return std::nullopt;
-  entries.reserve(manifest.value().entries.size());
-  for (const artifact::TreeEntry& from : manifest.value().entries) {
+  entries.reserve(manifest.entries.size());
+  for (const artifact::TreeEntry& from : manifest.entries) {
     artifact::Entry entry;
     entry.path = from.path;
     entry.type = from.type;
@@ -109,6 +86,108 @@ std::optional<std::vector<artifact::Entry>> staged_entries(const artifact::Chunk
     entries.push_back(std::move(entry));
   }
   return entries;
+}
+
+/// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
+/// keeper.
+Status stage_copy(const std::string& path, const ContentId& tree,
+                  const std::function<Status(const std::string& work)>& fill) {
+  if (const Result<AttemptFolder> there = AttemptFolder::open(path); there.ok()) {
+    const Result<std::optional<attempt::StagedMark>> mark = there.value().staged();
+    if (mark.ok() && mark.value() && mark.value()->tree == tree) return success();
+    if (Status removed = posix::remove_tree_at(AT_FDCWD, path); !removed.ok())
+      return removed.error();
+  }
+  const Result<AttemptFolder> made = AttemptFolder::make(path);
+  if (!made.ok()) return made.error();
+  Status staged = fill(made.value().work_path());
+  if (staged.ok()) staged = made.value().write_staged(tree);
+  if (staged.ok()) return success();
+  (void)posix::remove_tree_at(AT_FDCWD, path);
+  return staged.error();
+}
+
+/// Whether files in this folder can share their content (reflink).
+bool shares_extents(const std::string& folder) {
+  const auto unnamed = [&] {
+    return posix::Fd(::open(folder.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600));
+  };
+  return ::ioctl(unnamed().get(), FICLONE, unnamed().get()) == 0;
+}
+
+Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::UnpackedTrees& unpacked,
+                             const std::string& path, const ContentId& tree,
+                             Staging::Overlay overlay, const std::function<bool()>& interrupted) {
+  const Result<artifact::Digest> id = digest_of_tree(tree);
+  if (!id.ok()) return id.error();
+  if (overlay == Staging::Overlay::gladly)
+    if (auto lower = unpacked.find(id.value())) return Staging::Files{false, std::move(*lower)};
+  const Result<artifact::Manifest> manifest = store.tree(id.value());
+  if (!manifest.ok()) return manifest.error();
+  const bool is_small = can_be_shared(manifest.value().entries);
+  const bool overlays = overlay == Staging::Overlay::gladly ||
+                        (overlay == Staging::Overlay::unless_shared && !is_small);
+  const bool unpacks = is_worth_unpacking(manifest.value()) &&
+                       (overlays || shares_extents(path.substr(0, path.rfind('/'))));
+  const Result<std::string> lower =
+      unpacks ? unpacked.unpack(id.value(), {}, interrupted) : std::string();
+  if (!lower.ok()) return lower.error();
+  if (unpacks && overlays) return Staging::Files{false, lower.value(), true};
+  const Status staged = stage_copy(path, tree, [&](const std::string& work) -> Status {
+    if (!unpacks) return artifact::materialise_tree(manifest.value(), store, work, interrupted);
+    const auto made =
+        artifact::materialise(lower.value(), entries_of(manifest.value()), work, interrupted);
+    if (!made.ok()) return made.error();
+    if (made.value().entries.size() == manifest.value().entries.size()) return success();
+    return Error{Code::io, "not all of " + lower.value() + " can be read"};
+  });
+  if (!staged.ok()) return staged.error();
+  return Staging::Files{is_small, "", unpacks};
+}
+
+bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
+  const posix::Fd file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+  return std::all_of(entry.chunks.begin(), entry.chunks.end(), [&](const artifact::Digest& id) {
+    return artifact::digest_of(
+               posix::read_bytes(file.get(), artifact::chunk_size_bytes).value_or("")) == id;
+  });
+}
+
+/// An upper layer also has what was only opened for writing, such as a database that was read. What
+/// cannot be told stays, as a result.
+void drop_unchanged(const artifact::ChunkStore& store, const AttemptFolder& attempt,
+                    const ContentId& tree) {
+  const Result<artifact::Digest> id = digest_of_tree(tree);
+  if (!id.ok() || ::faccessat(attempt.descriptor(), AttemptFolder::overlay_name, F_OK, 0) != 0)
+    return;
+  const Result<artifact::Manifest> manifest = store.tree(id.value());
+  const Result<artifact::MadeFiles> upper = artifact::made_files(attempt.work_path(), {});
+  if (!manifest.ok() || !upper.ok()) return;
+  const std::vector<artifact::TreeEntry>& all = manifest.value().entries;
+  for (const artifact::Entry& file : upper.value().files) {
+    const auto was = std::lower_bound(all.begin(), all.end(), file.path,
+                                      [](const artifact::TreeEntry& entry,
+                                         const std::string& path) { return entry.path < path; });
+    const auto facts = [](const auto& entry) {
+      return std::tie(entry.path, entry.type, entry.mode, entry.size_bytes, entry.mtime_ns);
+    };
+    const std::string path = attempt.work_path() + "/" + file.path;
+    if (was != all.end() && facts(*was) == facts(file) && has_content(path, *was))
+      ::unlink(path.c_str());
+  }
+}
+
+// How the tree's files lay in `work` when the command began. Nothing when that is not known any
+// more: they were collected from the store, and the attempt's end is told late.
+std::optional<std::vector<artifact::Entry>> staged_entries(const artifact::ChunkStore& store,
+                                                           const attempt::StagedMark& mark) {
+  if (!mark.tree) return std::nullopt;
+  if (mark.tree->empty()) return std::vector<artifact::Entry>();
+  const Result<artifact::Digest> id = digest_of_tree(*mark.tree);
+  if (!id.ok()) return std::nullopt;
+  const Result<artifact::Manifest> manifest = store.tree(id.value());
+  if (!manifest.ok()) return std::nullopt;
+  return entries_of(manifest.value());
 }
 
 /// `copy`: the tree, where its copy can be another attempt's now.
@@ -127,6 +206,7 @@ Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
     if (!mark.value() && without_tree) mark = std::optional(attempt::StagedMark{ContentId(), 0});
     // Without it the command had not begun, and has made nothing.
     if (mark.value()) {
+      drop_unchanged(store, attempt, mark.value()->tree.value_or(""));
       const std::optional<std::vector<artifact::Entry>> staged =
           staged_entries(store, *mark.value());
       const artifact::StartMark start{mark.value()->changed_ns, staged ? &*staged : nullptr};
@@ -156,8 +236,12 @@ Result<std::vector<wire::ResultFile>> result_files(const AttemptFolder& attempt,
   return files;
 }
 
-Staging::Staging(Pool& pool, const artifact::ChunkStore& store, std::string attempts_folder)
-    : pool_(pool), store_(store), attempts_folder_(std::move(attempts_folder)) {
+Staging::Staging(Pool& pool, const artifact::ChunkStore& store, artifact::UnpackedTrees& unpacked,
+                 std::string attempts_folder)
+    : pool_(pool),
+      store_(store),
+      unpacked_(unpacked),
+      attempts_folder_(std::move(attempts_folder)) {
   remove_old();
 }
 
@@ -193,18 +277,20 @@ void Staging::settle(const Fence& fence) {
   if (found != attempts_.end() && found->second->strand.pending() == 0) attempts_.erase(found);
 }
 
-void Staging::prepare(const Fence& fence, ContentId tree, Prepared done) {
+void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay) {
   Attempt& asked = attempt(fence);
   asked.interrupted = std::make_shared<std::atomic<bool>>(false);
-  asked.strand.ask([path = AttemptFolder::staged_path_of(attempts_folder_, fence),
-                    tree = std::move(tree), interrupted = asked.interrupted,
-                    &store = store_] { return stage(store, path, tree, *interrupted); },
-                   [this, fence, interrupted = asked.interrupted,
-                    done = std::move(done)](const Result<bool>& staged) {
-                     settle(fence);
-                     if (!*interrupted) done(staged);
-                   },
-                   Pool::Length::lengthy);
+  asked.strand.ask(
+      [path = AttemptFolder::staged_path_of(attempts_folder_, fence), tree = std::move(tree),
+       interrupted = asked.interrupted, overlay, &store = store_, &unpacked = unpacked_] {
+        return stage(store, unpacked, path, tree, overlay, [&] { return interrupted->load(); });
+      },
+      [this, fence, interrupted = asked.interrupted,
+       done = std::move(done)](const Result<Files>& staged) {
+        settle(fence);
+        if (!*interrupted) done(staged);
+      },
+      Pool::Length::lengthy);
 }
 
 bool Staging::made_nothing(const Fence& fence) const {

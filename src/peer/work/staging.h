@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gpl/artifact/chunk_store.h"
+#include "gpl/artifact/unpacked_trees.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/id.h"
@@ -33,8 +34,14 @@ Result<std::vector<wire::ResultFile>> result_files(const attempt::AttemptFolder&
 /// interrupts what is being staged, and tells nothing more.
 class Staging {
  public:
-  /// Whether the copy can be given to attempts that come later.
-  using Prepared = std::function<void(Result<bool> staged)>;
+  /// When a private copy may be an overlay. That of a small tree never is: to copy it is quicker.
+  enum class Overlay { never, unless_shared, gladly };
+  struct Files {
+    bool can_be_shared = false;  ///< the copy, with attempts that come later
+    std::string lower = {};      ///< there is no copy: the unpacked tree, for an overlay
+    bool unpacked = false;       ///< perhaps just now
+  };
+  using Prepared = std::function<void(Result<Files> staged)>;
   /// The files that wait to be fetched, ordered by path. `copy`: the tree of which `work` is a copy
   /// as it was staged, for the keeper to take; else "".
   using Found =
@@ -42,14 +49,15 @@ class Staging {
   using Cleared = std::function<void()>;
 
   /// `attempts_folder`: STATE/attempts.
-  Staging(Pool& pool, const artifact::ChunkStore& store, std::string attempts_folder);
+  Staging(Pool& pool, const artifact::ChunkStore& store, artifact::UnpackedTrees& unpacked,
+          std::string attempts_folder);
   ~Staging();
   Staging(const Staging&) = delete;
   Staging& operator=(const Staging&) = delete;
 
   /// Makes the tree in a folder that becomes the attempt's (AttemptFolder::staged_path_of). The
   /// tree must be pinned until then.
-  void prepare(const Fence& fence, ContentId tree, Prepared done);
+  void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never);
   /// The attempt ends before it begins: what is being staged, or was, is removed, and not told.
   void cancel(const Fence& fence);
 
@@ -79,6 +87,7 @@ class Staging {
 
   Pool& pool_;
   const artifact::ChunkStore& store_;
+  artifact::UnpackedTrees& unpacked_;
   std::string attempts_folder_;
   std::map<Fence, std::unique_ptr<Attempt>> attempts_;
 };

@@ -9,9 +9,16 @@
 #include <string_view>
 #include <utility>
 
+#include <fcntl.h>
+#include <sodium.h>
+#include <sys/stat.h>
+#include <algorithm>
+#include "gpl/core/requirement.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
+#include "probe/devices/probe_process.h"
 #include "probe/devices/system_root.h"
 #include "probe/python/framework_builds.h"
 #include "probe/python/python_installation.h"
@@ -26,6 +33,64 @@ constexpr std::size_t max_list_bytes = std::size_t{256} << 10;
 
 // What a root that was found, not asked for, must have to be an environment.
 enum class Origin { asked, variable, found };
+
+// What was put there by hand has no metadata: the names of what can be imported count too.
+std::string packages_of(const SystemRoot& root, const PythonInstallation& installation,
+                        const InstalledPackages& packages, const std::vector<CondaRecord>& conda) {
+  std::set<std::string> all = {"python " + minor_of(installation.version)};
+  for (const Distribution& each : packages.distributions)
+    all.insert(joined({each.name, each.version, each.source}, " "));
+  for (const CondaRecord& each : conda)
+    all.insert(joined({each.name, each.version, each.build}, " "));
+  for (const std::string& site : installation.sites)
+    for (const std::string& name : root.names(site))
+      if (!name.starts_with('_') && (name.find('.') == std::string::npos || name.ends_with(".py")))
+        all.insert(name);
+  const std::string text = joined({all.begin(), all.end()}, "\n");
+  std::string digest(crypto_generichash_BYTES_MIN, '\0');
+  crypto_generichash(reinterpret_cast<unsigned char*>(digest.data()), digest.size(),
+                     reinterpret_cast<const unsigned char*>(text.data()), text.size(), nullptr, 0);
+  return digest;
+}
+
+// None lies in another.
+std::vector<std::string> sources_of(const SystemRoot& root, const PythonInstallation& installation,
+                                    const InstalledPackages& packages) {
+  std::set<std::string> named(packages.added.begin(), packages.added.end());
+  for (const Distribution& each : packages.distributions)
+    if (each.editable && root.is_folder(each.source)) named.insert(each.source);
+  std::vector<std::string> sources;
+  for (const std::string& path : named) {
+    const auto holds = [&](const std::string& folder) {
+      return (path + "/").starts_with(folder + "/");
+    };
+    if (std::none_of(installation.sites.begin(), installation.sites.end(), holds) &&
+        std::none_of(sources.begin(), sources.end(), holds))
+      sources.push_back(path);
+  }
+  return sources;
+}
+
+// Of GNU's C library 2.N, which a platform tag asks for; 0: it does not say.
+int libc_minor_of(std::string_view platform) {
+  if (platform.starts_with("manylinux1_")) return 5;
+  if (platform.starts_with("manylinux2010_")) return 12;
+  if (platform.starts_with("manylinux2014_")) return 17;
+  return platform.starts_with("manylinux_2_") ? number_in<int>(split(platform, '_')[2]).value_or(0)
+                                              : 0;
+}
+
+// The least that one of a wheel's tags asks for; nothing of one that runs anywhere.
+std::optional<int> libc_minor_of(const MetadataHeaders& wheel) {
+  std::optional<int> least;
+  for (const auto& [name, tag] : wheel.fields) {
+    if (name != "tag" || tag.ends_with("-any")) continue;
+    for (const std::string_view platform :
+         split(std::string_view(tag).substr(tag.rfind('-') + 1), '.'))
+      least = std::min(least.value_or(libc_minor_of(platform)), libc_minor_of(platform));
+  }
+  return least;
+}
 
 // Looks in one place after another; used once.
 class EnvironmentFinder {
@@ -44,6 +109,12 @@ class EnvironmentFinder {
     add_conda();
     add_pyenv();
     return std::move(found_);
+  }
+
+  std::optional<LocalPython> read_one(const std::string& path) const {
+    Result<PythonInstallation> read = read_python_installation(root_, absolute(path), search_);
+    if (!read.ok() || read.value().python.empty()) return std::nullopt;
+    return describe(std::move(read).value(), Origin::found);
   }
 
  private:
@@ -70,11 +141,16 @@ class EnvironmentFinder {
   void add_installation(PythonInstallation installation, Origin origin) {
     if (origin == Origin::found && installation.python.empty()) return;
     if (!roots_.insert(installation.root).second) return;
+    found_.environments.push_back(describe(std::move(installation), origin).environment);
+  }
+
+  LocalPython describe(PythonInstallation installation, Origin origin) const {
     InstalledPackages packages = read_installed_packages(root_, installation.sites);
     const std::vector<CondaRecord> conda = installation.is_conda
                                                ? conda_records(root_, installation.root)
                                                : std::vector<CondaRecord>{};
-    PythonEnvironment environment;
+    LocalPython local;
+    PythonEnvironment& environment = local.environment;
     environment.name = name_of_root(installation.root);
     environment.root = installation.root;
     environment.python = installation.python;
@@ -87,7 +163,17 @@ class EnvironmentFinder {
     }
     std::move(packages.problems.begin(), packages.problems.end(),
               std::back_inserter(environment.problems));
-    found_.environments.push_back(std::move(environment));
+    environment.packages = packages_of(root_, installation, packages, conda);
+    if (!root_.is_file(installation.root + "/pyvenv.cfg"))
+      local.kind =
+          installation.is_conda ? LocalPython::Kind::conda : LocalPython::Kind::installation;
+    local.sources = sources_of(root_, installation, packages);
+    local.sites = std::move(installation.sites);
+    // cpython-3.12.4-linux-x86_64-gnu: python-build-standalone, as uv names it.
+    const std::string base = std::filesystem::path(installation.base).filename();
+    if (base.starts_with("cpython-") && base.find("-linux-") != std::string::npos)
+      local.interpreter = installation.base;
+    return local;
   }
 
   std::string name_of_root(const std::string& prefix) const {
@@ -184,6 +270,82 @@ EnvironmentSearch own_environment_search() {
 
 FoundEnvironments find_environments(const EnvironmentSearch& search) {
   return EnvironmentFinder(search).find();
+}
+
+std::optional<LocalPython> read_python(const std::string& path, const EnvironmentSearch& search) {
+  return path.empty() ? std::nullopt : EnvironmentFinder(search).read_one(path);
+}
+
+/// Somebody else's, in a folder above that all may write to, is not for this user to run.
+std::string project_venv(const EnvironmentSearch& search) {
+  const SystemRoot root(search.system_root);
+  for (std::string folder = search.folder; folder.starts_with('/');
+       folder.resize(folder.rfind('/'))) {
+    const bool is_project = root.is_file(folder + "/pyproject.toml");
+    struct stat status;
+    if ((is_project || folder == search.folder) &&
+        ::stat(root.on_disk(folder + "/.venv/pyvenv.cfg").c_str(), &status) == 0 &&
+        (status.st_uid == ::geteuid() || status.st_uid == 0))
+      return folder + "/.venv";
+    if (is_project) break;
+  }
+  return "";
+}
+
+std::optional<LocalPython> active_python(const EnvironmentSearch& search) {
+  const SystemRoot root(search.system_root);
+  const bool is_base =
+      !search.conda_prefix.empty() && root.is_folder(search.conda_prefix + "/condabin");
+  for (const std::string& path : {search.virtual_env, is_base ? std::string() : search.conda_prefix,
+                                  project_venv(search), search.conda_prefix})
+    if (auto found = read_python(path, search)) return found;
+  for (const std::string_view each : split(search.path, ':')) {
+    const std::string folder(each);
+    if (!root.is_executable(folder + "/python3")) continue;
+    if (!folder.ends_with("/shims") && !root.is_file(folder + "/../pyvenv.cfg")) break;
+    if (auto found = read_python(folder + "/python3", search)) return found;
+  }
+  return std::nullopt;
+}
+
+void read_needs(const LocalPython& local, JobPython& python) {
+  const SystemRoot root;
+  python.travels = true;
+  python.has_interpreter = local.kind == LocalPython::Kind::conda || !local.interpreter.empty();
+  bool is_native = python.has_interpreter;
+  int newest = 0;
+  for (const std::string& site : local.sites) {
+    for (const std::string& name : root.names(site)) {
+      if (!name.ends_with(".dist-info")) continue;
+      const Result<MetadataHeaders> wheel =
+          read_metadata_headers(AT_FDCWD, joined({site, name, "WHEEL"}, "/"));
+      const std::optional<int> needed = wheel.ok() ? libc_minor_of(wheel.value()) : std::nullopt;
+      is_native = is_native || needed;
+      if (needed.value_or(0) <= newest) continue;
+      newest = *needed;
+      python.libc = "2." + std::to_string(newest);
+      python.libc_for = name.substr(0, name.find('-'));
+    }
+  }
+  if (is_native) python.arch = architecture();
+}
+
+std::int64_t stamp_of(const std::vector<PythonEnvironment>& environments) {
+  std::int64_t stamp = 0;
+  for (const PythonEnvironment& each : environments) {
+    const std::string site =
+        each.root + "/lib/python" + minor_of(each.python_version) + "/site-packages";
+    struct stat status;
+    if (::stat(site.c_str(), &status) == 0) stamp += posix::to_ns(status.st_ctim) / 1000;
+  }
+  return stamp;
+}
+
+std::string libc_version() {
+  const std::vector<ProbeAnswer> said =
+      run_probes({{{{"getconf", "GNU_LIBC_VERSION"}, own_environment(), "/"}, 2000}});
+  TextCursor text(said.front().out);
+  return text.take("glibc ") ? python_version_numbers(text.rest()) : "";
 }
 
 }  // namespace gpl::probe

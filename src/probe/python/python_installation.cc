@@ -141,6 +141,7 @@ class InstallationReader {
     if (library_.starts_with("python2")) return Error{Code::unsupported, "is Python 2"};
     find_sites();
     find_version();
+    if (venv_) found_.base = base_prefix();
     return std::move(found_);
   }
 

@@ -51,6 +51,7 @@ struct PythonInstallation {
   std::string version;             ///< "3.11.2", or "3.11" when no file tells more; "" unknown
   std::vector<std::string> sites;  ///< the folders of packages, in the order of sys.path
   bool is_conda = false;
+  std::string base;  ///< of a virtual environment: the installation that it was made from
   std::vector<std::string> problems;  ///< for people
 };
 

@@ -259,9 +259,7 @@ class FolderReader {
     site_.added.insert(site_.added.end(), folders.begin(), folders.end());
   }
 
-  // Only for what belongs to a framework: the others would be a file to open each.
   void mark_editable(Distribution& distribution) const {
-    if (framework_variant(distribution.name) == nullptr) return;
     if (has_ending(distribution.record, ".dist-info")) {
       const Result<std::string> text = posix::read_file_at(
           at_.get(), distribution.record + "/direct_url.json", max_direct_url_bytes);
@@ -457,7 +455,9 @@ InstalledPackages read_installed_packages(const SystemRoot& root,
     if (!is_new(site)) continue;
     for (const std::string& added : read(site)) {
       // An egg on the path is read where it lies in the folder.
-      if (!added.ends_with(".egg") && is_new(added)) read(added);
+      if (added.ends_with(".egg") || !is_new(added)) continue;
+      read(added);
+      packages.added.push_back(added);
     }
   }
   return packages;

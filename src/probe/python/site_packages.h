@@ -121,6 +121,7 @@ bool is_entry_of(std::string_view stem, std::string_view normalised_name);
 struct InstalledPackages {
   std::vector<Distribution> distributions;  ///< in the order of sys.path
   std::vector<std::string> problems;        ///< for people
+  std::vector<std::string> added;           ///< folders that .pth files put on sys.path
 };
 
 /// Reads the folders `sites` and, after each, those that its .pth files add, each folder once. As

@@ -1,0 +1,165 @@
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <set>
+
+#include "commands.h"
+#include "gpl/artifact/chunk.h"
+#include "gpl/client/text_table.h"
+#include "gpl/posix/clock.h"
+#include "json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow data_rows[] = {
+    {"json", Kind::flag, "", "Options:", "of ls: print one object"},
+    {"quiet", Kind::flag, "", "Options:", "print just the ids; say nothing but errors"},
+    peers_row,
+};
+
+constexpr const char* data_help_head =
+    R"(List the data, folders and Python environments that peers keep for the next run.
+
+  gpl data ls
+  gpl data pin data/imagenet        it stays, however long no job uses it
+  gpl data rm 3fa9c2d1              frees its space on every peer
+
+Usage: gpl data [OPTIONS] [ls | rm|pin|unpin NAME...]
+
+NAME is a path as --data took it, the last part of one, or an id that gpl data ls shows.
+)";
+
+/// One data set on all peers that have it.
+struct KeptSet {
+  wire::HeldData held;
+  std::vector<std::string> peers;
+  std::string id;
+};
+
+std::vector<KeptSet> kept_sets(const wire::DataSets& said) {
+  std::map<std::pair<std::string, ContentId>, KeptSet> by_name;
+  for (const wire::HeldData& each : said.held) {
+    const std::string id =
+        artifact::Digest::from_bytes(each.set.tree).value_or(artifact::Digest()).hex().substr(0, 8);
+    KeptSet& kept =
+        by_name.try_emplace({each.set.name, each.set.tree}, KeptSet{each, {}, id}).first->second;
+    kept.peers.insert(std::upper_bound(kept.peers.begin(), kept.peers.end(), each.peer), each.peer);
+    kept.held.used_at = std::max(kept.held.used_at, each.used_at);
+    kept.held.pinned = kept.held.pinned || each.pinned;
+  }
+  std::vector<KeptSet> sets;
+  sets.reserve(by_name.size());
+  for (auto& [name, kept] : by_name) sets.push_back(std::move(kept));
+  return sets;
+}
+
+int list_data(const std::vector<KeptSet>& sets, const Call& call) {
+  if (call.options.has("json"))
+    return print(to_text({{"schema", 1}, {"data", list_of(sets, [](const KeptSet& kept) {
+                                            return Json{
+                                                {"id", kept.id},
+                                                {"kind", enumerator_name(kept.held.set.kind)},
+                                                {"name", kept.held.set.name},
+                                                {"size_bytes", kept.held.set.size_bytes},
+                                                {"used_ms", kept.held.used_at},
+                                                {"pinned", kept.held.pinned},
+                                                {"peers", kept.peers}};
+                                          })}}));
+  std::string ids;
+  client::TextTable table{{"ID", "KIND", "SIZE", "USED", "ON", "NAME"}, {}};
+  for (const auto& [held, peers, id] : sets) {
+    ids += id + "\n";
+    table.rows.push_back(
+        {{id, std::string(enumerator_name(held.set.kind)), format_file_size(held.set.size_bytes),
+          format_short(posix::wall_clock() - held.used_at) + " ago", printable(joined(peers, ",")),
+          printable(held.set.name)},
+         held.pinned ? "pinned" : ""});
+  }
+  if (sets.empty()) call.voice.say("no peer keeps any: gpl run --data PATH brings some");
+  return print(
+      sets.empty() || call.options.has("quiet") ? ids : client::to_text(table, terminal_width()));
+}
+
+/// All versions of one name.
+Result<std::vector<KeptSet>> sets_named(const std::vector<KeptSet>& sets, std::string word) {
+  std::error_code no_folder;
+  std::string path = std::filesystem::absolute(word, no_folder).lexically_normal();
+  for (std::string* each : {&word, &path})
+    while (each->size() > 1 && each->ends_with('/')) each->pop_back();
+  std::vector<KeptSet> found;
+  std::copy_if(sets.begin(), sets.end(), std::back_inserter(found), [&](const KeptSet& kept) {
+    return kept.id == word || kept.held.set.name == word || kept.held.set.name == path;
+  });
+  if (!found.empty()) return found;
+  std::copy_if(sets.begin(), sets.end(), std::back_inserter(found),
+               [&](const KeptSet& kept) { return kept.held.set.name.ends_with("/" + word); });
+  if (found.empty())
+    return Error{Code::not_found,
+                 "no peer keeps " + in_quotes(word) + ": gpl data ls lists what they do"};
+  if (found.front().held.set.name == found.back().held.set.name) return found;
+  return Error{Code::not_found, in_quotes(word) + " may be " + found.front().held.set.name +
+                                    " or " + found.back().held.set.name + ": say which"};
+}
+
+/// Whether it was done everywhere.
+bool change_data(Call& call, const KeptSet& kept) {
+  using Action = wire::AskData::Action;
+  const std::string& verb = call.options.rest.front();
+  const Action action = verb == "rm" ? Action::remove : verb == "pin" ? Action::pin : Action::unpin;
+  const auto done =
+      call.session->ask_for<wire::DataSets>(wire::AskData{action, kept.held.set.tree});
+  if (!done.ok()) return complain_of_answer(done.error(), *call.session) == 0;
+  for (const KeptSet& changed : kept_sets(done.value()))
+    call.voice.say(joined({changed.held.set.name, "is", verb == "rm" ? "removed" : verb + "ned",
+                           "on", in_words(changed.peers)},
+                          " "));
+  const std::vector<std::string>& problems = done.value().problems;
+  for (const std::string& problem : std::set(problems.begin(), problems.end()))
+    call.voice.complain(problem);
+  return problems.empty();
+}
+
+std::string data_fault(const ParsedOptions& options) {
+  const std::vector<std::string>& words = options.rest;
+  if (words.empty()) return "";
+  if (words.front() == "ls") return words.size() == 1 ? "" : "ls takes no names";
+  if (words.front() != "rm" && words.front() != "pin" && words.front() != "unpin")
+    return in_quotes(words.front()) + " is neither ls, rm, pin nor unpin";
+  return words.size() > 1 ? "" : words.front() + " what? gpl data ls lists what there is";
+}
+
+int do_data(Call& call) {
+  const auto said = call.session->ask_for<wire::DataSets>(wire::AskData{});
+  if (!said.ok()) return complain_of_answer(said.error(), *call.session);
+  const std::vector<KeptSet> sets = kept_sets(said.value());
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.size() < 2) {
+    for (const std::string& problem : said.value().problems) call.voice.say(problem);
+    return list_data(sets, call);
+  }
+  int code = 0;
+  for (auto word = words.begin() + 1; word != words.end(); ++word) {
+    const Result<std::vector<KeptSet>> named = sets_named(sets, *word);
+    if (!named.ok()) {
+      code = complain_for("data", named.error(), 1);
+      continue;
+    }
+    for (const KeptSet& kept : named.value())
+      if (!change_data(call, kept)) code = 1;
+  }
+  return code;
+}
+
+}  // namespace
+
+const Command data_command = {.name = "data",
+                              .summary = "list what peers keep for the next run; remove and pin it",
+                              .run = do_data,
+                              .options = data_rows,
+                              .help = data_help_head,
+                              .takes = Takes::data_word,
+                              .needs = Needs::cluster,
+                              .fault = data_fault};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <condition_variable>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "gpl/artifact/chunk_store.h"
+
+namespace gpl::artifact {
+
+/// Trees as folders that nobody writes to, made once for all who use them: the lower layer of
+/// private copies, Python environments. A file that a recent one has just so is a second name of
+/// that. They are not synced, so those of an earlier boot count for nothing. For any thread of one
+/// process; all of it waits for the disk.
+class UnpackedTrees {
+ public:
+  /// In a folder below `folder` that is named by `boot`. The store outlives it.
+  UnpackedTrees(const ChunkStore& store, std::string folder, const std::string& boot);
+
+  /// How a tree lies here, if not as it is.
+  struct Form {
+    std::string name;  ///< letters and digits
+    std::function<void(Manifest&)> adjust;
+    /// Given the folder, and the path that it will have.
+    std::function<Status(const Manifest&, const std::string& made, const std::string& path)> finish;
+  };
+  /// Its path, if it is there as it is.
+  std::optional<std::string> find(const Digest& tree);
+  /// Its path; it is made unless it is there. Errors as of materialise_tree.
+  Result<std::string> unpack(const Digest& tree, const Form& form,
+                             const std::function<bool()>& interrupted);
+  /// Behind the path of one: a folder that may be written to, and goes with it.
+  static constexpr const char* beside = ".cache";
+
+  /// Removes those that `goes` says, given how many of that form were used later; but none that was
+  /// given out at `since` (posix::awake_clock) or later. And what crashes and earlier boots have
+  /// left.
+  void sweep(Instant since, const std::function<bool(const Digest& tree, std::size_t newer)>& goes);
+
+ private:
+  struct Found {
+    Digest tree;
+    std::string form;
+    std::int64_t used_ns = 0;
+  };
+  std::string path_of(const Digest& tree, const std::string& form) const;
+  /// The latest first.
+  std::vector<Found> list() const;
+  /// Requires the lock.
+  bool use(const std::string& path);
+  Status make(const Digest& tree, const Form& form, const std::function<bool()>& interrupted) const;
+  std::vector<std::string> twins_of(const Manifest& manifest, const Form& form) const;
+
+  const ChunkStore& store_;
+  const std::string above_;
+  const std::string folder_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::set<std::string> busy_;  ///< paths that are being made or removed
+  std::map<std::string, Instant> given_out_;
+};
+
+}  // namespace gpl::artifact

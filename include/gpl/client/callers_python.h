@@ -1,0 +1,21 @@
+#pragma once
+
+#include "gpl/client/submission.h"
+
+/// A job's Python is its caller's: which one that is, and whether it has to travel.
+namespace gpl::client {
+
+/// Makes the environment that is active here, or the folder of this machine that --environment
+/// names, the job's own. `runs_here`: without a cluster, where a job has the caller's PATH anyway.
+void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voice);
+
+/// Asks the cluster: the job's own travels if a peer that could run the job lacks it, and one that
+/// --environment names is looked for on all peers if none has told of it.
+Status settle_python(Session& session, SubmissionRequest& request);
+
+/// select_files, without the job's environment where that lies in the folder, and with what
+/// installing the project there has built.
+Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
+                                               const Voice& voice);
+
+}  // namespace gpl::client

@@ -1,0 +1,166 @@
+#include "gpl/artifact/unpacked_trees.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <tuple>
+
+#include "gpl/artifact/materialise.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
+
+namespace gpl::artifact {
+namespace {
+
+constexpr const char* unfinished = ".part";
+constexpr std::size_t most_trees_with_twins = 3;
+
+std::vector<std::string> names_or_none(const std::string& path) {
+  const Result<posix::Fd> folder = posix::open_folder(path);
+  if (!folder.ok()) return {};
+  Result<std::vector<std::string>> names = posix::names_in(folder.value().get());
+  return names.ok() ? std::move(names).value() : std::vector<std::string>();
+}
+
+struct ByContent {
+  bool operator()(const TreeEntry* one, const TreeEntry* other) const {
+    return std::tie(one->size_bytes, one->mtime_ns, one->mode, one->chunks) <
+           std::tie(other->size_bytes, other->mtime_ns, other->mode, other->chunks);
+  }
+};
+
+}  // namespace
+
+UnpackedTrees::UnpackedTrees(const ChunkStore& store, std::string folder, const std::string& boot)
+    : store_(store),
+      above_(std::move(folder)),
+      folder_(above_ + "/" + digest_of(boot).hex().substr(0, 8)) {}
+
+std::string UnpackedTrees::path_of(const Digest& tree, const std::string& form) const {
+  return folder_ + "/" + tree.hex() + form;
+}
+
+bool UnpackedTrees::use(const std::string& path) {
+  if (busy_.contains(path) || ::utimensat(AT_FDCWD, path.c_str(), nullptr, 0) != 0) return false;
+  given_out_[path] = posix::awake_clock();
+  return true;
+}
+
+std::optional<std::string> UnpackedTrees::find(const Digest& tree) {
+  const std::lock_guard lock(mutex_);
+  const std::string path = path_of(tree, "");
+  return use(path) ? std::optional(path) : std::nullopt;
+}
+
+Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
+                                          const std::function<bool()>& interrupted) {
+  const std::string path = path_of(tree, form.name);
+  std::unique_lock lock(mutex_);
+  changed_.wait(lock, [&] { return !busy_.contains(path); });
+  if (use(path)) return path;
+  busy_.insert(path);
+  lock.unlock();
+  const Status made = make(tree, form, interrupted);
+  if (!made.ok()) (void)posix::remove_tree_at(AT_FDCWD, path + unfinished);
+  lock.lock();
+  busy_.erase(path);
+  changed_.notify_all();
+  if (!made.ok()) return made.error();
+  use(path);
+  return path;
+}
+
+Status UnpackedTrees::make(const Digest& tree, const Form& form,
+                           const std::function<bool()>& interrupted) const {
+  Result<Manifest> manifest = store_.tree(tree);
+  if (!manifest.ok()) return std::move(manifest).error();
+  if (form.adjust) form.adjust(manifest.value());
+  const std::string path = path_of(tree, form.name);
+  const std::string part = path + unfinished;
+  Status made = posix::remove_tree_at(AT_FDCWD, part);
+  if (made.ok()) made = posix::make_folders(part, 0700);
+  if (made.ok())
+    made = materialise_tree(manifest.value(), store_, part, interrupted,
+                            twins_of(manifest.value(), form));
+  if (made.ok() && form.finish) made = form.finish(manifest.value(), part, path);
+  if (made.ok() && ::rename(part.c_str(), path.c_str()) != 0)
+    made = posix::io_error("cannot make " + path);
+  return made;
+}
+
+/// Files that are alike have their twins in one tree, each its own: no two of a tree are one file.
+std::vector<std::string> UnpackedTrees::twins_of(const Manifest& manifest, const Form& form) const {
+  std::vector<Found> recent = list();
+  std::erase_if(recent, [&](const Found& each) { return each.form != form.name; });
+  recent.resize(std::min(recent.size(), most_trees_with_twins));
+  if (recent.empty()) return {};
+  std::vector<std::string> twins(manifest.entries.size());
+  struct Alike {
+    std::vector<std::size_t> entries;
+    const Found* from = nullptr;
+  };
+  std::map<const TreeEntry*, Alike, ByContent> wanted;
+  for (std::size_t i = 0; i < twins.size(); ++i)
+    if (manifest.entries[i].type == EntryType::file)
+      wanted[&manifest.entries[i]].entries.push_back(i);
+  for (const Found& other : recent) {
+    Result<Manifest> has = store_.tree(other.tree);
+    if (!has.ok()) continue;
+    if (form.adjust) form.adjust(has.value());
+    const std::string root = path_of(other.tree, form.name) + "/";
+    for (const TreeEntry& entry : has.value().entries) {
+      const auto alike = entry.type == EntryType::file ? wanted.find(&entry) : wanted.end();
+      if (alike == wanted.end() || (alike->second.from != nullptr && alike->second.from != &other))
+        continue;
+      alike->second.from = &other;
+      twins[alike->second.entries.back()] = root + entry.path;
+      alike->second.entries.pop_back();
+      if (alike->second.entries.empty()) wanted.erase(alike);
+    }
+  }
+  return twins;
+}
+
+std::vector<UnpackedTrees::Found> UnpackedTrees::list() const {
+  constexpr std::size_t digits = 2 * Digest::size_bytes;
+  std::vector<Found> found;
+  for (const std::string& name : names_or_none(folder_)) {
+    const std::optional<Digest> tree = Digest::from_hex(std::string_view(name).substr(0, digits));
+    struct stat status;
+    if (tree && !name.ends_with(beside) && ::stat((folder_ + "/" + name).c_str(), &status) == 0)
+      found.push_back({*tree, name.substr(digits), posix::to_ns(status.st_mtim)});
+  }
+  std::sort(found.begin(), found.end(),
+            [](const Found& one, const Found& other) { return one.used_ns > other.used_ns; });
+  return found;
+}
+
+/// What cannot be removed is tried the next time.
+void UnpackedTrees::sweep(Instant since,
+                          const std::function<bool(const Digest&, std::size_t)>& goes) {
+  for (const std::string& boot : names_or_none(above_))
+    if (const std::string path = above_ + "/" + boot; path != folder_)
+      (void)posix::remove_tree_at(AT_FDCWD, path);
+  std::map<std::string, std::size_t> newer;
+  for (const Found& each : list()) {
+    const bool is_whole = !each.form.ends_with(unfinished);
+    if (is_whole && !goes(each.tree, newer[each.form]++)) continue;
+    const std::string path = path_of(each.tree, each.form.substr(0, each.form.find('.')));
+    std::unique_lock lock(mutex_);
+    const auto given = given_out_.find(path);
+    if ((given != given_out_.end() && given->second >= since) || !busy_.insert(path).second)
+      continue;
+    given_out_.erase(path);
+    lock.unlock();
+    if (is_whole) (void)::rename(path.c_str(), (path + unfinished).c_str());
+    (void)posix::remove_tree_at(AT_FDCWD, path + beside);
+    (void)posix::remove_tree_at(AT_FDCWD, path + unfinished);
+    lock.lock();
+    busy_.erase(path);
+    changed_.notify_all();
+  }
+}
+
+}  // namespace gpl::artifact

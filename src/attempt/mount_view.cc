@@ -1,0 +1,109 @@
+#include "attempt/mount_view.h"
+
+#include <fcntl.h>
+#include <sched.h>
+#include <sys/mount.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <csignal>
+
+#include "gpl/posix/file.h"
+#include "gpl/posix/spawn.h"
+
+namespace gpl::attempt {
+namespace {
+
+bool write_setting(const char* path, const std::string& text) {
+  const posix::Fd file(::open(path, O_WRONLY | O_CLOEXEC));
+  return file.valid() && posix::write_all(file.get(), text).ok();
+}
+
+/// Root would lose its rights in a user namespace.
+bool enter_namespaces() {
+  if (::geteuid() == 0) return ::unshare(CLONE_NEWNS) == 0;
+  const std::string user = std::to_string(::geteuid());
+  const std::string group = std::to_string(::getegid());
+  return ::unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
+         write_setting("/proc/self/setgroups", "deny") &&
+         write_setting("/proc/self/uid_map", user + " " + user + " 1") &&
+         write_setting("/proc/self/gid_map", group + " " + group + " 1");
+}
+
+/// In the attempt's folder. No path is in the options, where commas and colons mean something.
+/// Without redirects and copies of metadata alone, the upper layer has all that was changed, whole.
+bool mount_overlay(const std::string& lower) {
+  const posix::Fd below(::open(lower.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const char* scratch = AttemptFolder::overlay_name;
+  if (!below.valid() || ::mkdir(scratch, 0700) != 0) return false;
+  std::string options = "lowerdir=/proc/self/fd/" + std::to_string(below.get()) +
+                        ",upperdir=work,workdir=" + scratch +
+                        ",index=off,metacopy=off,redirect_dir=nofollow";
+  // It mounts without extended attributes too, and later cannot replace a folder.
+  if (::setxattr(scratch, "trusted.gpl", "", 0, 0) != 0) {
+    if (::setxattr(scratch, "user.gpl", "", 0, 0) != 0) return false;
+    options += ",userxattr";
+  }
+  return ::mount("gpl", "work", "overlay", 0, options.c_str()) == 0 && ::access("work", W_OK) == 0;
+}
+
+bool mount_all(const std::string& folder, const MountView::Mounts& mounts) {
+  // Files of a group that a user namespace does not know could not be changed.
+  struct stat lower;
+  if (::geteuid() != 0 &&
+      (::stat(mounts.lower.c_str(), &lower) != 0 || lower.st_gid != ::getegid()))
+    return false;
+  // What the machine mounts later still comes in, and nothing goes out.
+  if (!enter_namespaces() || ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0)
+    return false;
+  // Who enters a mount namespace stands in its root, which in a chroot is another one.
+  struct stat roots[2];
+  const posix::Fd own(::open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC));
+  if (::stat("/", &roots[0]) != 0 || ::setns(own.get(), CLONE_NEWNS) != 0 ||
+      ::stat("/", &roots[1]) != 0 || roots[0].st_dev != roots[1].st_dev ||
+      roots[0].st_ino != roots[1].st_ino)
+    return false;
+  const char* kept = mounts.read_only.c_str();
+  if (*kept != '\0' && ::mount(kept, kept, nullptr, MS_BIND, nullptr) == 0)
+    (void)::mount(nullptr, kept, nullptr, MS_REMOUNT | MS_BIND | MS_RDONLY, nullptr);
+  return mounts.lower.empty() || (::chdir(folder.c_str()) == 0 && mount_overlay(mounts.lower));
+}
+
+/// Whether /proc knows this process by the number that its parent knows.
+bool has_own_proc() {
+  char pid[32] = {};
+  return ::readlink("/proc/self", pid, sizeof pid - 1) > 0 && pid == std::to_string(::getpid());
+}
+
+[[noreturn]] void hold_view(int link, const std::string& folder, const MountView::Mounts& mounts) {
+  ::signal(SIGTERM, SIG_IGN);
+  posix::close_descriptors_but({link});
+  posix::set_process_title("gpl-view");
+  char byte = 0;
+  if (has_own_proc() && mount_all(folder, mounts) && ::write(link, &byte, 1) == 1)
+    while (::read(link, &byte, 1) < 0 && errno == EINTR) {
+    }
+  ::_exit(0);
+}
+
+}  // namespace
+
+std::unique_ptr<MountView> MountView::make(GuardFamily& family, const AttemptFolder& folder,
+                                           const Mounts& mounts) {
+  int ends[2];
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return nullptr;
+  posix::Fd link(ends[0]);
+  const pid_t pid = ::fork();
+  if (pid == 0) hold_view(ends[1], folder.path(), mounts);
+  ::close(ends[1]);
+  if (pid < 0) return nullptr;
+  const GuardFamily::Child holder = family.add(pid);
+  if (posix::read_bytes(link.get(), 1).value_or("").size() == 1)
+    return std::unique_ptr<MountView>(new MountView(holder, std::move(link)));
+  (void)posix::remove_tree_at(folder.descriptor(), AttemptFolder::overlay_name);
+  return nullptr;
+}
+
+}  // namespace gpl::attempt

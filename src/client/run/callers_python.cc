@@ -1,0 +1,136 @@
+#include "gpl/client/callers_python.h"
+
+#include <algorithm>
+
+#include "client/run/python_files.h"
+
+namespace gpl::client {
+namespace {
+
+Result<Explanation> ask_peers(Session& session, const Requirement& requirement) {
+  Result<wire::Explained> said =
+      session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, requirement});
+  if (!said.ok()) return std::move(said).error();
+  return std::move(said.value().explanation);
+}
+
+/// Whether that is all that keeps the job from some peer for good, or may be: of peers that have
+/// yet to report.
+Result<bool> is_only_lack(Session& session, const Requirement& requirement, ReasonCode code) {
+  const Result<Explanation> said = ask_peers(session, requirement);
+  if (!said.ok()) return said.error();
+  if (said.value().verdict == Verdict::waiting && soonest(said.value().peers) == nullptr)
+    return true;
+  return std::any_of(
+      said.value().peers.begin(), said.value().peers.end(), [&](const PeerAnswer& peer) {
+        const std::vector<Reason>& reasons = peer.fit.reasons;
+        return !peer.fit.will_fit() &&
+               std::all_of(reasons.begin(), reasons.end(), [&](const Reason& reason) {
+                 return reason.passes || reason.code == code;
+               });
+      });
+}
+
+/// What a peer has found is known once it is in the log.
+Status await_offer(Session& session, const Requirement& requirement) {
+  constexpr int most_looks = 40;
+  for (int look = 0; look < most_looks; ++look) {
+    const Result<Explanation> said = ask_peers(session, requirement);
+    if (!said.ok()) return said.error();
+    if (said.value().verdict != Verdict::never) break;
+    bool is_due = false;
+    const posix::Timer pause = session.loop().after(milliseconds(25), [&] { is_due = true; });
+    if (Status waited = session.run_until([&] { return is_due; }); !waited.ok()) return waited;
+  }
+  return success();
+}
+
+Status find_named(Session& session, Requirement& requirement) {
+  const Result<bool> is_unknown =
+      is_only_lack(session, requirement, ReasonCode::environment_missing);
+  if (!is_unknown.ok()) return is_unknown.error();
+  if (!is_unknown.value()) return success();
+  std::vector<std::string> names = {requirement.environment};
+  // The shell has made this machine's home of a ~.
+  if (const auto below = path_inside(probe::own_environment_search().home, requirement.environment))
+    names.push_back("~" + *below);
+  for (const std::string& name : names) {
+    const auto found = session.ask_for<wire::EnvironmentFound>(wire::FindEnvironment{name, ""});
+    if (!found.ok()) return found.error();
+    if (found.value().peer.empty()) continue;
+    requirement.environment = name;
+    return await_offer(session, requirement);
+  }
+  return success();
+}
+
+bool has_frameworks(const PythonEnvironment& environment, const Requirement& requirement) {
+  return std::all_of(
+      requirement.frameworks.begin(), requirement.frameworks.end(),
+      [&](const FrameworkWish& wish) { return environment.frameworks.contains(wish.name); });
+}
+
+}  // namespace
+
+void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voice) {
+  Requirement& asked = request.job.requirement;
+  if (asked.environment == "none") return asked.environment.clear();
+  const probe::EnvironmentSearch search = probe::own_environment_search();
+  if (!asked.environment.empty()) {
+    // These are names, as gpl devices shows them.
+    if (asked.environment == "system" || asked.environment.starts_with('~')) return;
+    request.python = probe::read_python(asked.environment, search);
+  } else if (!runs_here || asked.gpus > 0 || !asked.frameworks.empty() ||
+             !probe::project_venv(search).empty()) {
+    request.python = probe::active_python(search);
+    // pyenv's is there without anybody having activated it.
+    if (request.python && request.python->kind == probe::LocalPython::Kind::installation &&
+        !has_frameworks(request.python->environment, asked)) {
+      voice.say(request.python->environment.name +
+                " lacks what --framework asks for: another environment is looked for");
+      request.python.reset();
+    }
+  }
+  if (!request.python) return;
+  asked.environment.clear();
+  JobPython& own = asked.python.emplace();
+  own.environment = request.python->environment;
+  own.environment.problems.clear();
+  own.has_sources = !request.python->sources.empty();
+}
+
+Status settle_python(Session& session, SubmissionRequest& request) {
+  Requirement& asked = request.job.requirement;
+  if (!asked.environment.empty()) return find_named(session, asked);
+  if (!asked.python) return success();
+  JobPython& own = *asked.python;
+  const auto found = session.ask_for<wire::EnvironmentFound>(
+      wire::FindEnvironment{own.environment.root, own.environment.packages});
+  if (!found.ok()) return found.error();
+  if (found.value().is_askers || !own.has_sources) own.peer = found.value().peer;
+  const Result<bool> is_lacked = is_only_lack(session, asked, ReasonCode::environment_stayed);
+  if (!is_lacked.ok()) return is_lacked.error();
+  if (!is_lacked.value() && !request.job.allow_pending) return success();
+  probe::read_needs(*request.python, own);
+  return success();
+}
+
+Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
+                                               const Voice& voice) {
+  std::vector<std::string> never;
+  if (request.python)
+    if (const auto below = path_inside(request.source, request.python->environment.root);
+        below && !below->empty())
+      never.push_back(below->substr(1));
+  Result<artifact::Selection> selection =
+      select_files(request.job.spec, request.source, request.listing, voice, never);
+  if (!selection.ok() || !request.python) return selection;
+  JobSpec spec = request.job.spec;
+  for (const std::string& path : built_in_place(selection.value()))
+    for (const std::string& source : request.python->sources)
+      if (path_inside(source, request.source + "/" + path)) spec.stage.push_back(path);
+  if (spec.stage == request.job.spec.stage) return selection;
+  return select_files(spec, request.source, nullptr, voice, never);
+}
+
+}  // namespace gpl::client

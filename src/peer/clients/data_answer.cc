@@ -1,0 +1,91 @@
+// What lies on the peers for jobs to use: data sets and Python environments.
+#include "peer/clients/answers.h"
+
+namespace gpl::peer {
+namespace {
+
+constexpr Duration others_look_within = seconds(5);
+constexpr Duration others_remove_within = seconds(120);
+
+class DataAnswer : public Answering {
+ public:
+  DataAnswer(ClientSession& session, OpenQuestion question, wire::AskData asked)
+      : Answering(session, std::move(question)), asked_(std::move(asked)) {}
+
+  void begin() override {
+    parts().data->answer(asked_, guarded([this](wire::DataSets here) {
+                           if (session().caller().is_peer) return answer(std::move(here));
+                           all_ = std::move(here);
+                           const bool lists = asked_.action == wire::AskData::Action::list;
+                           ask_each(parts().mesh->up(), asked_,
+                                    lists ? others_look_within : others_remove_within,
+                                    [this](const Said& said) { add_up(said); });
+                         }));
+  }
+
+ private:
+  void add_up(const Said& said) {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    for (const PeerId peer : state->peers()) {
+      const auto found = said.find(peer);
+      if (const auto* sets =
+              found != said.end() ? std::get_if<wire::DataSets>(&found->second) : nullptr) {
+        all_.held.insert(all_.held.end(), sets->held.begin(), sets->held.end());
+        all_.problems.insert(all_.problems.end(), sets->problems.begin(), sets->problems.end());
+      } else if (peer != parts().identity.peer) {
+        all_.problems.push_back(parts().names.of(peer) +
+                                " does not answer: what it has is not known");
+      }
+    }
+    answer(std::move(all_));
+  }
+
+  wire::AskData asked_;
+  wire::DataSets all_;
+};
+
+class EnvironmentAnswer : public Answering {
+ public:
+  EnvironmentAnswer(ClientSession& session, OpenQuestion question, wire::FindEnvironment asked)
+      : Answering(session, std::move(question)), asked_(std::move(asked)) {}
+
+  void begin() override {
+    parts().pythons->read(
+        asked_.folder, guarded([this](std::optional<PythonEnvironment> here) {
+          const bool takes_any = asked_.packages.empty();
+          if (here && (takes_any || here->packages == asked_.packages))
+            found_ = {hex(parts().identity.peer.value), session().submitter().client.empty()};
+          if (here && takes_any) parts().lender->add_environment(std::move(*here));
+          if (!takes_any || session().caller().is_peer) return answer(found_);
+          ask_each(parts().mesh->up(), asked_, others_look_within, [this](const Said& said) {
+            for (const auto& [peer, told] : said)
+              if (const auto* there = std::get_if<wire::EnvironmentFound>(&told);
+                  there != nullptr && found_.peer.empty())
+                found_ = *there;
+            answer(found_);
+          });
+        }));
+  }
+
+ private:
+  wire::FindEnvironment asked_;
+  wire::EnvironmentFound found_;
+};
+
+}  // namespace
+
+void tell_data(ClientSession& session, const OpenQuestion& question, const wire::AskData& asked) {
+  session.work_on<DataAnswer>(question, asked);
+}
+
+void find_environment(ClientSession& session, const OpenQuestion& question,
+                      const wire::FindEnvironment& asked) {
+  const bool is_path = asked.folder.starts_with('/') || asked.folder.starts_with("~/");
+  if (!is_path || asked.folder.size() > artifact::max_path_bytes ||
+      asked.folder.find('\0') != std::string::npos)
+    return session.answer(question, wire::EnvironmentFound{});
+  session.work_on<EnvironmentAnswer>(question, asked);
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,195 @@
+#include "peer/trees/data_sets.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+
+#include "gpl/posix/clock.h"
+#include "gpl/wire/codec.h"
+#include "gpl/wire/frame.h"
+#include "peer/parts.h"
+
+namespace gpl::peer {
+namespace {
+
+constexpr artifact::StoreLimits store_limits{std::uint64_t{10} << 30U,
+                                             seconds(std::int64_t{30} * 24 * 3600)};
+constexpr std::size_t most_listed_sets = 256;
+constexpr std::size_t most_unpacked = 4;  ///< of a form, but for those in use
+constexpr Duration use_is_saved_after = seconds(600);
+
+/// Requires a tree of a valid job.
+artifact::Digest id_of_tree(const ContentId& tree) {
+  return artifact::Digest::from_bytes(tree).value_or(artifact::Digest());
+}
+artifact::Pin pin_by_hand(const ContentId& tree) { return {id_of_tree(tree), "data"}; }
+
+bool has_same_name(const DataSet& one, const DataSet& other) {
+  return one.kind == other.kind && one.name == other.name;
+}
+
+}  // namespace
+
+DataSets::DataSets(Parts& parts) : parts_(parts), strand_(*parts.pool) {
+  const Result<std::string> bytes =
+      posix::read_file_at(AT_FDCWD, parts.state_folder + "/store/data", wire::frame_limit_bytes);
+  if (!bytes.ok()) return;
+  Result<wire::PeerMessage> list = wire::decode<wire::PeerMessage>(bytes.value());
+  if (auto* sets = list.ok() ? std::get_if<wire::DataSets>(&list.value().body) : nullptr)
+    held_ = std::move(sets->held);
+}
+
+void DataSets::save() {
+  strand_.ask(
+      [path = parts_.state_folder + "/store",
+       bytes = wire::encode(wire::PeerMessage{0, wire::DataSets{held_, {}}})]() -> Status {
+        const Result<posix::Fd> folder = posix::open_folder(path);
+        if (!folder.ok()) return folder.error();
+        return posix::replace_file_at(folder.value().get(), "data", bytes,
+                                      posix::Durability::synced);
+      },
+      [this](const Status& saved) {
+        if (!saved.ok()) parts_.note(saved.error().message);
+      },
+      Pool::Length::lengthy);
+  parts_.lender->look();
+}
+
+void DataSets::used(const DataSet& set) {
+  wire::HeldData row{set, parts_.identity.name, posix::wall_clock(), false};
+  const auto same =
+      std::find_if(held_.begin(), held_.end(), [&](const auto& each) { return each.set == set; });
+  if (same != held_.end()) {
+    if (same->used_at <= row.used_at && row.used_at - same->used_at < use_is_saved_after) return;
+    row.pinned = same->pinned;
+    held_.erase(same);
+  }
+  std::erase_if(held_,
+                [&](const auto& each) { return !each.pinned && has_same_name(each.set, set); });
+  const auto oldest =
+      std::find_if(held_.begin(), held_.end(), [](const auto& each) { return !each.pinned; });
+  if (held_.size() >= most_listed_sets && oldest != held_.end()) held_.erase(oldest);
+  held_.push_back(std::move(row));
+  save();
+}
+
+std::vector<ContentId> DataSets::latest() const {
+  std::set<ContentId> trees;
+  for (auto each = held_.rbegin(); each != held_.rend() && trees.size() < most_data_sets; ++each)
+    trees.insert(each->set.tree);
+  return {trees.begin(), trees.end()};
+}
+
+void DataSets::answer(const wire::AskData& asked, std::function<void(wire::DataSets)> told) {
+  using Action = wire::AskData::Action;
+  if (asked.action == Action::list) return told({held_, {}});
+  const auto found = std::find_if(held_.begin(), held_.end(),
+                                  [&](const auto& each) { return each.set.tree == asked.tree; });
+  if (found == held_.end()) return told({});
+  wire::HeldData held = *found;
+  if (asked.action == Action::remove) return remove(held, std::move(told));
+  held.pinned = asked.action == Action::pin;
+  strand_.ask(
+      [&store = *parts_.store, pin = pin_by_hand(asked.tree), pins = held.pinned] {
+        return pins ? store.pin(pin, posix::Durability::synced) : store.unpin(pin);
+      },
+      [this, held, told = std::move(told)](const Status& done) {
+        if (!done.ok()) return told({{}, {held.peer + ": " + done.error().message}});
+        for (wire::HeldData& each : held_)
+          if (each.set.tree == held.set.tree) each.pinned = held.pinned;
+        save();
+        strand_.submit([] {}, [held, told] { told({{held}, {}}); });
+      });
+}
+
+/// With its earlier versions, and the folders of the ended jobs that had it in them.
+void DataSets::remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told) {
+  const ClusterState* state = parts_.known_state();
+  if (state == nullptr) return told({{}, {held.peer + " is starting: try again"}});
+  const auto has_it = [&](const JobRecord& job) {
+    const std::vector<DataSet>& sets = job.description->requirement.data;
+    return std::any_of(sets.begin(), sets.end(), [&](const DataSet& set) {
+      return set.tree == held.set.tree || has_same_name(set, held.set);
+    });
+  };
+  std::optional<JobId> needed_by;
+  std::set<ContentId> unwanted = {held.set.tree};
+  state->for_each_job([&](const JobRecord& job) {
+    if (!has_it(job)) return;
+    if (!job.has_ended()) needed_by = job.id;
+    for (const DataSet& set : job.description->requirement.data)
+      if (has_same_name(set, held.set)) unwanted.insert(set.tree);
+  });
+  if (needed_by)
+    return told({{},
+                 {name_of_job(*needed_by) + " needs " + held.set.name +
+                  ": wait for its end, or cancel it"}});
+  parts_.trees->unpin_ended(*state, has_it);
+  parts_.pins->unpin(pin_by_hand(held.set.tree));
+  std::erase_if(held_, [&](const auto& each) { return each.set.tree == held.set.tree; });
+  save();
+  collect(Need::limits,
+          [held, told = std::move(told)] {
+            told({{held}, {}});
+          },
+          {unwanted.begin(), unwanted.end()});
+}
+
+std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state) const {
+  std::set<JobId> jobs;
+  for (const AttemptId id : state.placed_on(parts_.identity.peer))
+    jobs.insert(state.find_placed(id)->job);
+  parts_.attempts->for_each([&](const LocalAttempt& attempt) {
+    if (!attempt.outcome) jobs.insert(attempt.job);
+  });
+  std::set<artifact::Digest> trees;
+  for (const JobId id : jobs)
+    if (const JobRecord* job = state.find_job(id))
+      for (const ContentId& tree : trees_of(*job->description)) trees.insert(id_of_tree(tree));
+  return trees;
+}
+
+void DataSets::collect(Need need, std::function<void()> done, std::vector<ContentId> unwanted) {
+  if (!done) done = [] {};
+  const ClusterState* state = parts_.known_state();
+  if (state == nullptr || !parts_.trees->is_restored() || !parts_.attempts->complete())
+    return parts_.loop.post(std::move(done));
+  // The peer that took a job in keeps its files for gpl rerun.
+  if (need == Need::room)
+    parts_.trees->unpin_ended(
+        *state, [&](const JobRecord& job) { return job.submitter.peer != parts_.identity.peer; });
+  // Returns those that are not whole any more.
+  auto work = [need, unwanted = std::move(unwanted), held = held_, in_use = trees_in_use(*state),
+               since = posix::awake_clock(), &store = *parts_.store, &unpacked = *parts_.unpacked] {
+    const auto is_gone = [&](const artifact::Digest& tree) {
+      const Result<bool> whole = need == Need::tidy ? true : store.is_whole(tree);
+      return whole.ok() && !whole.value();
+    };
+    std::vector<artifact::Digest> ids;
+    std::transform(unwanted.begin(), unwanted.end(), std::back_inserter(ids), id_of_tree);
+    if (need != Need::tidy)
+      (void)store.collect(need == Need::room ? artifact::StoreLimits{} : store_limits,
+                          posix::wall_clock(), ids);
+    unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer) {
+      return !in_use.contains(tree) &&
+             (need == Need::room || newer >= most_unpacked || is_gone(tree));
+    });
+    std::set<ContentId> gone;
+    for (const wire::HeldData& each : held)
+      if (is_gone(id_of_tree(each.set.tree))) gone.insert(each.set.tree);
+    return gone;
+  };
+  parts_.pins->then([this, work = std::move(work), done = std::move(done)] {
+    strand_.ask(
+        work,
+        [this, done](const std::set<ContentId>& gone) {
+          if (std::erase_if(held_, [&](const auto& each) { return gone.contains(each.set.tree); }) >
+              0)
+            save();
+          done();
+        },
+        Pool::Length::lengthy);
+  });
+}
+
+}  // namespace gpl::peer

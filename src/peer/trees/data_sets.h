@@ -1,0 +1,49 @@
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include <set>
+#include "gpl/artifact/chunk_store.h"
+#include "gpl/core/cluster_state.h"
+#include "gpl/wire/client_message.h"
+#include "peer/pool.h"
+
+namespace gpl::peer {
+
+struct Parts;
+
+/// What of this peer's store a person knows by name (gpl data), and when content goes. Of each name
+/// the latest is listed, and those that are pinned. The list is STATE/store/data; to lose it costs
+/// no content.
+class DataSets {
+ public:
+  /// Reads the list (blocking).
+  explicit DataSets(Parts& parts);
+
+  /// It is whole here, and a job has it.
+  void used(const DataSet& set);
+  /// For the peer's offer.
+  std::vector<ContentId> latest() const;
+  /// For this peer alone.
+  void answer(const wire::AskData& asked, std::function<void(wire::DataSets)> told);
+
+  enum class Need {
+    tidy,    ///< unpacked trees beyond the last few
+    limits,  ///< and what is over the store's limits
+    room,    ///< all that is here only in case it is wanted again
+  };
+  /// Removes what nobody needs; `done` may be empty.
+  void collect(Need need, std::function<void()> done = {}, std::vector<ContentId> unwanted = {});
+
+ private:
+  void remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told);
+  std::set<artifact::Digest> trees_in_use(const ClusterState& state) const;
+  void save();
+
+  Parts& parts_;
+  std::vector<wire::HeldData> held_;  ///< the one used last comes last
+  Strand strand_;
+};
+
+}  // namespace gpl::peer

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "gpl/core/held_attempts.h"
+#include "peer/pool.h"
+
+namespace gpl::peer {
+
+struct Parts;
+
+/// Where on this machine a job's own Python environment is: in a folder that has the same packages,
+/// or unpacked from its tree, under an interpreter of its minor version.
+class JobPythons {
+ public:
+  struct Found {
+    std::string root;
+    std::string remark = {};  ///< a line that its submitter must see; "": none
+  };
+  using Told = std::function<void(const Result<Found>&)>;
+
+  explicit JobPythons(Parts& parts) : parts_(parts) {}
+  ~JobPythons() { *ends_ = true; }
+
+  /// Requires an order with a Python. The tasks of a job share the work, and are told in order,
+  /// from the loop. `again`: as of JobTrees::bring.
+  void find(const AttemptOrder& order, bool again, Told told);
+  /// Nobody waits for that job's any more.
+  void give_up(JobId job);
+  /// Tells the environment in that folder, if there is one.
+  void read(std::string folder, std::function<void(std::optional<PythonEnvironment>)> told);
+
+ private:
+  struct Search {
+    std::vector<Told> waiters;
+    std::uint64_t pin = 0;  ///< that its tree comes under
+    Ticket ticket;
+  };
+  void bring(JobId job, bool again);
+  void unpack(JobId job, const JobPython& python, const ContentId& tree);
+  void tell(JobId job, const Result<Found>& found);
+
+  Parts& parts_;
+  std::map<JobId, Search> searches_;
+  std::shared_ptr<std::atomic<bool>> ends_ = std::make_shared<std::atomic<bool>>(false);
+  Ticket ticket_;
+};
+
+}  // namespace gpl::peer

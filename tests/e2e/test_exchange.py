@@ -1,0 +1,145 @@
+"""Files between machines: what travels, from whom, and what happens on the way.
+
+GPL_TEST_FAULTS: how many transfers are disturbed (default 6).
+"""
+import hashlib
+import os
+import pty
+import random
+import re
+import time
+
+import pytest
+from conftest import eventually
+from machines import cluster, machines
+from namespaces import needs_namespaces
+
+pytestmark = needs_namespaces
+MIB = 1 << 20
+
+
+def write_noise(path, mebibytes):
+    data = os.urandom(mebibytes * MIB)
+    path.write_bytes(data)
+    return hashlib.md5(data).hexdigest().encode()
+
+
+def small_disk(machine, size):
+    machine.command("mount", "-t", "tmpfs", "-o", f"size={size},mode=700", "none", machine.state, check=True)
+
+
+def test_data_stay_for_the_next_run_draw_it_there_and_can_be_pinned_and_removed(gpl):
+    with machines(gpl, 3) as (home, one, two):
+        home.write_config("cpus = 0\n")
+        cluster(home, one, two)
+        for worker in (one, two):
+            write_noise(home.home / worker.name, 9)
+            data = ["--data", f"{home.home / worker.name}=set"]
+            assert home("run", "--on", worker.name, *data, "--", "test", "-s", "set").returncode == 0
+            (home.work / "code").write_text(worker.name)
+            eventually(lambda: f"fits: {worker.name} (preferred: has {home.home}" in
+                       home("run", "--explain", *data, "--", "true").stdout.decode())
+            before = worker.received_bytes()
+            assert home("run", *data, "--", "hostname").stdout.decode().strip() == worker.name
+            assert worker.received_bytes() - before < MIB / 4
+
+        def listed():
+            return [(row["peers"], row["pinned"]) for row in two.told("data")["data"] if row["kind"] == "data"]
+        assert one("data", "pin", "lab2").returncode == 0
+        assert listed() == [(["lab1", "lab2"], True), (["lab1", "lab3"], False)]
+        job = home("submit", *data, "--", "sleep", "60").stdout.decode().strip()
+        refused = home("data", "rm", "lab3")
+        assert refused.returncode == 1 and f"job {job} needs" in refused.stderr.decode()
+        home("cancel", job)
+        eventually(lambda: all(each.told("status", job)["jobs"][0]["state"] == "ended" for each in (home, two)))
+        assert home("data", "rm", home.home / "lab3").returncode == 0
+        assert listed() == [(["lab1", "lab2"], True)]
+        assert int(two.bash(f"du -cm {two.state}/gpl/*/{{store,unpacked}} | tail -1").stdout.split()[0]) <= 1
+        assert home("data", "rm", "lab3").returncode == 1
+
+
+def test_peers_feed_each_other_and_a_terminal_sees_how_far_it_is(gpl):
+    with machines(gpl, 4) as (home, *workers):
+        home.write_config("cpus = 0\n")
+        for worker in workers:
+            worker.write_config("cpus = 1\n")
+        cluster(home, *workers)
+        home.slow_down("100mbit")
+        digest = write_noise(home.work / "big", 64)
+        screen, terminal = pty.openpty()
+        before = home.sent_bytes()
+        job = home.start("run", "--array", "0-2", "--", "md5sum", "big", stderr=terminal)
+        assert job.communicate(timeout=90)[0].count(digest) == 3
+        assert home.sent_bytes() - before < 2 * 64 * MIB
+        os.close(terminal)
+        assert re.search(rb"work to lab\d .*\[=+> *\] \d+ % .*/s .* left", os.read(screen, 65536))
+        os.close(screen)
+        assert all("unreachable" not in each.said() for each in (home, *workers))
+
+
+@pytest.mark.parametrize("trouble, words", [("small", "is too full for"), ("read-only", "Read-only file system")])
+def test_a_worker_that_cannot_take_the_files_says_why_and_keeps_nothing(gpl, trouble, words):
+    with machines(gpl, 2) as (home, worker):
+        small_disk(worker, "16m" if trouble == "small" else "100m")
+        cluster(home, worker)
+        [state] = worker.bash(f"echo {worker.state}/gpl/*").stdout.decode().split()
+        if trouble == "read-only":
+            worker.bash(f"mkdir {state}/unpacked && mount -t tmpfs -o ro none {state}/unpacked", check=True)
+        write_noise(home.work / "big", 20)
+        done = home("run", "--on", "lab2", "--", "true")
+        assert done.returncode == 125 and words in done.stderr.decode() and "lab2" in done.stderr.decode()
+        assert worker.bash(f"find {state} -name '*.part' -o -name '.staged*' -o -path '*/intakes/*'").stdout == b""
+        (home.work / "big").write_text("small")
+        assert home("run", "--on", "lab2", "--", "cat", "big").stdout == b"small"
+
+
+def test_a_peer_whose_disk_an_upload_fills_refuses_it_and_has_room_again(gpl):
+    with machines(gpl, 1) as (home,):
+        small_disk(home, "80m")
+        home.work_on()
+        write_noise(home.work / "big", 100)
+        done = home("run", "--", "true")
+        assert done.returncode == 125 and re.search(b"is full|No space", done.stderr)
+        digest = write_noise(home.work / "big", 20)
+        eventually(lambda: home("run", "--", "md5sum", "big").stdout.startswith(digest), 10)
+
+
+def test_whatever_breaks_a_transfer_no_file_is_wrong_and_it_goes_on_where_it_was(gpl):
+    size = 48
+    with machines(gpl, 3) as (laptop, home, worker):
+        small_disk(worker, "400m")
+        cluster(home, worker)
+        laptop.take_key(home)
+        laptop.env["GPL_PEERS"] = home.host.v4
+        for sender in (laptop, home):
+            sender.slow_down("500mbit")
+
+        def restart(machine):
+            machine.worker.kill()
+            machine.worker.wait()
+            machine.work_on(wait=False)
+
+        def cut():
+            worker.net.pull_cable(worker.host)
+            worker.command("ss", "-K", "dst", home.host.v4)
+            time.sleep(0.3)
+            worker.net.plug_cable(worker.host)
+        # Who receives when it happens, and what happens.
+        faults = [(home, lambda: job.kill()), (home, lambda: restart(home)), (worker, lambda: restart(home)),
+                  (worker, lambda: restart(worker)), (worker, cut),
+                  (worker, lambda: worker.bash(f"cd {worker.state}; cat /dev/zero > full; sleep 0.5; rm full"))]
+        for number in range(int(os.environ.get("GPL_TEST_FAULTS", len(faults)))):
+            receiver, fault = faults[number % len(faults)]
+            digest = write_noise(laptop.work / "big", size)
+            words = ["run", "--on", "lab3", "--", "md5sum", "big"]
+            before, at = receiver.received_bytes(), random.Random(number).uniform(0.05, 0.95) * size * MIB
+            job = laptop.start(*words)
+            eventually(lambda: receiver.received_bytes() - before > at, 60)
+            fault()
+            out, err = job.communicate(timeout=120)
+            if job.returncode == -9:
+                out, err = laptop.start(*words).communicate(timeout=120)
+            assert out.startswith(digest), (number, err)
+            # What was on its way, or not yet on disk, comes twice.
+            assert receiver.received_bytes() - before < (size + 32) * MIB, number
+            eventually(lambda: laptop("data", "rm", ".").returncode == 0 or not laptop.told("data")["data"], 20)

@@ -1,0 +1,127 @@
+"""The private copy of a large tree, in each of its ways; and what is shown of it before, and brought back after."""
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+from conftest import NOBODY, Peer, as_root, eventually
+
+GROUP = 4242
+
+
+def make_tree(folder):
+    for number in range(300):
+        (folder / f"d{number % 3}").mkdir(exist_ok=True)
+        (folder / f"d{number % 3}" / str(number)).write_text(f"{number}\n")
+    (folder / "tool").write_text("#!/bin/sh\ncat d1/1\n")
+    (folder / "tool").chmod(0o755)
+
+
+@pytest.fixture(params=["overlay", "overlay of a user", "forbidden", "turned off", "reflink"])
+def way(run, request):
+    """A place with a worker; `overlays` says what to expect of it."""
+    before = []
+    if request.param == "overlay of a user":
+        run.give_to_nobody()
+        os.chown(run.config / "gpl", NOBODY, NOBODY)
+        before = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", f"--groups={GROUP}"]
+    if request.param in ("forbidden", "reflink"):  # as in a container
+        before = ["setpriv", "--bounding-set=-sys_admin"]
+    if request.param == "turned off":
+        run.write_config('mdns = false\nlisten = "127.0.0.1:0"\noverlay = false\n')
+    if request.param == "reflink":
+        disk = run.base / "disk"
+        if run.bash(f"truncate -s 320M {disk} && mkfs.xfs -q {disk} && mount -o loop {disk} {run.state}").returncode:
+            pytest.skip("no XFS on a loop device here")
+        request.addfinalizer(lambda: subprocess.run(["umount", "-l", run.state], check=True))
+    # Not in a chroot, for one.
+    may = run.command(*before, "unshare", "-rm", "true").returncode == 0
+    run.overlays = request.param.startswith("overlay") if may else None
+    wrapper = run.bin / "wrapped"
+    wrapper.write_text(f'#!/bin/sh\nexec {" ".join(before)} {run.gpl} "$@"\n')
+    wrapper.chmod(0o755)
+    run.gpl = str(wrapper)
+    make_tree(run.work)
+    peer = Peer(run).start()
+    yield run
+    peer.end()
+
+
+@as_root
+def test_a_job_finds_the_same_in_every_way(way):
+    run = way
+    of_group = run.base / "of-group"
+    of_group.write_text("shared\n")
+    os.chown(of_group, 1, GROUP)
+    of_group.chmod(0o040)
+    done = run("run", "--", "sh", "-c", f"stat -fc %T .; id -u; cat {of_group}; head -c3 /dev/zero | wc -c")
+    kind, *rest = done.stdout.decode().split()
+    assert done.stderr == b"" and rest == [str(run.work.stat().st_uid), "shared", "3"]
+    assert run.overlays in (None, kind == "overlayfs")
+
+    job = run("submit", "--", "sh", "-ec", "echo changed > d1/1; : >> d1/4; rm -r d2; mkdir d2; echo new > d2/new; "
+              "until [ -e go ]; do sleep 0.02; done; rm go").stdout.decode().strip()
+    eventually(lambda: run("exec", job, "--", "ls", "d2").stdout == b"new\n", 10)
+    assert run("exec", job, "--", "./tool").stdout == b"changed\n"
+    run("exec", job, "--", "touch", "go")
+    assert run("wait", job).returncode == 0
+    assert run("run", "--", "./tool").stdout == b"1\n"
+    got = json.loads(run("get", job, "--into", run.home, "--json").stdout)
+    assert [file["path"] for file in got["jobs"][0]["files"]] == ["d1/1", "d2/new"]
+
+    (run.work / "d0").rename(run.work / "moved")
+    (run.work / "d1" / "1").write_text("edited\n")
+    assert run("run", "--", "cat", "moved/3", "d1/1").stdout == b"3\nedited\n"
+
+
+def test_an_unchanged_tree_opens_no_file(peer):
+    run = peer.place
+    make_tree(run.work)
+
+    def opens_none():  # what was written just now is read once more
+        traced = run.command("strace", "-e", "trace=openat", run.gpl, "run", "--", "./tool")
+        assert traced.stdout == b"1\n"
+        return b'"d1/' not in traced.stderr and b'"tool"' not in traced.stderr
+    assert not opens_none()
+    eventually(opens_none)
+
+
+def test_damaged_content_is_never_run_and_comes_again(peer):
+    run = peer.place
+    make_tree(run.work)
+    assert run("run", "--", "./tool").stdout == b"1\n"
+    peer.end()
+    shutil.rmtree(peer.state() / "unpacked", ignore_errors=True)
+    for pack in peer.state().glob("store/objects/*.p"):
+        os.truncate(pack, 100)
+    peer.restart()
+    eventually(peer.serves, 20)
+    assert run("run", "--", "./tool").stdout == b"1\n"
+
+
+@pytest.mark.parametrize("where", [["--local"], []])
+def test_a_file_changed_here_meanwhile_is_not_overwritten(peer, where):
+    run = peer.place
+    for name in "abc":
+        (run.work / name).write_text("old\n")
+    done = run("run", *where, "--out", ".", "--", "sh", "-c",
+               f"echo job | tee a b c; sleep 0.05; echo mine > {run.work}/a; echo job > {run.work}/c")
+    assert done.returncode == 0
+    assert done.stderr == b"gpl: a was changed here meanwhile, and stays: the job's is a.gpl-1\n"
+    assert {path.name: path.read_text() for path in run.work.iterdir()} == {
+        "a": "mine\n", "a.gpl-1": "job\n", "b": "job\n", "c": "job\n"}
+
+
+@pytest.mark.parametrize("where", [["--local"], []])
+def test_a_dry_run_shows_what_would_travel_and_by_which_rule_the_rest_stays(peer, where):
+    run = peer.place
+    make_tree(run.work)
+    (run.work / ".gitignore").write_text("# data\n\nd0/\n")
+    (run.work / "d1" / ".gplignore").write_text("1?\n")
+    done = run("run", *where, "--dry-run", "--", "touch", run.home / "ran")
+    rows = [" ".join(line.split()) for line in done.stdout.decode().splitlines()]
+    assert done.returncode == 0 and not (run.home / "ran").exists()
+    assert rows[1].endswith(f" 199 {run.work}") and rows[2].endswith(" 100 d2/")
+    assert rows[-2:] == [".gitignore line 3 d0/", "d1/.gplignore line 1 d1/10, d1/13, d1/16, d1/19"]
+    assert not list(peer.state().glob("store/objects/*"))
