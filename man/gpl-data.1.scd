@@ -34,7 +34,8 @@ a job that has not ended, nor of one that was submitted to it.
 *pin*, *unpin*
 	It stays on the peers that have it now, however long nobody uses it; or no longer.
 
-_NAME_ is a path, the last part of one, or an id of the list. It takes the cluster's key, not a client's.
+_NAME_ is a path, the last part of one, or an id of the list. Names with one id are one thing, and a pinned folder
+keeps the data in it. It takes the cluster's key, not a client's.
 
 # OPTIONS
 

@@ -27,8 +27,8 @@ line names the others.
 
 _PATTERN_ chooses files, as *--out* of *gpl-run*(1) does; without one all are taken.
 
-A file that was changed here after the run had begun is not replaced: a line names it, and the exit code
-is 1. The same file fetched before counts as unchanged. Each file is replaced in one step, and nothing is
+A file that was changed here after the submit is not replaced: the job's comes beside it as _NAME.gpl-JOB_, a line
+says so, and the exit code is 1. The same file fetched before counts as unchanged. Each file is replaced in one step, and nothing is
 ever written outside of the target folder.
 
 # OPTIONS

@@ -94,7 +94,8 @@ and ends with it.
 
 *--data* _PATH_[=_NAME_]
 	Takes a file or folder along from anywhere, whatever the ignore rules say and how large it is, as _NAME_ in
-	the job's folder; without _NAME_ under the last part of its path. _JOB_:_PATH_ takes what another job made:
+	the job's folder; without _NAME_ under the last part of its path. Of links that lead out of it, what they
+	lead to is taken. _JOB_:_PATH_ takes what another job made:
 	its number, or *last*, and the path in its folder. May be repeated. It stays on the peers for the next run, which
 	goes first to where it is: *gpl-data*(1).
 
@@ -202,7 +203,8 @@ without, wherever the job runs. What differs:
 - PATH and LANG of the job are those of the process of the peer that runs it, but for the caller's Python (PYTHON).
 - A job without *--cpus* has one processor.
 - Its files go where it runs as far as they are not there yet, and a second machine, if one answers, has them before
-  the job is acknowledged. With *--no-stage* nothing goes: the folder has to be there too.
+  the job is acknowledged; a *gpl run* of 1 MiB or more that begins at once waits a second for that at most.
+  With *--no-stage* nothing goes: the folder has to be there too.
 
 # ARRAYS
 
@@ -251,7 +253,8 @@ It is no part of the copy of the folder: _.venv/bin/python_ as _COMMAND_ works, 
 A machine has it when it has one with the same minor version of Python and the same distributions in the same versions,
 wherever that lies. If a machine that could run the job does not, it travels: by content, so once, and later only what
 has changed. There it is read-only, and runs under that machine's Python of the same minor version; conda's environments
-and uv's builds of Python bring their interpreter. Editable installs come with their source; those in this folder are
+and uv's builds of Python bring their interpreter. Editable installs come with their source, by its ignore rules;
+those in this folder are
 imported from the job's copy of it (*GPL_FOLDER*). Libraries of the system do not travel.
 
 The job is refused, with the reason, where the environment is built for another architecture, where its wheels need a

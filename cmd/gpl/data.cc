@@ -111,8 +111,8 @@ bool change_data(Call& call, const KeptSet& kept) {
       call.session->ask_for<wire::DataSets>(wire::AskData{action, kept.held.set.tree});
   if (!done.ok()) return complain_of_answer(done.error(), *call.session) == 0;
   for (const KeptSet& changed : kept_sets(done.value()))
-    call.voice.say(joined({changed.held.set.name, "is", verb == "rm" ? "removed" : verb + "ned",
-                           "on", in_words(changed.peers)},
+    call.voice.say(joined({kept.held.set.name, "is", verb == "rm" ? "removed" : verb + "ned", "on",
+                           in_words(changed.peers)},
                           " "));
   const std::vector<std::string>& problems = done.value().problems;
   for (const std::string& problem : std::set(problems.begin(), problems.end()))

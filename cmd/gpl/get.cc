@@ -52,11 +52,12 @@ files go below a folder with its number.
 struct KeptJob {
   JobId job;
   std::vector<std::string> command;
-  std::int64_t started_ms = 0;  ///< since the epoch
+  Instant taken_at;  ///< its files, from here
   std::vector<artifact::Entry> files;
   /// Writes some of them below a folder.
   std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>& wanted,
-                                            const std::string& target)>
+                                            const std::string& target,
+                                            const artifact::Sparing& sparing)>
       bring;
 };
 
@@ -72,14 +73,6 @@ void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files) {
     line += printable(files[i].path) + " " + format_file_size(files[i].size_bytes);
   }
   complain(line);
-}
-
-// Changed here after the run had started: bringing back the run's would lose that change.
-bool changed_here(const std::string& target, const artifact::Entry& file, std::int64_t started_ms) {
-  struct stat status;
-  if (::lstat((target + "/" + file.path).c_str(), &status) != 0) return false;
-  const std::int64_t mtime_ns = posix::to_ns(status.st_mtim);
-  return mtime_ns / 1'000'000 > started_ms && mtime_ns != file.mtime_ns;
 }
 
 /// What is wanted of one job after the other, brought to where it is wanted.
@@ -101,7 +94,7 @@ class Getting {
     if (several) target += "/" + std::to_string(job.job.value);
     std::vector<artifact::Entry> wanted;
     for (const artifact::Entry& file : job.files)
-      if (takes(file, target, job.started_ms)) wanted.push_back(file);
+      if (patterns_.empty() || client::matches_any(patterns_, file.path)) wanted.push_back(file);
     std::vector<artifact::Entry> done;
     if (!wanted.empty()) done = bring(job, wanted, target);
     if (!quiet() && !done.empty()) say_got(job, done);
@@ -121,25 +114,22 @@ class Getting {
   }
 
  private:
-  /// What may not be written is said.
-  bool takes(const artifact::Entry& file, const std::string& target, std::int64_t started_ms) {
-    if (!patterns_.empty() && !client::matches_any(patterns_, file.path)) return false;
-    if (options_.has("force") || !changed_here(target, file, started_ms)) return true;
-    fail({Code::busy, file.path + " was changed here since the run began; --force replaces it"});
-    return false;
-  }
-
   std::vector<artifact::Entry> bring(const KeptJob& job, const std::vector<artifact::Entry>& wanted,
                                      const std::string& target) {
     const Status made = posix::make_folders(target, 0777);
     Result<artifact::Delivered> delivered =
-        made.ok() ? job.bring(wanted, target) : Result<artifact::Delivered>(made.error());
+        made.ok() ? job.bring(wanted, target,
+                              options_.has("force") ? artifact::Sparing()
+                                                    : client::sparing_of(job.job, job.taken_at))
+                  : Result<artifact::Delivered>(made.error());
     if (!delivered.ok()) {
       fail(delivered.error());
       return {};
     }
     for (const artifact::Undelivered& undelivered : delivered.value().failed)
       fail({Code::io, undelivered.entry.path + ": " + undelivered.reason});
+    for (const auto& [path, beside] : delivered.value().spared)
+      fail({Code::busy, client::spared_words(path, beside) + "; --force replaces it"});
     return std::move(delivered.value().done);
   }
 
@@ -176,13 +166,12 @@ void get_job(client::Session& session, const client::ChosenJob& chosen, bool sev
   Result<client::JobFiles> files = client::JobFiles::ask(session, job.id, false, tasks);
   if (!files.ok()) return getting.fail(files.error());
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
-  const auto bring = [&](const auto& wanted, const std::string& target) {
-    Result<artifact::Delivered> delivered = files.value().bring(wanted, target, shows);
+  const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
+    Result<artifact::Delivered> delivered = files.value().bring(wanted, target, shows, sparing);
     const Status forgotten = files.value().forget_brought();
     return forgotten.ok() ? std::move(delivered) : forgotten.error();
   };
-  const Instant began = job.started_at.value_or(job.submitted_at);
-  getting.get({job.id, job.command, began.since_epoch_ms, files.value().entries(), bring}, several);
+  getting.get({job.id, job.command, job.submitted_at, files.value().entries(), bring}, several);
 }
 
 Result<std::vector<client::KeptRun>> select_runs(const JobSelector& selector,
@@ -226,10 +215,11 @@ int get(Call& call) {
   const Result<std::vector<client::KeptRun>> runs = select_runs(selector.value(), folders.value());
   if (!runs.ok()) return complain_for("get", runs.error(), 1);
   for (const client::KeptRun& run : runs.value()) {
-    const auto bring = [&](const auto& wanted, const std::string& target) {
-      return artifact::deliver(run.files_path, wanted, target, artifact::Handover::copy);
+    const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
+      return artifact::deliver(run.files_path, wanted, target, artifact::Handover::copy, sparing);
     };
-    getting.get({run.job, run.command, run.started_ms, run.files, bring}, runs.value().size() > 1);
+    getting.get({run.job, run.command, Instant{run.started_ms}, run.files, bring},
+                runs.value().size() > 1);
   }
   return getting.finish();
 }

@@ -7,6 +7,7 @@
 #include <array>
 #include <cstdlib>
 #include <iterator>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -271,6 +272,10 @@ Result<JobRequest> read_options(const ParsedOptions& options, std::string& fault
       each("secret", parse_secret, [&](const auto& name) { job.spec.secrets.push_back(name); }) &&
       each("data", client::parse_data, [&](const auto& wish) { asked.data.push_back(wish); });
   if (!read) return std::move(*error);
+  std::set<std::string> names;
+  for (const client::DataWish& wish : asked.data)
+    if (!names.insert(wish.name).second)
+      return Error{Code::invalid, "--data: two are named '" + wish.name + "'; write PATH=NAME"};
   if (Status tasks = read_tasks(options, asked, faulty); !tasks.ok()) return tasks.error();
   faulty.clear();
   Result<Requirement> wanted = parse_requirement(requirement_text(options));

@@ -27,11 +27,9 @@ constexpr const char* run_help_head =
 
   gpl run -- python train.py --lr 0.1
   gpl run --out 'out/*.mp4' --time-limit 2h -- bash transcode.sh
-  tar c in | gpl run --stdin -- tar tv
   gpl run --array 0-999 -- ./score.sh
 
-Usage: gpl run [OPTIONS] -- COMMAND [ARG...]
-       gpl run [OPTIONS] JOB.toml
+Usage: gpl run [OPTIONS] -- COMMAND [ARG...]     or: gpl run [OPTIONS] JOB.toml
 )";
 constexpr const char* run_help_tail =
     R"(

@@ -5,11 +5,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <map>
 #include <string_view>
 #include <utility>
 
-#include <filesystem>
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/core/scheduler.h"
@@ -121,9 +121,11 @@ void follow_python(const AttemptOrder& order, std::string& program) {
 std::vector<EnvironmentVariable> variables_of_travelled(const std::string& root,
                                                         const std::string& folder) {
   std::vector<EnvironmentVariable> variables = {{"GPL_FOLDER", folder}, {"PYTHONNOUSERSITE", "1"}};
-  // conda's OpenSSL has the path compiled in.
-  if (const std::string roots = root + "/ssl/cacert.pem"; ::access(roots.c_str(), R_OK) == 0)
-    variables.push_back({"SSL_CERT_FILE", roots});
+  // conda's libraries have these paths compiled in.
+  for (const auto& [name, below] :
+       {std::pair("SSL_CERT_FILE", "/ssl/cacert.pem"), std::pair("PYTHONTZPATH", "/share/zoneinfo"),
+        std::pair("TERMINFO", "/share/terminfo")})
+    if (::access((root + below).c_str(), R_OK) == 0) variables.push_back({name, root + below});
   return variables;
 }
 

@@ -1,11 +1,11 @@
 #include "gpl/attempt/attempt_run.h"
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <utility>
 
-#include <unistd.h>
 #include "attempt/attempt_launch.h"
 #include "attempt/mount_view.h"
 #include "gpl/core/one_of.h"

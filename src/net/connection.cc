@@ -1,19 +1,19 @@
 #include "gpl/net/connection.h"
 
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
 #include <asio/buffer.hpp>
 #include <asio/generic/stream_protocol.hpp>
+#include <asio/ip/tcp.hpp>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
 #include <utility>
 
-#include <netinet/in.h>
-#include <asio/ip/tcp.hpp>
 #include "gpl/auth/channel.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/loop_state.h"

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/close_range.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -17,7 +18,6 @@
 #include <cstring>
 #include <string_view>
 
-#include <sched.h>
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/fd.h"

@@ -11,7 +11,7 @@ import time
 import pytest
 
 COMMANDS = {"run", "submit", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
-            "rerun", "get", "history", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
+            "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "completion", "wal"}
 BASH_COMPLETION = pathlib.Path("/usr/share/bash-completion/bash_completion")
 

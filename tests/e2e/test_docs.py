@@ -8,7 +8,7 @@ from conftest import ROOT
 README = (ROOT / "README.md").read_text()
 RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
 COMMANDS = ["run", "submit", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
-            "rerun", "get", "history", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
+            "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "completion", "wal"]
 
 # Examples of README that take a second machine: what they begin with.

@@ -7,6 +7,7 @@ import os
 import pty
 import random
 import re
+import signal
 import time
 
 import pytest
@@ -143,3 +144,25 @@ def test_whatever_breaks_a_transfer_no_file_is_wrong_and_it_goes_on_where_it_was
             # What was on its way, or not yet on disk, comes twice.
             assert receiver.received_bytes() - before < (size + 32) * MIB, number
             eventually(lambda: laptop("data", "rm", ".").returncode == 0 or not laptop.told("data")["data"], 20)
+
+
+def test_ctrl_c_ends_a_job_whose_files_are_on_their_way(gpl):
+    with machines(gpl, 2) as (home, worker):
+        cluster(home, worker)
+        home.slow_down("10mbit")
+        write_noise(home.work / "big", 60)
+        job = home.start("run", "--on", "lab2", "--", "true")
+        eventually(lambda: worker.received_bytes() > MIB, 20)
+        job.send_signal(signal.SIGINT)
+        job.communicate(timeout=15)
+        assert job.returncode == 130 and home("wait", "1", timeout=10).returncode == 130
+
+
+def test_what_a_workers_disk_has_damaged_is_fetched_again(gpl):
+    with machines(gpl, 2) as (home, worker):
+        cluster(home, worker)
+        digest = write_noise(home.work / "big", 12)
+        for code in ("one", "two"):
+            (home.work / "code").write_text(code)
+            assert home("run", "--on", "lab2", "--", "md5sum", "big").stdout.startswith(digest)
+            worker.bash(f"find {worker.state}/gpl/*/{{store,unpacked}} -size +1M -exec shred -s 9 {{}} +")

@@ -32,7 +32,7 @@ OUTCOME = {outcome: noise_peer.hello(outcome) for outcome in
 MESSAGE_1_END = noise_peer.HELLO_BYTES + noise_peer.MESSAGE_1_BYTES
 ANSWER_BYTES = noise_peer.HELLO_BYTES + noise_peer.MESSAGE_2_BYTES
 REFUSED_ANSWER = 2
-QUESTIONS = 35
+QUESTIONS = 40
 LIST_JOBS, WAIT_FOR = 9, 8
 FOLLOW_ATTEMPT, FETCH_MANIFEST, FETCH_CHUNK, ASK_JOB_NOTES = 27, 28, 29, 30
 KEEP_COPY, ASK_SECRETS = 32, 33
@@ -278,8 +278,9 @@ class Hostile:
     def as_a_peer_would(self, random_):
         """Questions that peers ask each other, of this one."""
         asked = random_.choice([
-            (FOLLOW_ATTEMPT, [1, 1, 0], 1, 0, 0, 0, False), (FETCH_MANIFEST, b"x" * 32, 0), (FETCH_CHUNK, b"x" * 32),
-            (ASK_JOB_NOTES, 1), (KEEP_COPY, [1, 2], 3, b"", []), (ASK_SECRETS, [1, 2])])
+            (FOLLOW_ATTEMPT, [1, 1, 0], 1, 0, 0, 0, False), (FETCH_MANIFEST, b"x" * 32, 0),
+            (FETCH_CHUNK, [b"x" * 32], [b"", b"", 0, 0]),
+            (ASK_JOB_NOTES, 1), (KEEP_COPY, [1, 2], 3, [], []), (ASK_SECRETS, [1, 2])])
         with self.session() as wire:
             wire.send_frame(question(1, *asked))
             answer = wire.frame()

@@ -32,9 +32,11 @@ def test_parallel_runs_bring_their_results_into_one_folder(run):
     (run.work / ".gplignore").write_text("out\n")  # or a run would take what others write
     done = run.bash("seq 40 | xargs -P 20 -I{} gpl run --out out -- "
                     "sh -c 'mkdir -p out; echo {} >out/{}; echo {} >out/shared'")
-    assert (done.returncode, done.stdout, done.stderr) == (0, b"", b"")
+    assert (done.returncode, done.stdout) == (0, b"")
+    beside = {line.split("stays: the job's is out/")[1] for line in done.stderr.decode().splitlines()}
+    assert all(name.startswith("shared.gpl-") for name in beside)
     names = {path.name for path in (run.work / "out").iterdir()}
-    assert names == {str(i) for i in range(1, 41)} | {"shared"}
+    assert names == {str(i) for i in range(1, 41)} | {"shared"} | beside
     assert all((run.work / "out" / str(i)).read_text() == f"{i}\n" for i in range(1, 41))
 
 

@@ -125,3 +125,22 @@ def test_a_dry_run_shows_what_would_travel_and_by_which_rule_the_rest_stays(peer
     assert rows[1].endswith(f" 199 {run.work}") and rows[2].endswith(" 100 d2/")
     assert rows[-2:] == [".gitignore line 3 d0/", "d1/.gplignore line 1 d1/10, d1/13, d1/16, d1/19"]
     assert not list(peer.state().glob("store/objects/*"))
+
+
+def test_get_spares_what_was_edited_while_the_job_was_queued(peer):
+    run = peer.place
+    run("peers", "drain")
+    run("submit", "--", "sh", "-c", "echo job > a")
+    run.bash("sleep 0.05; echo mine > a; sleep 0.05; gpl peers resume; gpl wait 1")
+    assert run("get", "1").returncode == 1
+    assert [(run.work / name).read_text() for name in ("a", "a.gpl-1")] == ["mine\n", "job\n"]
+
+
+def test_data_as_people_have_them(peer):
+    run = peer.place
+    run.bash("cd; mkdir blobs lr=1; echo model > blobs/1; ln -s ../blobs/1 lr=1/m; cd -; ln -s ~/lr=1 .")
+    done = run("run", "--data", "lr=1", "--", "cat", "lr=1/m")
+    assert (done.stdout, done.stderr) == (b"model\n", b"")
+    assert b"two are named" in run("run", "--data", "a/x", "--data", "b/x", "--", "true").stderr
+    eventually(lambda: run("data", "rm", "lr=1").returncode == 0)
+    assert b"submit it again" in run("rerun", "1", timeout=10).stderr

@@ -185,3 +185,16 @@ def test_it_is_taken_along_for_a_worker_that_has_not_said_yet_what_it_has(pair):
     laptop.take_key(box.work_on())
     laptop.env.update(Venv(laptop.home / "venv").install("thing", "1").active(laptop), GPL_PEERS=box.host.v4)
     assert laptop("run", "--", "python", "-c", VERSION, timeout=20).stdout == b"1\n"
+
+
+def test_ignored_sources_come_along_and_what_root_installs_is_not_the_next_jobs(pair):
+    laptop, box = pair
+    source = laptop.work / "third" / "party"
+    source.mkdir(parents=True)
+    (source / "thing.py").write_text("version = 1\n")
+    (laptop.work / ".gitignore").write_text("third\n")
+    serve(laptop, box, Venv(laptop.home / "venv").install_editable("thing", source, {"thing.pth": f"{source}\n"}))
+    assert out_of(laptop("run", "--", "python", "-c", VERSION)) == "1"
+    [site] = box.state.glob("gpl/*/unpacked/*/*/lib/*/site-packages")
+    (site / "thing.py").write_text("version = 2\n")
+    assert out_of(laptop("run", "--", "python", "-c", VERSION)) == "1"

@@ -3,11 +3,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <set>
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/posix/fd.h"

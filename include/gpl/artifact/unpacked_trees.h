@@ -29,10 +29,13 @@ class UnpackedTrees {
     std::function<void(Manifest&)> adjust;
     /// Given the folder, and the path that it will have.
     std::function<Status(const Manifest&, const std::string& made, const std::string& path)> finish;
+    /// Of one that a job may have written to after all; else it is made anew.
+    std::function<bool(const std::string& path)> is_intact = {};
   };
   /// Its path, if it is there as it is.
   std::optional<std::string> find(const Digest& tree);
-  /// Its path; it is made unless it is there. Errors as of materialise_tree.
+  /// Its path; it is made unless it is there. Errors as of materialise_tree; Code::busy also while
+  /// another thread makes it.
   Result<std::string> unpack(const Digest& tree, const Form& form,
                              const std::function<bool()>& interrupted);
   /// Behind the path of one: a folder that may be written to, and goes with it.

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+
 #include "gpl/core/time.h"
 
 namespace gpl::client {

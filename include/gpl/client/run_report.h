@@ -60,5 +60,6 @@ std::string name_some(const std::vector<artifact::Entry>& files);
 /// What was changed here since the job's files were taken stays, and its result becomes
 /// NAME.gpl-JOB.
 artifact::Sparing sparing_of(JobId job, Instant taken_at);
+std::string spared_words(const std::string& path, const std::string& beside);
 
 }  // namespace gpl::client

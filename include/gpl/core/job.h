@@ -112,7 +112,7 @@ struct JobDescription {
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 
-/// All that it carries, each once: its own tree, and those of its data sets.
+/// All that it carries, each once: its data sets, which other jobs share, and last its own tree.
 std::vector<ContentId> trees_of(const JobDescription& job);
 /// "": it has no Python that travels.
 ContentId python_tree_of(const JobDescription& job);

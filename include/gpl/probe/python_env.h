@@ -1,10 +1,10 @@
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include <cstdint>
-#include <optional>
 #include "gpl/core/device.h"
 #include "gpl/core/environment.h"
 

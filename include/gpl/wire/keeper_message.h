@@ -25,7 +25,7 @@ struct KeeperHello {
   std::string instance;  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
   friend bool operator==(const KeeperHello&, const KeeperHello&) = default;
 };
-inline constexpr std::uint32_t keeper_protocol = 3;
+inline constexpr std::uint32_t keeper_protocol = 4;
 
 enum class OutputStream : std::uint8_t { out = 0, err = 1 };
 

@@ -7,6 +7,7 @@
 #include <cassert>
 #include <memory>
 #include <utility>
+
 #include "gpl/core/bytes.h"
 
 #define XXH_INLINE_ALL

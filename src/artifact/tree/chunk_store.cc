@@ -302,7 +302,6 @@ class Collection {
       if (::unlinkat(folders_.objects.get(), file.name.c_str(), 0) != 0 && errno != ENOENT)
         return store_error(folders_, "cannot be collected", errno);
       kept_bytes -= file.bytes;
-      folders_.index->forget();
     }
     return success();
   }
@@ -504,13 +503,16 @@ Status ChunkStore::collect(const StoreLimits& limits, Instant now,
     if (Status added = collection.add_unwanted(tree); !added.ok()) return added;
   if (Status settled = collection.settle_intakes(); !settled.ok()) return settled;
   if (Status removed = collection.remove_old_damaged(); !removed.ok()) return removed;
-  return collection.remove(limits);
+  Status removed = collection.remove(limits);
+  folders_->index->forget();
+  return removed;
 }
 
 std::optional<Digest> object_id(std::string_view name) {
   constexpr std::size_t digits = 2 * Digest::size_bytes;
   const std::string_view suffix = name.substr(std::min(digits, name.size()));
-  if (!suffix.empty() && suffix != ".p" && suffix != ".t") return std::nullopt;
+  // .z: chunks as earlier builds kept them, which are only collected.
+  if (!suffix.empty() && suffix != ".p" && suffix != ".z" && suffix != ".t") return std::nullopt;
   return Digest::from_hex(name.substr(0, digits));
 }
 

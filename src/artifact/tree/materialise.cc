@@ -7,19 +7,19 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <string>
-#include <string_view>
-#include <utility>
-#include <vector>
-
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <future>
 #include <map>
 #include <mutex>
+#include <string>
+#include <string_view>
 #include <system_error>
 #include <thread>
+#include <utility>
+#include <vector>
+
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -402,6 +402,10 @@ Status materialise_tree(const Manifest& manifest, const ChunkStore& store,
         return success();
       });
   if (made.ok()) made = finish_folders(folder.value().get(), manifest.entries);
+  // Where one is damaged there may be more: each that is read is moved aside, and fetched with it.
+  if (!made.ok() && made.error().code == Code::not_found)
+    for (const TreeEntry& entry : manifest.entries)
+      for (const Digest& id : entry.chunks) (void)store.chunk(id);
   if (!made.ok()) empty(folder.value().get());
   return made;
 }

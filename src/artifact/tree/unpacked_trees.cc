@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <tuple>
 
@@ -22,6 +23,12 @@ std::vector<std::string> names_or_none(const std::string& path) {
   if (!folder.ok()) return {};
   Result<std::vector<std::string>> names = posix::names_in(folder.value().get());
   return names.ok() ? std::move(names).value() : std::vector<std::string>();
+}
+
+bool is_as_made(const std::string& path, const TreeEntry& entry) {
+  struct stat status;
+  return ::lstat(path.c_str(), &status) == 0 && posix::to_ns(status.st_mtim) == entry.mtime_ns &&
+         static_cast<std::uint64_t>(status.st_size) == entry.size_bytes;
 }
 
 struct ByContent {
@@ -58,12 +65,16 @@ Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
                                           const std::function<bool()>& interrupted) {
   const std::string path = path_of(tree, form.name);
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return !busy_.contains(path); });
-  if (use(path)) return path;
+  if (!changed_.wait_for(lock, std::chrono::milliseconds(50),
+                         [&] { return !busy_.contains(path); }))
+    return Error{Code::busy, "it is being unpacked"};
+  if (use(path) && (!form.is_intact || form.is_intact(path))) return path;
   busy_.insert(path);
   lock.unlock();
   const Status made = make(tree, form, interrupted);
-  if (!made.ok()) (void)posix::remove_tree_at(AT_FDCWD, path + unfinished);
+  if (!made.ok())
+    for (const char* rest : {unfinished, beside})
+      (void)posix::remove_tree_at(AT_FDCWD, path + rest);
   lock.lock();
   busy_.erase(path);
   changed_.notify_all();
@@ -80,6 +91,9 @@ Status UnpackedTrees::make(const Digest& tree, const Form& form,
   const std::string path = path_of(tree, form.name);
   const std::string part = path + unfinished;
   Status made = posix::remove_tree_at(AT_FDCWD, part);
+  // One that is there has been written to.
+  if (made.ok() && ::rename(path.c_str(), part.c_str()) == 0)
+    made = posix::remove_tree_at(AT_FDCWD, part);
   if (made.ok()) made = posix::make_folders(part, 0700);
   if (made.ok())
     made = materialise_tree(manifest.value(), store_, part, interrupted,
@@ -114,6 +128,7 @@ std::vector<std::string> UnpackedTrees::twins_of(const Manifest& manifest, const
       const auto alike = entry.type == EntryType::file ? wanted.find(&entry) : wanted.end();
       if (alike == wanted.end() || (alike->second.from != nullptr && alike->second.from != &other))
         continue;
+      if (!is_as_made(root + entry.path, entry)) continue;
       alike->second.from = &other;
       twins[alike->second.entries.back()] = root + entry.path;
       alike->second.entries.pop_back();

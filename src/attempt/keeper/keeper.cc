@@ -10,8 +10,8 @@
 #include <climits>
 #include <csignal>
 #include <cstdlib>
-
 #include <utility>
+
 #include "attempt/keeper/keeper_state.h"
 #include "gpl/core/one_of.h"
 #include "gpl/net/listener.h"

@@ -179,8 +179,10 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
     if (!put.ok()) return std::move(put).error();
     if (put.value().failed.empty()) {
       delivered.done.push_back(put.value().done.front());
-      if (!put.value().spared.empty()) delivered.spared.push_back(put.value().spared.front());
-      brought_.push_back(file);
+      if (!put.value().spared.empty())
+        delivered.spared.push_back(put.value().spared.front());
+      else
+        brought_.push_back(file);
       continue;
     }
     delivered.failed.push_back(std::move(put.value().failed.front()));

@@ -124,6 +124,7 @@ RunReport settle(Session& session, RunReport report, const Attachment& attachmen
 constexpr TaskId attended_task{0};
 constexpr Duration last_patience = seconds(15);  // for the end of what was cancelled
 constexpr Duration again_after = milliseconds(50);
+constexpr int most_signal_tries = 20;
 constexpr Duration cancel_patience = seconds(5);  // for the peer's word that it will be
 constexpr Duration look_every = seconds(5);
 constexpr Duration show_every = milliseconds(500);
@@ -206,6 +207,7 @@ class Attendance {
   bool tells_queue_ = false;
   std::string waits_for_;  ///< as told
   int interrupts_ = 0;
+  int signal_tries_ = 0;
   bool leave_ = false;
   bool leave_when_cancelled_ = false;
   std::optional<InputFeed> input_;
@@ -401,7 +403,11 @@ void Attendance::interrupt(int number) {
 
 void Attendance::on_state(const wire::Answer& answer, int number) {
   const auto* list = std::get_if<wire::JobList>(&answer);
-  if (list == nullptr || list->jobs.empty() || has_begun(list->jobs.front().state)) {
+  // One that is starting for long waits for its files.
+  const bool is_slow = list != nullptr && !list->jobs.empty() &&
+                       list->jobs.front().state == "starting" &&
+                       ++signal_tries_ > most_signal_tries;
+  if (!is_slow && (list == nullptr || list->jobs.empty() || has_begun(list->jobs.front().state))) {
     return pass_on(number);
   }
   exit_instead_ = 128 + number;

@@ -34,13 +34,20 @@ std::string python_literal(std::string text) {
 
 /// The environment's bin is first on a job's PATH. pip writes three lines for sh where a path is
 /// long or has blanks.
-std::string with_any_python(const std::string& script) {
-  if (!script.starts_with("#!")) return script;
+std::string with_any_python(std::string script, const std::string& root) {
+  if (!script.starts_with("#!") || script.starts_with("#!/usr/bin/python")) return script;
   std::size_t end = script.find('\n');
   if (script.starts_with("#!/bin/sh\n'''exec'"))
     end = script.find('\n', script.find("\n' '''") + 1);
-  if (end == script.npos || script.substr(0, end).find("/bin/python") == script.npos) return script;
-  return "#!/usr/bin/env python3" + script.substr(end);
+  if (end == script.npos) return script;
+  const std::string head = script.substr(0, end);
+  if (head.ends_with("sh")) replace_each(script, root + "/", "${VIRTUAL_ENV:-$CONDA_PREFIX}/");
+  const std::size_t python = head.find("/bin/python");
+  if (python == head.npos) return script;
+  const std::size_t flags = head.find('\n') == head.npos ? head.find(" -", python) : head.npos;
+  return (flags == head.npos ? "#!/usr/bin/env python3"
+                             : "#!/usr/bin/env -S python3" + head.substr(flags)) +
+         script.substr(end);
 }
 
 /// Gathers the entries; used once.
@@ -52,10 +59,17 @@ class PythonFiles {
         temp_folder_(temp_folder),
         site_("lib/python" + minor_of(python.environment.python_version) + "/site-packages") {}
 
-  Result<std::vector<artifact::Entry>> gather(const std::string& project) {
+  Result<std::vector<artifact::Entry>> gather(const std::string& project,
+                                              const std::vector<artifact::Ignored>& ignored) {
     Status done = add_environment();
-    for (std::size_t i = 0; done.ok() && i < python_.sources.size(); ++i)
-      done = add_source(python_.sources[i], project, "sources/" + std::to_string(i));
+    for (std::size_t i = 0; done.ok() && i < python_.sources.size(); ++i) {
+      const std::string& source = python_.sources[i];
+      const bool is_left_out =
+          std::any_of(ignored.begin(), ignored.end(), [&](const artifact::Ignored& each) {
+            return path_inside(project + "/" + each.path, source).has_value();
+          });
+      done = add_source(source, project, is_left_out, "sources/" + std::to_string(i));
+    }
     for (auto& [path, entry] : entries_)
       if (done.ok() && entry.type == artifact::EntryType::file) done = make_movable(entry);
     if (!done.ok()) return std::move(done).error();
@@ -111,10 +125,10 @@ class PythonFiles {
     if (python_.kind == Kind::conda)
       return prefix.empty() && (name == "pkgs" || name == "envs" || name.starts_with('.'));
     if (prefix == "bin/")
-      return is_interpreter_name(name) || to_lower(name).starts_with("activate");
+      return is_interpreter_name(name) || to_lower(name.substr(0, name.find('.'))) == "activate";
     // `python -m venv .` makes one of a project's folder.
     return prefix.empty() && name != "bin" && name != "lib" && name != "lib64" &&
-           name != "include" && name != "share" && name != "etc";
+           name != "include" && name != "share" && name != "etc" && name != "nltk_data";
   }
 
   /// All in `folder`, which lies in `top`, as `prefix`NAME.
@@ -157,10 +171,11 @@ class PythonFiles {
     return add(real, real, path, status);
   }
 
-  Status add_source(const std::string& source, const std::string& project,
+  Status add_source(const std::string& source, const std::string& project, bool is_left_out,
                     const std::string& place) {
     const std::string real = std::filesystem::canonical(source, ignored_);
-    if (const auto below = path_inside(project, real); below && !path_inside(root_, real)) {
+    if (const auto below = path_inside(project, real);
+        below && !is_left_out && !path_inside(root_, real)) {
       moved_[source] =
           "__import__('os').environ.get('GPL_FOLDER', '.') + " + python_literal(*below);
       return success();
@@ -171,7 +186,7 @@ class PythonFiles {
     artifact::SelectionOptions options;
     if (const auto below = path_inside(real, root_); below && !below->empty())
       options.never = {below->substr(1)};
-    if (path_inside(root_, real)) options.always = {"."};
+    if (is_left_out || path_inside(root_, real)) options.always = {"."};
     Result<artifact::Selection> files = artifact::select(real, options);
     if (files.ok() && !(options.always = built_in_place(files.value())).empty())
       files = artifact::select(real, options);
@@ -181,7 +196,11 @@ class PythonFiles {
       if (entry.path.find("__pycache__") != std::string::npos) continue;
       if (entry.source.empty()) entry.source = real + "/" + entry.path;
       entry.path.insert(0, place + "/");
-      entries_[entry.path] = entry;
+      struct stat link;
+      if (entry.type != artifact::EntryType::symlink || ::lstat(entry.source.c_str(), &link) != 0)
+        entries_[entry.path] = entry;
+      else if (Status added = add(real, entry.source, entry.path, link); !added.ok())
+        return added;
     }
     return success();
   }
@@ -218,7 +237,7 @@ class PythonFiles {
     const Result<std::string> text = posix::read_file_at(AT_FDCWD, entry.source, most_script_bytes);
     if (!text.ok()) return text.error();
     const std::string moved =
-        is_script ? with_any_python(text.value()) : with_moved_lines(text.value());
+        is_script ? with_any_python(text.value(), root_) : with_moved_lines(text.value());
     return moved == text.value() ? success() : write_anew(entry, moved);
   }
 
@@ -268,8 +287,9 @@ std::vector<std::string> built_in_place(const artifact::Selection& selection) {
 
 Result<std::vector<artifact::Entry>> python_files(const probe::LocalPython& python,
                                                   const std::string& project,
+                                                  const std::vector<artifact::Ignored>& ignored,
                                                   const std::string& temp_folder) {
-  return PythonFiles(python, temp_folder).gather(project);
+  return PythonFiles(python, temp_folder).gather(project, ignored);
 }
 
 }  // namespace gpl::client

@@ -18,9 +18,10 @@ namespace gpl::client {
 ///
 /// No bytecode is in it, and no link that leads out. Scripts, and the files by which editable
 /// installs are found, are written anew in `temp_folder` without the paths of this machine; sources
-/// in `project` ("": none) are then those of the job's own folder.
+/// in `project` ("": none) that are not `ignored` there are then those of the job's own folder.
 Result<std::vector<artifact::Entry>> python_files(const probe::LocalPython& python,
                                                   const std::string& project,
+                                                  const std::vector<artifact::Ignored>& ignored,
                                                   const std::string& temp_folder);
 
 /// Of what is ignored, that without which an editable install does not work: extensions, metadata,

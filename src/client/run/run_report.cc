@@ -101,8 +101,7 @@ Results bring_results(
     results.kept.push_back(std::move(failed.entry));
   }
   for (const auto& [path, beside] : delivered.value().spared)
-    voice.complain(
-        joined({path, "was changed here meanwhile, and stays: the job's is", beside}, " "));
+    voice.complain(spared_words(path, beside));
   results.brought = std::move(delivered.value().done);
   return results;
 }
@@ -136,6 +135,10 @@ std::string name_some(const std::vector<artifact::Entry>& files) {
 
 artifact::Sparing sparing_of(JobId job, Instant taken_at) {
   return {taken_at, ".gpl-" + std::to_string(job.value)};
+}
+
+std::string spared_words(const std::string& path, const std::string& beside) {
+  return path + " was changed here meanwhile, and stays: the job's is " + beside;
 }
 
 }  // namespace gpl::client

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <climits>
 #include <cstdlib>
+#include <filesystem>
 #include <map>
 #include <utility>
 
-#include <filesystem>
 #include "client/run/python_files.h"
 #include "client/run/tree_upload.h"
 #include "gpl/artifact/manifest.h"
@@ -95,10 +95,10 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   submission.id_ = id.value();
   if (Status placed = settle_python(session, submission.request_); !placed.ok())
     return std::move(placed).error();
-  if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
   Result<artifact::Selection> selection = select_with_python(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();
+  if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
   for (const DataWish& wish : submission.request_.data) {
     if (Status taken = submission.take_data(session, wish); !taken.ok()) {
       return std::move(taken).error();
@@ -164,8 +164,8 @@ Status Submission::take_python() {
   if (Status made = make_temp_folder(); !made.ok()) return made;
   const bool has_copy =
       request_.job.spec.staging == StagingMode::none || !is_home_or_root(request_.source);
-  Result<std::vector<artifact::Entry>> files =
-      python_files(*request_.python, has_copy ? request_.source : "", temp_->path());
+  Result<std::vector<artifact::Entry>> files = python_files(
+      *request_.python, has_copy ? request_.source : "", selection_.ignored, temp_->path());
   if (!files.ok())
     return Error{files.error().code,
                  "cannot take " + python->environment.name +
@@ -226,7 +226,9 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
                                                const Voice& voice) const {
   // A run without some data must not make the cache forget them.
   std::string cached = root;
-  if (root == request_.source)
+  if (&entries == &python_files_)
+    cached += "/";
+  else
     for (const DataWish& wish : request_.data) cached.append(1, '\0').append(wish.path);
   artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, cached);
   std::optional<TreeUpload> upload;

@@ -1,6 +1,7 @@
 #include "gpl/client/taken_files.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <climits>
@@ -80,6 +81,12 @@ Status add_folder(Entries& entries, std::vector<artifact::Note>& notes, const st
   all.always = {"."};
   all.only_always = true;
   Result<artifact::Selection> inside = artifact::select(path, all);
+  // Of links that lead out, what they lead to is meant: a snapshot of Hugging Face's is all links.
+  for (std::size_t i = 0; inside.ok() && i < inside.value().notes.size(); ++i)
+    if (inside.value().notes[i].kind == artifact::Note::Kind::link)
+      all.always.push_back(inside.value().notes[i].path);
+  if (all.always.size() > 1)
+    if (auto followed = artifact::select(path, all); followed.ok()) inside = std::move(followed);
   if (!inside.ok()) return std::move(inside).error();
   entries.insert_or_assign(name, folder_entry(name, mode));
   for (Entry& entry : inside.value().entries) {
@@ -119,7 +126,8 @@ Result<DataWish> parse_data(std::string_view text) {
     wish.job = path.substr(0, colon);
     path.remove_prefix(colon + 1);
   }
-  const std::size_t equals = path.rfind('=');
+  const bool is_there = wish.job.empty() && ::access(std::string(path).c_str(), F_OK) == 0;
+  const std::size_t equals = is_there ? path.npos : path.rfind('=');
   const bool is_named = equals != path.npos;
   wish.path = without_slashes(path.substr(0, equals));
   wish.name = is_named ? without_slashes(path.substr(equals + 1))
@@ -150,6 +158,7 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
     entries.insert_or_assign(key, std::move(entry));
   }
   selection.entries.clear();
+  std::erase_if(selection.notes, [&](const artifact::Note& note) { return note.path == name; });
   std::erase_if(selection.ignored, [&](const artifact::Ignored& each) {
     return (each.path + "/").starts_with(name + "/");
   });

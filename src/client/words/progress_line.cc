@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdio>
+
 #include "gpl/client/text_table.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/text.h"

@@ -262,9 +262,10 @@ Result<JobSelector> parse_job_selector(std::string_view text) {
 
 std::vector<ContentId> trees_of(const JobDescription& job) {
   std::vector<ContentId> trees;
-  if (!job.tree.empty()) trees.push_back(job.tree);
   for (const DataSet& set : job.requirement.data)
     if (std::find(trees.begin(), trees.end(), set.tree) == trees.end()) trees.push_back(set.tree);
+  std::erase(trees, job.tree);
+  if (!job.tree.empty()) trees.push_back(job.tree);
   return trees;
 }
 

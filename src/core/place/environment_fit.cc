@@ -1,9 +1,8 @@
-#include "core/place/device_fit.h"
-
 #include <algorithm>
+#include <set>
 #include <utility>
 
-#include <set>
+#include "core/place/device_fit.h"
 #include "gpl/core/text.h"
 
 namespace gpl {

@@ -16,6 +16,7 @@ namespace {
 
 /// What brings a large tree to a second peer may take long, and is not waited for for ever.
 constexpr Duration held_within = seconds(600);
+constexpr Duration held_for_attached_within = seconds(1);
 
 /// Whether the values are those of the names that the job has.
 Status check_secrets(const wire::SubmitJob& asked) {
@@ -96,12 +97,12 @@ class SubmitAnswer : public Answering {
     const auto found = [this](const Status& brought) {
       if (brought.ok()) return admit_job();
       // The client has it, and is quicker than a search.
-      const bool is_missing = !has_tree_ && brought.error().code == Code::not_found;
+      const bool is_missing = brought.error().code == Code::not_found;
       refuse(is_missing ? Error{Code::not_found, "its files are not here: submit it again"}
                         : brought.error());
     };
     parts().pulls->bring_all(std::move(trees), has_tree_, session().number(), guarded(found),
-                             !has_tree_);
+                             !has_tree_ || has_tree_ == parts().identity.peer);
   }
 
   /// The tree is pinned until the job's own pin has been asked for, and after.
@@ -132,8 +133,12 @@ class SubmitAnswer : public Answering {
     });
     std::optional<PeerId> worker;
     for (const command::Placing& placing : std::get<command::Submit>(command).placings)
-      if (placing.peer != parts().identity.peer) worker = placing.peer;
+      if (!worker || placing.peer != parts().identity.peer) worker = placing.peer;
     parts().trees->hold_elsewhere(asked_, worker, held);
+    // Who stays with a job that begins at once sees it run, and can end it, while gigabytes are
+    // copied.
+    if (asked_.attached && worker && !asked_.job.requirement.data.empty())
+      held_limit_ = parts().loop.after(held_for_attached_within, held);
     parts().consensus->propose(std::move(command),
                                [secrets = parts().secrets.get(), request = asked_.request,
                                 told = guarded([this](Result<Applied> applied) {
@@ -148,7 +153,7 @@ class SubmitAnswer : public Answering {
   }
 
   void look() {
-    if (!applied_ || !held_) return;
+    if (!applied_ || !held_ || std::exchange(answered_, true)) return;
     if (!applied_->ok()) return answer(not_applied(applied_->error()));
     if (applied_->value().refused) return refuse(*applied_->value().refused);
     submitted(*applied_->value().job);
@@ -168,6 +173,7 @@ class SubmitAnswer : public Answering {
   std::optional<PeerId> has_tree_;
   std::optional<Result<Applied>> applied_;
   bool held_ = false;
+  bool answered_ = false;
   posix::Timer held_limit_;
 };
 

@@ -105,7 +105,8 @@ void DataSets::answer(const wire::AskData& asked, std::function<void(wire::DataS
 /// With its earlier versions, and the folders of the ended jobs that had it in them.
 void DataSets::remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told) {
   const ClusterState* state = parts_.known_state();
-  if (state == nullptr) return told({{}, {held.peer + " is starting: try again"}});
+  if (state == nullptr || !parts_.trees->is_restored() || !parts_.attempts->complete())
+    return told({{}, {held.peer + " is starting: try again"}});
   const auto has_it = [&](const JobRecord& job) {
     const std::vector<DataSet>& sets = job.description->requirement.data;
     return std::any_of(sets.begin(), sets.end(), [&](const DataSet& set) {
@@ -167,16 +168,21 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
     };
     std::vector<artifact::Digest> ids;
     std::transform(unwanted.begin(), unwanted.end(), std::back_inserter(ids), id_of_tree);
-    if (need != Need::tidy)
+    if (need != Need::tidy) {
+      // Also what has come of those that are not whole yet.
+      for (const artifact::Digest& tree : in_use)
+        (void)store.pin({tree, "client-0"}, posix::Durability::none);
       (void)store.collect(need == Need::room ? artifact::StoreLimits{} : store_limits,
                           posix::wall_clock(), ids);
+      for (const artifact::Digest& tree : in_use) (void)store.unpin({tree, "client-0"});
+    }
     unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer) {
       return !in_use.contains(tree) &&
              (need == Need::room || newer >= most_unpacked || is_gone(tree));
     });
     std::set<ContentId> gone;
     for (const wire::HeldData& each : held)
-      if (is_gone(id_of_tree(each.set.tree))) gone.insert(each.set.tree);
+      if (!each.pinned && is_gone(id_of_tree(each.set.tree))) gone.insert(each.set.tree);
     return gone;
   };
   parts_.pins->then([this, work = std::move(work), done = std::move(done)] {

@@ -1,9 +1,9 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <vector>
 
-#include <set>
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/wire/client_message.h"

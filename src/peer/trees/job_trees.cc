@@ -18,6 +18,7 @@ std::uint64_t JobTrees::bring(const JobRecord& job, const std::vector<ContentId>
     is_pinned(tree) && !again ? pin(job.id, tree) : lacking.push_back(tree);
   const std::uint64_t client = parts_.next_client();
   const PeerId home = job.submitter.peer;
+  const bool is_alone = !lacking.empty() && parts_.consensus->state()->peers().size() == 1;
   parts_.pulls->bring_all(
       lacking, home == parts_.identity.peer ? std::nullopt : std::optional(home), client,
       [this, id = job.id, lacking, client, done = std::move(done)](const Status& brought) {
@@ -27,7 +28,8 @@ std::uint64_t JobTrees::bring(const JobRecord& job, const std::vector<ContentId>
           parts_.pulls->release(client);
           done(brought);
         });
-      });
+      },
+      is_alone);
   return client;
 }
 
@@ -147,7 +149,8 @@ void JobTrees::let_go_of_old() {
 /// Else the leader first: it stays.
 void JobTrees::hold_elsewhere(const wire::SubmitJob& job, std::optional<PeerId> worker,
                               std::function<void()> done) {
-  const std::vector<ContentId> trees = trees_of(job.job);
+  std::vector<ContentId> trees = trees_of(job.job);
+  if (worker == parts_.identity.peer) worker.reset();
   std::vector<PeerId> others = parts_.linked(worker.value_or(parts_.consensus->facts().leader));
   if (others.empty() || (trees.empty() && job.secrets.empty())) return done();
   parts_.far->ask_in_turn<wire::Done>(

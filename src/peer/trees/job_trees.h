@@ -3,10 +3,10 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
-#include <set>
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"

@@ -225,7 +225,7 @@ void TreePull::fetch_more() {
 }
 
 std::optional<std::size_t> TreePull::choose_part(const Source& source) {
-  if (!source.has.whole && source.has.parts.empty()) return std::nullopt;
+  if (source.lied || (!source.has.whole && source.has.parts.empty())) return std::nullopt;
   std::optional<std::size_t> rarest;
   std::ptrdiff_t fewest = 0;
   const std::size_t first = chance_.next() % marks_.size();
@@ -298,7 +298,7 @@ void TreePull::drop(Source& source) {
 
 void TreePull::give_up() {
   end(Error{Code::not_found, "its files (tree " + id_.hex().substr(0, 12) +
-                                 ") are on no machine that can be reached now"});
+                                 ") are on no machine that can be reached now: submit it again"});
 }
 
 void TreePull::end(Status how) { std::exchange(done_, nullptr)(std::move(how)); }

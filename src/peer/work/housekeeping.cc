@@ -1,9 +1,10 @@
 #include "peer/work/housekeeping.h"
 
+#include <malloc.h>
+
 #include <utility>
 #include <vector>
 
-#include <malloc.h>
 #include "gpl/posix/clock.h"
 #include "peer/parts.h"
 

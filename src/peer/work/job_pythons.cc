@@ -78,9 +78,18 @@ artifact::UnpackedTrees::Form python_form(const JobPython& python, const std::st
       done = add_bytecode_folders(root, manifest, path + artifact::UnpackedTrees::beside);
     for (const artifact::TreeEntry& entry : manifest.entries)
       if (entry.type == EntryType::directory) ::fchmodat(root, entry.path.c_str(), 0555, 0);
+    ::utimensat(root, attempt::travelled_mark + 1, nullptr, 0);
     return done;
   };
-  return {"py" + artifact::digest_of(interpreter).hex().substr(0, 6), without_writing, finish};
+  // Root may install there where it cannot be mounted read-only.
+  const auto is_intact = [site = "/lib/python" + minor_of(python.environment.python_version) +
+                                 "/site-packages"](const std::string& path) {
+    std::error_code none;
+    return std::filesystem::last_write_time(path + site, none) <=
+           std::filesystem::last_write_time(path + attempt::travelled_mark, none);
+  };
+  return {"py" + artifact::digest_of(interpreter).hex().substr(0, 6), without_writing, finish,
+          is_intact};
 }
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include "peer/work/lender.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
-#include <algorithm>
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/probe/python_env.h"

@@ -131,12 +131,13 @@ bool Preparation::tries_again(const Fence& attempt, const Error& why, bool& fail
   if (why.code != Code::busy && !parts_.disk.shortage()) {
     if ((why.code != Code::io && why.code != Code::not_found) || std::exchange(failed_once, true))
       return false;
+    parts_.note(why.message);
     if (why.code == Code::io) {
       parts_.data->collect(DataSets::Need::room, [this, attempt] { put_off(attempt); });
       return true;
     }
   }
-  put_off(attempt);
+  put_off(attempt, why.code == Code::busy);
   return true;
 }
 
@@ -148,10 +149,10 @@ void Preparation::fail_to_bring(const Fence& attempt, Bringing& bringing, const 
       false});
 }
 
-void Preparation::put_off(const Fence& attempt) {
+void Preparation::put_off(const Fence& attempt, bool briefly) {
   put_off_.insert(attempt);
   if (again_.pending()) return;
-  again_ = parts_.loop.after(prepare_again_after, [this] {
+  again_ = parts_.loop.after(briefly ? milliseconds(200) : prepare_again_after, [this] {
     for (const Fence& each : std::exchange(put_off_, {})) {
       then(starting_, each, [&](Starting& starting) { find_python(each, starting); })();
       then(bringing_, each, [&](Bringing& bringing) { bring(each, bringing); })();

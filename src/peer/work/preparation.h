@@ -58,7 +58,7 @@ class Preparation {
   /// Not for good where the disk is full: that is not the job's fault, and over by itself.
   bool tries_again(const Fence& attempt, const Error& why, bool& failed_once);
   void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);
-  void put_off(const Fence& attempt);
+  void put_off(const Fence& attempt, bool briefly = false);
 
   Parts& parts_;
   bool overlays_;

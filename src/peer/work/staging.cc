@@ -1,6 +1,8 @@
 #include "peer/work/staging.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -8,11 +10,9 @@
 #include <cerrno>
 #include <iterator>
 #include <optional>
+#include <tuple>
 #include <utility>
 
-#include <linux/fs.h>
-#include <sys/ioctl.h>
-#include <tuple>
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/materialise.h"

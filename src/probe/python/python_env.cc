@@ -1,7 +1,11 @@
 #include "gpl/probe/python_env.h"
 
+#include <fcntl.h>
+#include <sodium.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <iterator>
 #include <optional>
@@ -9,10 +13,6 @@
 #include <string_view>
 #include <utility>
 
-#include <fcntl.h>
-#include <sodium.h>
-#include <sys/stat.h>
-#include <algorithm>
 #include "gpl/core/requirement.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -302,7 +302,9 @@ std::optional<LocalPython> active_python(const EnvironmentSearch& search) {
   for (const std::string_view each : split(search.path, ':')) {
     const std::string folder(each);
     if (!root.is_executable(folder + "/python3")) continue;
-    if (!folder.ends_with("/shims") && !root.is_file(folder + "/../pyvenv.cfg")) break;
+    if (!folder.ends_with("/shims") && !root.is_folder(folder + "/../../../shims") &&
+        !root.is_file(folder + "/../pyvenv.cfg"))
+      break;
     if (auto found = read_python(folder + "/python3", search)) return found;
   }
   return std::nullopt;
