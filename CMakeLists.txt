@@ -21,10 +21,13 @@ gpl_layer(auth FAST DEPENDS core)
 gpl_layer(net DEPENDS auth wire posix core)
 gpl_layer(probe DEPENDS auth posix core)
 gpl_layer(artifact FAST DEPENDS posix core)
-gpl_layer(attempt DEPENDS probe artifact net wire posix core)
+gpl_layer(python DEPENDS posix core)
+gpl_layer(attempt DEPENDS python probe artifact net wire posix core)
 gpl_layer(store FAST DEPENDS raft posix core)
 gpl_layer(peer DEPENDS net auth probe attempt artifact store wire raft posix core)
 gpl_layer(client DEPENDS probe attempt artifact net auth wire posix core)
+
+include(cmake/python_package.cmake)
 
 # Hashes, keys, compression and XML, from static libraries: the binary is to need none.
 find_library(SODIUM libsodium.a REQUIRED)

@@ -21,6 +21,7 @@ auth      keys, the Noise handshake
 net       connections, the gate for strangers, mDNS
 probe     what this machine has: devices, python
 artifact  files: select (which), tree (store, copies, what a command made)
+python    the package gpulayer and its runner, carried in the binary
 attempt   how one try runs: guard, output, folder; the keeper
 peer      log, links, work, trees, output (and copies elsewhere), clients
 client    session (whom to ask), run (a job from its user's side), words
@@ -572,6 +573,14 @@ A job's requirement names its data sets, and a peer's offer those that it has (_
 what goes): so placing and explaining know of them. A job's Python is in its requirement, too
 (_core/place/environment_fit_). _client/run/callers_python_ chooses it and asks whether it has to travel,
 _python_files_ makes a tree of it that has no path of its machine, and _peer/work/job_pythons_ finds or unpacks it.
+
+# FUNCTIONS
+
+To the log and the scheduler a call is a job, and a map an array. _client/run/function_calls_ makes that job, reads the
+answers from its stdout, which is kept and resumed like any, and submits again what a crashed interpreter had not come
+to. The package (_python/gpulayer_) speaks no protocol of the cluster: it keeps a *gpl python --serve*. On a worker
+_attempt/keeper/interpreters_ is a Runner that hands a task to an interpreter that is there. An integration is a row in
+_core/job/environment_ and a module of the package.
 
 # THE SIMULATOR
 

@@ -20,6 +20,9 @@ data
 python
 	an environment that has travelled
 
+arguments
+	large ones of a function
+
 folder
 	the folder of a job that took along 1 MiB or more; its size is without the data in it
 

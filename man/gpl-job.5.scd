@@ -70,6 +70,9 @@ Paths and patterns are relative to the folder that *gpl run* is started in, not 
 *framework* = ["_SPEC_", ...]
 	As *--framework*.
 
+*integration* = ["_NAME_", ...]
+	As *--integration*.
+
 *environment* = "_NAME_"
 	As *--environment*.
 

@@ -492,7 +492,7 @@ one tells of them as lost, or of their exits where these were on disk.
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
 	_Instance_ is "".
 
-*1 start* (order, secrets..., followed, remark)
+*1 start* (order, secrets..., followed, remark, submitter)
 	Run this attempt. The keeper asks for its files, if it has any (needs files). _Followed_: as in follow, from the
 	start. One that the keeper knows is passed over. _Remark_: what its stderr begins with.
 
@@ -711,6 +711,21 @@ command has the time at which it was made.
 *14 set epoch* (epoch, at)
 	The cluster was taken over.
 
+# FUNCTIONS
+
+Numbers are of 8 bytes, the lowest first. The _calls_ of a job spec are records behind a table of where each begins, and
+the last ends: a header in JSON (_count_; _batch_, the calls of one task; how the function is found), the function, and
+the arguments of each call. Over 8 KiB they are the file _calls_ of the job's data set of arguments instead. A task's
+stdout has, for each call, a line "NUMBER KIND SIZE" and so many bytes: kind 0, the value; kind 1, a traceback, a zero
+byte and the exception.
+
+A warm interpreter gets a packet from its keeper for each task: its variables, with the descriptors of stdout, stderr and
+its folder's lock. It answers "began PID" and "ended CODE".
+
+*gpl python --serve* reads messages: a size, then records, each behind its size: a request in JSON, the function, the
+arguments of each call. It writes events: the request's id, a kind, a number, a size and so many bytes. Kinds, from 0:
+value, raised, lost (of call _number_); printed; taken (as job _number_); ended; busy; hello (1 with a cluster).
+
 # HOW MACHINES ARE FOUND
 
 A peer listens on TCP port 7457, or another. It announces itself by multicast DNS (RFC 6762, 6763) on every interface
@@ -759,7 +774,7 @@ are fingerprints, so nobody probes for one or defends it, and questions carry no
 priority, after..., held, allow pending)
 	On loss: wait, retry, fail. _Has lines_: the tree has a line for each task, in _.gpl/lines_. The tree is the id of one that was committed, or "". See gpl-job(5) and gpl-run(1).
 
-*job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin, secrets..., time limit?)
+*job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin, secrets..., time limit?, calls?)
 	Staging: copy, none. _Secrets_ are names. _Folder_ is the submitter's, where it runs without staging.
 
 *environment variable* (name, value)
@@ -772,7 +787,7 @@ environment, on, labels..., python?, data...)
 	The submitter's environment. _Peer_: one that has it in that very folder.
 
 *data set* (kind, name, tree, size)
-	Kinds: folder, data, python.
+	Kinds: folder, data, python, arguments.
 
 *held data* (set, peer, used at, pinned)
 

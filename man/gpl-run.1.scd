@@ -136,6 +136,10 @@ and ends with it.
 	repeated; one environment has to have them all: the job's own (see PYTHON), or without one any of the
 	machine's.
 
+*--integration* _NAME_
+	pytorch, jax, cupy, tensorflow, mlx or onnxruntime: needs that framework, in a build for the kind of *--gpu*. JAX
+	is told when it has no GPU; it and TensorFlow, with *--gpu-share*, not to take all memory.
+
 *--environment* _NAME_
 	In place of the active one: a folder of this machine, which then is the job's own; else one of the
 	worker, by its name in *gpl devices* ('~/venvs/llm', in quotes) or its folder there; or *none*. See PYTHON.

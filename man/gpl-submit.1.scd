@@ -104,6 +104,9 @@ As of *gpl-run*(1), where each is described:
 *--framework* _SPEC_
 	A framework, and with it the Python environment.
 
+*--integration* _NAME_
+	A framework, built for the job's GPU.
+
 *--environment* _NAME_
 	The Python environment.
 

@@ -9,6 +9,7 @@ gpl - run a workload where it fits, with its files
 *gpl run* [_OPTIONS_] *--* _COMMAND_ [_ARG_...]++
 *gpl run* [_OPTIONS_] _JOB.toml_++
 *gpl submit* [_OPTIONS_] *--* _COMMAND_ [_ARG_...]++
+*gpl call*|*map* [_OPTIONS_] _FILE.py_:_FUNC_ [_ARG_...]++
 *gpl status* [_OPTIONS_] [_JOB_...]++
 *gpl explain*|*logs*|*attach* [_OPTIONS_] _JOB_++
 *gpl wait*|*cancel*|*hold*|*release*|*rerun* [_OPTIONS_] _JOB_...++
@@ -21,18 +22,19 @@ gpl - run a workload where it fits, with its files
 *gpl data* [*ls*|*rm*|*pin*|*unpin*]++
 *gpl devices* [_OPTIONS_]++
 *gpl match* _SPECIFIER_ *--version* _VERSION_++
+*gpl python* *--install*|*--path*++
 *gpl completion* *bash*|*zsh*|*fish*++
 *gpl --help*, *gpl --version*
 
 # DESCRIPTION
 
 *gpl* takes a workload, gets its code and data to where it runs, starts it, streams what it
-prints, and brings results and exit code back. A workload is a command in any language.
+prints, and brings results and exit code back. A workload is a command in any language, or a Python function.
 
 With nothing set up a job runs in the *gpl* process itself (the embedded peer): there is nothing to configure and no
 daemon. *gpl worker* makes the machine a cluster of one: jobs are queued, survive their client, the daemon and its
 restart, and are watched, cancelled and fetched by number. *gpl worker --join* on a second machine makes that one of
-the same cluster: a job runs on whichever fits, and every command works on any. Python functions and distributed jobs
+the same cluster: a job runs on whichever fits, and every command works on any. Distributed jobs
 come with later versions. Their commands and options are known by name: each is refused with a line that says so, and
 none is ever ignored.
 
@@ -44,6 +46,12 @@ none is ever ignored.
 
 *submit*
 	Queues the same job, and prints its number. See *gpl-submit*(1).
+
+*call*
+	Calls a Python function, and prints its result. See *gpl-call*(1).
+
+*map*
+	The same for each line of standard input. See *gpl-map*(1).
 
 *status*
 	Shows the cluster, its peers and its jobs, or all of one job. See *gpl-status*(1).
@@ -107,6 +115,9 @@ none is ever ignored.
 
 *match*
 	Says whether a Python package's version satisfies a specifier. See *gpl-match*(1).
+
+*python*
+	Gives Python the package *gpulayer*(3). See *gpl-python*(1).
 
 *completion*
 	Prints the completions for a shell. See *gpl-completion*(1).
@@ -258,5 +269,6 @@ _.gplignore_
 *gpl-run*(1), *gpl-submit*(1), *gpl-status*(1), *gpl-explain*(1), *gpl-wait*(1), *gpl-logs*(1), *gpl-attach*(1),
 *gpl-cancel*(1), *gpl-hold*(1), *gpl-release*(1), *gpl-exec*(1), *gpl-rerun*(1), *gpl-get*(1), *gpl-history*(1),
 *gpl-data*(1), *gpl-devices*(1), *gpl-worker*(1), *gpl-coordinator*(1), *gpl-peers*(1), *gpl-leave*(1), *gpl-key*(1), *gpl-doctor*(1),
+*gpl-call*(1), *gpl-map*(1), *gpl-python*(1), *gpulayer*(3),
 *gpl-match*(1), *gpl-completion*(1), *gpl-wal*(1), *gpl.toml*(5), *gpl-job*(5), *gpl-wal*(5), *gpl-architecture*(7),
 *gpl-protocol*(7)

@@ -17,6 +17,7 @@ enum class Takes {
   nothing,
   specifier,  ///< of versions
   job_file_or_command,
+  function,  ///< and its arguments
   kept_job,
   job,              ///< of the cluster
   job_and_command,  ///< one, and what runs in it
@@ -71,8 +72,9 @@ std::span<const Command* const> commands();
 
 extern const Command run_command, submit_command, status_command, explain_command, wait_command,
     logs_command, attach_command, cancel_command, hold_command, release_command, exec_command,
-    rerun_command, get_command, data_command, history_command, worker_command, coordinator_command,
-    peers_command, leave_command, key_command, doctor_command, devices_command, match_command,
-    completion_command, wal_command, keeper_command, complete_command;
+    rerun_command, get_command, data_command, call_command, map_command, python_command,
+    history_command, worker_command, coordinator_command, peers_command, leave_command, key_command,
+    doctor_command, devices_command, match_command, completion_command, wal_command, keeper_command,
+    complete_command;
 
 }  // namespace gpl::cmd

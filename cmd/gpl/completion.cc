@@ -225,7 +225,9 @@ void add_frameworks(Candidates& to) {
 void add_values(Candidates& to, const OptionRow& row) {
   const std::string_view value = row.value;
   if (row.name == "environment" && value == "NAME") return add_environments(to);
-  if (value == "PATH") return to.ask_shell("files");
+  if (row.name == "integration")
+    for (const Integration& each : integrations()) to.add(each.name);
+  if (value == "PATH" || row.name == "result") return to.ask_shell("files");
   if (value.starts_with("PATH[")) return to.ask_shell("files");
   if (value == "DIR") return to.ask_shell("folders");
   if (value == "KIND") return to.add_all({"any", "cuda", "mps", "rocm", "xpu"});
@@ -258,6 +260,8 @@ void add_words(Candidates& to, Takes takes, Words before) {
       return add_jobs(to, false);
     case Takes::peer_word:
       return before.empty() ? to.add_all({"drain", "resume", "forget", "recover"}) : add_peers(to);
+    case Takes::function:
+      return to.ask_shell("files");
     case Takes::data_word:
       if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin"});
       return;

@@ -19,6 +19,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/probe/toml_table.h"
 #include "output.h"
+#include "session.h"
 
 namespace gpl::cmd {
 namespace {
@@ -63,6 +64,8 @@ constexpr OptionRow run_options_rows[] = {
     {"memory", Kind::value, "SIZE", "What it needs:", "of the machine"},
     {"framework", Kind::list, "SPEC",
      "What it needs:", "'torch>=2.1', torch.cuda: in its Python environment"},
+    {"integration", Kind::list, "NAME",
+     "What it needs:", "pytorch, jax, ...: that framework, built for the job's GPU"},
     {"environment", Kind::value, "NAME",
      "What it needs:", "a Python one by name or folder, or none (default: the active one)"},
     {"on", Kind::value, "PEER", "What it needs:", "that machine"},
@@ -98,6 +101,26 @@ constexpr auto submit_options_rows = [] {
   }
   return made;
 }();
+
+constexpr bool is_for_functions(const OptionRow& row) {
+  return row.kind != Kind::later && row.group != "Many tasks:" && row.name != "stdin" &&
+         row.name != "json" && row.name != "dry-run" && row.name != "explain";
+}
+
+constexpr auto function_rows_with(const OptionRow& own) {
+  std::array<OptionRow,
+             1 + static_cast<std::size_t>(std::count_if(
+                     std::begin(run_options_rows), std::end(run_options_rows), is_for_functions))>
+      made{};
+  *std::copy_if(std::begin(run_options_rows), std::end(run_options_rows), made.begin(),
+                is_for_functions) = own;
+  return made;
+}
+constexpr auto call_options_rows = function_rows_with(
+    {"result", Kind::value, "FILE",
+     "This call:", "write it there: .npy, .json, bytes as they are, else a pickle"});
+constexpr auto map_options_rows = function_rows_with(
+    {"unordered", Kind::flag, "", "This call:", "print each result when it is there"});
 
 Error wrong(std::string_view text, const std::string& why) {
   return Error{Code::invalid, "'" + std::string(text) + "' " + why};
@@ -215,6 +238,24 @@ void add_variable(JobSpec& spec, const std::string& given) {
   if (value != nullptr || given.empty()) spec.env.push_back({given, value ? value : ""});
 }
 
+Status add_integration(const std::string& name, JobDescription& job) {
+  std::vector<std::string> names;
+  for (const Integration& row : integrations()) {
+    names.emplace_back(row.name);
+    if (row.name != name) continue;
+    Requirement& asked = job.requirement;
+    asked.frameworks.push_back({std::string(row.framework), asked.kind, {}});
+    JobSpec own;
+    const std::string_view variable = asked.gpus == 0   ? row.without_gpu
+                                      : asked.gpu_share ? row.on_shared_gpu
+                                                        : "";
+    if (!variable.empty()) add_variable(own, std::string(variable));
+    job.spec.env.insert(job.spec.env.begin(), own.env.begin(), own.env.end());
+    return success();
+  }
+  return Error{Code::invalid, "--integration '" + name + "' is none of " + in_words(names)};
+}
+
 RequirementText requirement_text(const ParsedOptions& options) {
   const auto value = [&](std::string_view name) {
     return options.has(name) ? std::optional<std::string>(options.last(name)) : std::nullopt;
@@ -281,6 +322,8 @@ Result<JobRequest> read_options(const ParsedOptions& options, std::string& fault
   Result<Requirement> wanted = parse_requirement(requirement_text(options));
   if (!wanted.ok()) return std::move(wanted).error();
   job.requirement = std::move(wanted).value();
+  for (const std::string& name : options.all("integration"))
+    if (Status added = add_integration(name, job); !added.ok()) return added.error();
   if (Status valid = validate(job.spec); !valid.ok()) return std::move(valid).error();
   asked.options = options;
   return asked;
@@ -358,6 +401,8 @@ void add(const ParsedOptions& more, ParsedOptions& options) {
 
 constinit const std::span<const OptionRow> run_options = run_options_rows;
 constinit const std::span<const OptionRow> submit_options = submit_options_rows;
+constinit const std::span<const OptionRow> call_options = call_options_rows;
+constinit const std::span<const OptionRow> map_options = map_options_rows;
 
 Result<JobRequest> read_job(const ParsedOptions& options) {
   std::string faulty;
@@ -474,6 +519,32 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.lines = asked.lines;
   request.source = here;
   request.cache_folder = folders.state + "/stat-cache";
+  return request;
+}
+
+Result<Surroundings> look_around() {
+  Result<probe::Folders> folders = own_folders();
+  if (!folders.ok()) return std::move(folders).error();
+  Result<probe::Configuration> configuration = own_configuration(folders.value());
+  if (!configuration.ok()) return std::move(configuration).error();
+  Result<std::string> here = current_folder();
+  if (!here.ok()) return std::move(here).error();
+  return Surroundings{std::move(folders).value(), std::move(configuration).value(),
+                      std::move(here).value()};
+}
+
+Result<client::SubmissionRequest> function_request(const ParsedOptions& options,
+                                                   const Surroundings& around, bool has_cluster) {
+  ParsedOptions own = options;
+  if (own.has("no-stage")) own.values.erase("stage");
+  const Result<JobRequest> asked = read_job(own);
+  if (!asked.ok()) return asked.error();
+  if (const std::string option = needing_cluster(asked.value()); !has_cluster && !option.empty())
+    return Error{Code::invalid,
+                 option + " needs a cluster: gpl worker --detach makes this machine one"};
+  Result<client::SubmissionRequest> request =
+      submission_of(asked.value(), around.folders, around.here);
+  if (request.ok()) forward_variables(request.value().job.spec, around.configuration);
   return request;
 }
 

@@ -20,6 +20,16 @@ extern const std::span<const OptionRow> run_options;
 
 /// The same for `gpl submit`: without those that need somebody who waits.
 extern const std::span<const OptionRow> submit_options;
+/// And for `gpl call` and `gpl map`.
+extern const std::span<const OptionRow> call_options, map_options;
+
+/// What this process knows besides what it was asked.
+struct Surroundings {
+  probe::Folders folders;
+  probe::Configuration configuration;
+  std::string here;
+};
+Result<Surroundings> look_around();
 
 /// What the words of `gpl run` or `gpl submit` ask for.
 struct JobRequest {
@@ -54,6 +64,10 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
                                                 const probe::Folders& folders,
                                                 const std::string& here);
 
+/// The job of a function's calls, but for those and its Python: `options.rest` is what listings
+/// show.
+Result<client::SubmissionRequest> function_request(const ParsedOptions& options,
+                                                   const Surroundings& around, bool has_cluster);
 /// Puts the variables here that the configuration forwards before those that were asked for, for a
 /// peer, which does not have them.
 void forward_variables(JobSpec& spec, const probe::Configuration& configuration);

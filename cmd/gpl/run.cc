@@ -76,24 +76,6 @@ constexpr const char* attach_help_tail =
 Exit: as gpl run: the command's own code, 128+N, 124 to 127, 130; 2 usage.
 )";
 
-/// What this process knows besides what it was asked.
-struct Surroundings {
-  probe::Folders folders;
-  probe::Configuration configuration;
-  std::string here;
-};
-
-Result<Surroundings> look_around() {
-  Result<probe::Folders> folders = own_folders();
-  if (!folders.ok()) return std::move(folders).error();
-  Result<probe::Configuration> configuration = own_configuration(folders.value());
-  if (!configuration.ok()) return std::move(configuration).error();
-  Result<std::string> here = current_folder();
-  if (!here.ok()) return std::move(here).error();
-  return Surroundings{std::move(folders).value(), std::move(configuration).value(),
-                      std::move(here).value()};
-}
-
 std::optional<wire::JobSummary> summary_of(client::Session& session, JobId job) {
   Result<wire::JobList> list = session.ask_for<wire::JobList>(client::ask_about(job));
   if (!list.ok() || list.value().jobs.empty()) return std::nullopt;

@@ -1,10 +1,12 @@
 #include "attempt/attempt_launch.h"
 
+#include <sodium.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
 #include <map>
 #include <string_view>
@@ -19,6 +21,7 @@
 #include "gpl/probe/configuration.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
+#include "gpl/python/package.h"
 
 namespace gpl::attempt {
 namespace {
@@ -129,6 +132,20 @@ std::vector<EnvironmentVariable> variables_of_travelled(const std::string& root,
   return variables;
 }
 
+void add_function_variables(const std::string& calls, std::vector<EnvironmentVariable>& variables) {
+  std::string digits(2 * calls.size(), '\0');
+  sodium_bin2hex(digits.data(), digits.size() + 1,
+                 reinterpret_cast<const unsigned char*>(calls.data()), calls.size());
+  variables.push_back({"GPL_CALLS", std::move(digits)});
+  // By which a call within the call finds this machine's peer.
+  const char* home = std::getenv("HOME");
+  for (const auto& [name, usual] :
+       {std::pair("XDG_CONFIG_HOME", "/.config"), std::pair("XDG_STATE_HOME", "/.local/state")})
+    if (const char* set = std::getenv(name); set != nullptr || home != nullptr)
+      variables.push_back(
+          {std::string("GPL_") + name, set != nullptr ? set : std::string(home) + usual});
+}
+
 std::vector<DeviceChoice> choices_of(const Allocation& allocation) {
   std::vector<DeviceChoice> choices;
   for (const DeviceClaim& claim : allocation.devices) choices.push_back(claim.device);
@@ -178,6 +195,7 @@ std::string obstacle_of(const DeviceClaim& claim, const AttemptSite& site, Accel
 DeviceHold hold_of(const AttemptOrder& order, const AttemptSite& site) {
   DeviceHold hold;
   hold.holder = name_of_job(order.job) + site.owner;
+  if (order.description.spec.calls) hold.holder += "'s interpreter";
   hold.since = posix::wall_clock();
   const auto& limit = order.description.spec.time_limit;
   if (limit) hold.ends_by = *hold.since + *limit;
@@ -243,6 +261,12 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
   if (std::holds_alternative<Array>(job.shape)) source.array = tasks_of(job.shape);
   std::vector<std::string> words = spec.command;
   follow_python(order, words.front());
+  if (spec.calls) {
+    const Result<std::string> package = python::package_site(site.options.state_folder);
+    if (!package.ok()) return package.error();
+    words = {"python3", package.value() + "/gpulayer/_runner.py"};
+    add_function_variables(*spec.calls, source.asked);
+  }
   if (job.has_lines) {
     Result<std::string> line = read_line(
         posix::seen_in(view, work_folder) + "/" + std::string(lines_path), source.task.value);

@@ -64,6 +64,8 @@ bool AttemptRun::mount(const std::string& lower) {
                           {lower, guards_python ? order_.allocation.environment : ""});
   std::erase_if(site_.views, [&](const auto& holder) { return !site_.family.has(holder); });
   if (view_) site_.views.push_back(view_->holder());
+  // An interpreter that runs already cannot enter it.
+  if (view_ && !lower.empty()) runner_ = std::make_unique<GuardRunner>(site_.family);
   return view_ != nullptr;
 }
 
@@ -113,8 +115,9 @@ std::optional<Moment> AttemptRun::wake_at(Moment now) const {
 void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
   if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
-  DeviceTry tried = take_devices(order_, site_);
+  DeviceTry tried = runner_->take_held_devices() ? DeviceTry() : take_devices(order_, site_);
   obstacle_ = std::move(tried.obstacle);
+  if (!obstacle_.empty() && site_.wants_devices) site_.wants_devices();
   if (!obstacle_.empty()) return;
   if (Status begun = launch(tried.locks); !begun.ok()) return finish(failure_of(begun.error()));
   phase_ = Phase::running;
@@ -252,29 +255,30 @@ void AttemptRun::take_events(Moment now) {
 }
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
-  std::visit(
-      Overloaded{
-          [&](const Started& started) {
-            pid_ = started.pid;
-            const auto limit = order_.description.spec.time_limit;
-            if (limit) limit_at_ = now + *limit;
-          },
-          [&](const SpawnFailed& failed) {
-            outcome_ = failure_of(order_.description.spec.command.front(), failed.failure);
-            phase_ = Phase::closing;
-          },
-          [&](const FirstProcessEnded& ended) {
-            limit_at_.reset();
-            usage_ = ended;
-            outcome_ = settled(outcome_of(ended.wait_status));
-          },
-          [&](const AllGone& gone) { none_is_left(gone.survivors, "its first process vanished"); },
-          [&](const GuardLost& lost) {
-            // It ended, or was ended, before it came to the next one.
-            if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
-            none_is_left(lost.survivors, "its guard process was killed");
-          }},
-      event);
+  std::visit(Overloaded{[&](const Started& started) {
+                          pid_ = started.pid;
+                          const auto limit = order_.description.spec.time_limit;
+                          if (limit) limit_at_ = now + *limit;
+                        },
+                        [&](const SpawnFailed& failed) {
+                          outcome_ = failure_of(command_.argv.front(), failed.failure);
+                          phase_ = Phase::closing;
+                        },
+                        [&](const FirstProcessEnded& ended) {
+                          limit_at_.reset();
+                          usage_ = ended;
+                          outcome_ = settled(outcome_of(ended.wait_status));
+                        },
+                        [&](const AllGone& gone) {
+                          none_is_left(gone.survivors, "its first process vanished");
+                        },
+                        [&](const GuardLost& lost) {
+                          // It ended, or was ended, before it came to the next one.
+                          if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
+                            return begin_anew();
+                          none_is_left(lost.survivors, "its guard process was killed");
+                        }},
+             event);
 }
 
 void AttemptRun::none_is_left(int survivors, const char* why) {

@@ -445,9 +445,13 @@ bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment un
   std::vector<int> descriptors{launch.stdio.in, launch.stdio.out, launch.stdio.err};
   if (!launch.mark.empty()) descriptors.push_back(launch.mark_to);
   descriptors.insert(descriptors.end(), launch.locks.begin(), launch.locks.end());
-  if (sizeof order + packed.size() > most_packet_bytes || descriptors.size() > most_descriptors)
-    return false;
-  iovec parts[] = {{&order, sizeof order}, {packed.data(), packed.size()}};
+  return send_packet(
+      link, std::string(reinterpret_cast<const char*>(&order), sizeof order) + packed, descriptors);
+}
+
+bool send_packet(int socket, std::string bytes, const std::vector<int>& descriptors) {
+  if (bytes.size() > most_packet_bytes || descriptors.size() > most_descriptors) return false;
+  iovec parts[] = {{bytes.data(), bytes.size()}};
   Ancillary ancillary = {};
   msghdr message = {};
   message.msg_iov = parts;
@@ -458,7 +462,7 @@ bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment un
   ancillary.head.cmsg_type = SCM_RIGHTS;
   ancillary.head.cmsg_len = CMSG_LEN(descriptors.size() * sizeof(int));
   std::memcpy(CMSG_DATA(&ancillary.head), descriptors.data(), descriptors.size() * sizeof(int));
-  return ::sendmsg(link, &message, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
+  return ::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT) > 0;
 }
 
 }  // namespace gpl::attempt

@@ -64,4 +64,7 @@ static_assert(std::is_trivially_copyable_v<GuardReport>);
 /// more, or this is more than a packet takes. run_guard's own is number 1.
 bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment until);
 
+/// With descriptors; does not wait. False as of `send_launch`.
+bool send_packet(int socket, std::string bytes, const std::vector<int>& descriptors);
+
 }  // namespace gpl::attempt

@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-COMMANDS = {"run", "submit", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
+COMMANDS = {"run", "submit", "call", "map", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
             "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
-            "completion", "wal"}
+            "python", "completion", "wal"}
 BASH_COMPLETION = pathlib.Path("/usr/share/bash-completion/bash_completion")
 
 

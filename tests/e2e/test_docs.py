@@ -7,16 +7,16 @@ from conftest import ROOT
 
 README = (ROOT / "README.md").read_text()
 RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
-COMMANDS = ["run", "submit", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
+COMMANDS = ["run", "submit", "call", "map", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
             "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
-            "completion", "wal"]
+            "python", "completion", "wal"]
 
 # Examples of README that take a second machine: what they begin with.
 OF_TWO_MACHINES = {"gpl worker --detach", "gpl key show | ssh HOST gpl key set", "gpl status"}
 
 # A terminal of 24 lines shows a page of help at once; run has more options than that.
 HELP_COLUMNS = 100
-HELP_LINES = {"": 40, "run": 60, "submit": 56}
+HELP_LINES = {"": 40, "run": 60, "submit": 56, "call": 50, "map": 50}
 HELP_LINES_OTHERWISE = 24
 
 
@@ -83,6 +83,8 @@ def test_the_man_page_has_every_option(run, command):
     listed = options_in_help(run, command)
     assert "--help" in listed
     described = set(re.findall(r"^(?:\*-h\*, )?\*(--[a-z-]+)\*.*\n\t", man(f"gpl-{command}.1"), re.MULTILINE))
+    if command in ("call", "map"):  # whose pages refer to that of run
+        listed -= options_in_help(run, "run") - {"--help"}
     assert described == listed
 
 

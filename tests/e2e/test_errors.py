@@ -77,7 +77,7 @@ def test_options_that_need_a_cluster_are_refused_without_one(run, words):
     assert not (run.base / "ran").exists()
 
 
-@pytest.mark.parametrize("command", ["call", "map", "top"])
+@pytest.mark.parametrize("command", ["top"])
 def test_commands_of_a_later_version_are_refused_with_a_word(run, command):
     done = run(command)
     assert done.returncode == 2

@@ -47,7 +47,7 @@ gpl::Accelerator card(int index) {
 bool is_tight(const PeerOffer& cut, const PythonEnvironment& another) {
   PeerOffer more = cut;
   more.environments.push_back(another);
-  return encoded_bytes(more) > offer_limit_bytes - 1024 - most_data_sets * 34;
+  return encoded_bytes(more) > offer_limit_bytes - 1024 - gpl::most_data_sets * 34;
 }
 
 }  // namespace

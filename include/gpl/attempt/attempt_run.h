@@ -44,6 +44,7 @@ struct AttemptSite {
   /// it is to follow `after` as soon as that is over. Empty: all may, and none follows another.
   using MayBegin = std::function<std::optional<Moment>(const Fence&, const Fence* after)>;
   MayBegin may_begin = {};
+  std::function<void()> wants_devices = {};    ///< an attempt has found its own taken
   std::vector<GuardFamily::Child> views = {};  ///< their holders, of which some may have ended
 };
 
@@ -52,7 +53,8 @@ struct AttemptSite {
 /// a keeper's attempt, or the one of a `gpl run` whose keeper is this very process.
 class AttemptRun {
  public:
-  /// `temp_folder` is written down with the order, and is yet to be made. `runner` is for tests.
+  /// `temp_folder` is written down with the order, and is yet to be made. Without a `runner` it has
+  /// a guard of its own.
   AttemptRun(AttemptSite& site, AttemptOrder order, AttemptFolder folder, std::string temp_folder,
              std::unique_ptr<Runner> runner = nullptr);
   AttemptRun(const AttemptRun&) = delete;

@@ -81,6 +81,8 @@ class Runner {
     static_cast<void>(next), static_cast<void>(until);
     return nullptr;
   }
+  /// Whether it has processes already, which hold the attempt's devices; asked just before `start`.
+  virtual bool take_held_devices() { return false; }
   enum class Turn { awaited, come, missed };
   /// Of one that was made by `start_next`. Missed: nothing has begun, nor will.
   virtual Turn turn() const { return Turn::come; }

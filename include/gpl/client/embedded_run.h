@@ -23,6 +23,7 @@ Result<Explanation> explain_here(const Requirement& requirement,
 /// when it can never run here. Requires that SIGPIPE is ignored.
 Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& targets,
                                const probe::Configuration& configuration,
-                               const std::string& state_folder, const Voice& voice);
+                               const std::string& state_folder, const Voice& voice,
+                               const std::function<void()>& copied = {});
 
 }  // namespace gpl::client

@@ -40,4 +40,10 @@ Result<RunReport> run_on_peer(Session& session, Submission& submission,
 Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attachment,
                             const Voice& voice);
 
+/// Brings what --out names to the caller's folder, tells the peer that it has been, and says what
+/// stayed there. What could not be brought stays with the peer: Results::complete is false then.
+/// `staged`: the paths that the caller's tree had, ordered; nullptr: not known.
+Results settle_files(Session& session, const RunReport& report, const Attachment& attachment,
+                     const std::vector<std::string>* staged, const Voice& voice);
+
 }  // namespace gpl::client

@@ -34,6 +34,8 @@ struct SubmissionRequest {
   std::shared_ptr<artifact::GitListing> listing;  ///< of `begin_listing`, or none
   std::string cache_folder;                       ///< of the stat cache
   std::optional<probe::LocalPython> python;       ///< of job.requirement.python
+  bool python_is_settled = false;  ///< job.requirement has all of it, from a job just before
+  std::string arguments;           ///< a folder with those of a function; "": none
 };
 
 /// One submit: what is taken along is looked up once, the tree is brought to the peer as often as
@@ -73,6 +75,7 @@ class Submission {
   Result<Tree> take_tree(Session* session, const std::string& root,
                          const std::vector<artifact::Entry>& entries,
                          std::vector<artifact::Note>& notes, const Voice& voice) const;
+  Status take_arguments(Session* session, const Voice& voice);
   Status name_parts(Session* session, const Tree& tree, const Voice& voice);
 
   SubmissionRequest request_;

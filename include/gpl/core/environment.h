@@ -99,4 +99,14 @@ const FrameworkVariant* framework_variant(std::string_view normalised_dist);
 /// The framework that a conda package holds ("pytorch" holds torch), nothing when none.
 std::optional<std::string_view> framework_of_conda_package(std::string_view name);
 
+/// A framework as a layer on top: what it adds to a job. Adding one is a row, and a page of the
+/// package gpulayer.
+struct Integration {
+  std::string_view name;
+  std::string_view framework;  ///< required, as a build for the kind of accelerator asked for
+  std::string_view without_gpu = "";    ///< a variable, "K=V", of a job that has none
+  std::string_view on_shared_gpu = "";  ///< one that keeps it from taking all of the memory
+};
+std::span<const Integration> integrations();
+
 }  // namespace gpl

@@ -40,8 +40,13 @@ struct JobSpec {
   bool pass_stdin = false;             ///< else the job reads end of file
   std::vector<std::string> secrets;    ///< names of variables whose values travel outside of this
   std::optional<Duration> time_limit;  ///< of running, not of waiting
+  /// It calls a Python function, and `command` only says which: the calls (gpl-protocol(7),
+  /// FUNCTIONS), or "" where they are in its data set of arguments.
+  std::optional<std::string> calls = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
+
+inline constexpr std::size_t most_inline_calls_bytes = 8192;
 
 /// Whether the spec can be run at all, anywhere: Code::invalid names the field and the value.
 /// Lengths are not judged, since only the worker's kernel knows its limit.
@@ -114,8 +119,8 @@ struct JobDescription {
 
 /// All that it carries, each once: its data sets, which other jobs share, and last its own tree.
 std::vector<ContentId> trees_of(const JobDescription& job);
-/// "": it has no Python that travels.
-ContentId python_tree_of(const JobDescription& job);
+/// Of its first data set of that kind; "": it has none.
+ContentId tree_of(const JobDescription& job, DataSet::Kind kind);
 
 /// "0-99999%64": the tasks, and how many at a time; "%64" and "0-99" name one of the two.
 struct ArrayText {

@@ -45,9 +45,10 @@ using ContentId = std::string;
 /// Files that a person knows by a name, and that are worth having where a job runs.
 struct DataSet {
   enum class Kind : std::uint8_t {
-    folder = 0,  ///< the job's tree
-    data = 1,    ///< a part of that: --data
-    python = 2,  ///< JobPython
+    folder = 0,     ///< the job's tree
+    data = 1,       ///< a part of that: --data
+    python = 2,     ///< JobPython
+    arguments = 3,  ///< of the calls of a function
   };
   Kind kind = Kind::data;
   std::string name;  ///< its path where it came from

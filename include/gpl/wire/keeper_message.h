@@ -45,6 +45,7 @@ struct Start {
   std::vector<Secret> secrets;
   bool followed = false;    ///< as in Follow, from the start
   std::string remark = {};  ///< for its submitter: what its stderr begins with
+  Submitter submitter = {};
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.

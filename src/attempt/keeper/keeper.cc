@@ -141,6 +141,7 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
              [this](const Fence& fence) { input_told_.erase(fence); }}) {
   family_.raise_open_files();
   family_.keep_guards();
+  site_.wants_devices = [this] { interpreters_.free_devices(); };
 }
 
 Keeper::~Keeper() = default;
@@ -205,6 +206,8 @@ void Keeper::leave() {
   for (const std::string& path : beginning_.folders.take_temp_folders())
     (void)TempFolder::remove(path);
   for (const auto& [fence, run] : std::exchange(attempts_, {})) ends_.discard(fence);
+  interpreters_.end_idle();
+  removal_.step();
   loop_.stop();
 }
 
@@ -213,6 +216,7 @@ void Keeper::step() {
   family_.reap();
   guards_end_at_ = family_.end_idle(loop_.now());
   step_links();
+  if (!peer_ || retiring_ || ending_) interpreters_.end_idle();
   for (const EndProcesses& over : held_.end_leases(loop_.now()))
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
   if (copies_.step()) copies_go_on_ = loop_.after({}, [this] { stir(); });
@@ -302,7 +306,8 @@ Moment Keeper::wake_at() const {
   return std::max(wake, now);
 }
 
-Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order) {
+Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order,
+                                                      const Submitter& submitter) {
   if (Status room = beginning_.journal.reserve(attempts_.size() + 1); !room.ok())
     return std::move(room).error();
   Result<AttemptFolder> folder = beginning_.folders.make(order.fence);
@@ -310,7 +315,8 @@ Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order)
   KeptOutput output =
       KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
   return std::make_unique<KeptAttempt>(site_, order, std::move(folder).value(), std::move(output),
-                                       TempFolder::plan());
+                                       TempFolder::plan(),
+                                       interpreters_.runner_for(order, submitter));
 }
 
 void Keeper::give_up_all() {
@@ -440,7 +446,7 @@ void Keeper::start_attempt(const wire::to_keeper::Start& start) {
   const Fence& fence = start.order.fence;
   if (ending_ || find(fence) || ends_.is_inherited(fence) || ends_.output_of(fence)) return;
   held_.add(fence, start.order.description, std::nullopt);
-  Result<std::unique_ptr<KeptAttempt>> run = make_run(start.order);
+  Result<std::unique_ptr<KeptAttempt>> run = make_run(start.order, start.submitter);
   if (!run.ok()) {
     tell(wire::from_keeper::KeeperNote{run.error().message});
     return ends_.has_ended(fence, failure_of(run.error()), false);

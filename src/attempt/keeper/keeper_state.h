@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "attempt/attempt_folders.h"
+#include "attempt/keeper/interpreters.h"
 #include "attempt/keeper/keeper_journal.h"
 #include "attempt/keeper/keeper_link.h"
 #include "attempt/keeper/kept_attempt.h"
@@ -59,7 +60,8 @@ class Keeper {
   bool is_over() const;
   void leave();
 
-  Result<std::unique_ptr<KeptAttempt>> make_run(const AttemptOrder& order);
+  Result<std::unique_ptr<KeptAttempt>> make_run(const AttemptOrder& order,
+                                                const Submitter& submitter);
   void give_up_all();
   void give_up(KeptAttempt& run);
 
@@ -95,6 +97,7 @@ class Keeper {
   GuardFamily family_;
   BackgroundRemoval removal_;
   AttemptSite site_;
+  Interpreters interpreters_{site_, beginning_.folders};
   PrivateCopies::Attempts attempts_;
   PrivateCopies copies_;
   std::optional<Moment> guards_end_at_;  ///< that have nothing to do

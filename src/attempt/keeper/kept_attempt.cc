@@ -20,8 +20,9 @@ constexpr Duration closing_again = milliseconds(50);
 }  // namespace
 
 KeptAttempt::KeptAttempt(AttemptSite& site, AttemptOrder order, AttemptFolder folder,
-                         KeptOutput output, std::string temp_folder)
-    : AttemptRun(site, std::move(order), std::move(folder), std::move(temp_folder)),
+                         KeptOutput output, std::string temp_folder, std::unique_ptr<Runner> runner)
+    : AttemptRun(site, std::move(order), std::move(folder), std::move(temp_folder),
+                 std::move(runner)),
       output_(std::move(output)) {}
 
 void KeptAttempt::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes) {

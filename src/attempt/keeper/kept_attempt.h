@@ -22,7 +22,7 @@ namespace gpl::attempt {
 class KeptAttempt : public AttemptRun {
  public:
   KeptAttempt(AttemptSite& site, AttemptOrder order, AttemptFolder folder, KeptOutput output,
-              std::string temp_folder);
+              std::string temp_folder, std::unique_ptr<Runner> runner);
 
   bool put_input(const wire::to_keeper::Input& input);
   /// Whether somebody is attached, and what all of these have of its output.

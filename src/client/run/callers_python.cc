@@ -101,6 +101,7 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
 
 Status settle_python(Session& session, SubmissionRequest& request) {
   Requirement& asked = request.job.requirement;
+  if (request.python_is_settled) return success();
   if (!asked.environment.empty()) return find_named(session, asked);
   if (!asked.python) return success();
   JobPython& own = *asked.python;

@@ -162,8 +162,9 @@ class Workplace {
 class OwnKeeper {
  public:
   OwnKeeper(posix::Loop& loop, posix::Signals& signals, const probe::Configuration& configuration,
-            PeerOffer here)
+            const std::string& state_folder, PeerOffer here)
       : loop_(loop), signals_(signals), removal_(family_) {
+    options_.state_folder = state_folder;
     options_.forward_env = configuration.forward_env;
     site_.offer = std::move(here);
     site_.owner = " of " + probe::current_user().name + " (pid " + std::to_string(::getpid()) + ")";
@@ -305,7 +306,8 @@ Result<Explanation> explain_here(const Requirement& asked,
 
 Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& targets,
                                const probe::Configuration& configuration,
-                               const std::string& state_folder, const Voice& voice) {
+                               const std::string& state_folder, const Voice& voice,
+                               const std::function<void()>& copied) {
   // These are the job's, also when they come before it has begun.
   const Result<posix::Signals> early = posix::Signals::create({SIGUSR1, SIGUSR2});
   if (!early.ok()) return early.error();
@@ -335,9 +337,10 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   }
   if (place.stopped_by() != 0) return interrupted_report(place.stopped_by());
   if (!ready.ok()) return std::move(ready).error();
+  if (copied) copied();
   RunFolders::Run& run = place.run();
 
-  OwnKeeper keeper(*loop.value(), place.signals(), configuration, std::move(here));
+  OwnKeeper keeper(*loop.value(), place.signals(), configuration, state_folder, std::move(here));
   RunReport report;
   report.job = run.job;
   report.attempt = order.fence.attempt;

@@ -43,45 +43,6 @@ void say_outcome(const RunReport& report, const JobSpec& spec, const Voice& voic
              *report.outcome);
 }
 
-/// Brings what --out names to the caller's folder, tells the peer that it has been, and says what
-/// stayed there. What could not be brought stays with the peer: Results::complete is false then.
-/// `staged`: the paths that the caller's tree had, ordered; nullptr: not known.
-Results settle_files(Session& session, const RunReport& report, const Attachment& attachment,
-                     const std::vector<std::string>* staged, const Voice& voice) {
-  Results results;
-  const JobSpec& spec = attachment.spec;
-  // Without a private copy the results are where they were made.
-  if (spec.staging == StagingMode::none) return results;
-  // It may be much, or the peer waits for who ran it.
-  posix::Timer told = session.loop().after(seconds(5), [&] {
-    voice.say("what " + name_of_job(report.job) +
-              " made is still being collected, or with a peer that does not answer; waiting");
-  });
-  Result<JobFiles> made = JobFiles::ask(session, report.job, true);
-  told.cancel();
-  if (!made.ok()) {
-    voice.complain("cannot tell what the job made: " + made.error().message);
-    results.complete = spec.outputs.empty();
-    return results;
-  }
-  const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-    Result<artifact::Delivered> brought =
-        made.value().bring(wanted, attachment.target_folder, attachment.on_terminal,
-                           sparing_of(report.job, attachment.taken_at));
-    if (const Status forgotten = made.value().forget_brought(); !forgotten.ok())
-      voice.complain("the peer could not be told which files are here: " +
-                     forgotten.error().message);
-    return brought;
-  };
-  results = bring_results(made.value().entries(), spec, bring, voice);
-  if (results.kept.empty()) return results;
-  std::string words = count_kept(results.kept, staged) + " stayed";
-  if (!report.peer.empty()) words += " on " + report.peer;
-  words += " (" + name_some(results.kept) + "): gpl get " + std::to_string(report.job.value);
-  voice.say(words + (spec.outputs.empty() ? ", or --out next time" : ""));
-  return results;
-}
-
 /// "3 of 1000 failed (17, 204, 530): gpl logs 14.17; again: gpl rerun 14.17 14.204 14.530".
 void say_failed_tasks(Session& session, const RunReport& report, const Voice& voice) {
   if (report.interrupted || *report.outcome == Outcome{Exited{0}}) return;
@@ -493,6 +454,42 @@ Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attac
   Status stayed = attendance.stay(follow, job);
   if (!stayed.ok()) return std::move(stayed).error();
   return settle(session, attendance.report(), attachment, nullptr, voice);
+}
+
+Results settle_files(Session& session, const RunReport& report, const Attachment& attachment,
+                     const std::vector<std::string>* staged, const Voice& voice) {
+  Results results;
+  const JobSpec& spec = attachment.spec;
+  // Without a private copy the results are where they were made.
+  if (spec.staging == StagingMode::none) return results;
+  // It may be much, or the peer waits for who ran it.
+  posix::Timer told = session.loop().after(seconds(5), [&] {
+    voice.say("what " + name_of_job(report.job) +
+              " made is still being collected, or with a peer that does not answer; waiting");
+  });
+  Result<JobFiles> made = JobFiles::ask(session, report.job, true);
+  told.cancel();
+  if (!made.ok()) {
+    voice.complain("cannot tell what the job made: " + made.error().message);
+    results.complete = spec.outputs.empty();
+    return results;
+  }
+  const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
+    Result<artifact::Delivered> brought =
+        made.value().bring(wanted, attachment.target_folder, attachment.on_terminal,
+                           sparing_of(report.job, attachment.taken_at));
+    if (const Status forgotten = made.value().forget_brought(); !forgotten.ok())
+      voice.complain("the peer could not be told which files are here: " +
+                     forgotten.error().message);
+    return brought;
+  };
+  results = bring_results(made.value().entries(), spec, bring, voice);
+  if (results.kept.empty()) return results;
+  std::string words = count_kept(results.kept, staged) + " stayed";
+  if (!report.peer.empty()) words += " on " + report.peer;
+  words += " (" + name_some(results.kept) + "): gpl get " + std::to_string(report.job.value);
+  voice.say(words + (spec.outputs.empty() ? ", or --out next time" : ""));
+  return results;
 }
 
 }  // namespace gpl::client

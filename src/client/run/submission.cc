@@ -160,7 +160,7 @@ Status Submission::take_lines() {
 
 Status Submission::take_python() {
   Boxed<JobPython>& python = request_.job.requirement.python;
-  if (!python || !python->travels) return success();
+  if (!python || !python->travels || request_.python_is_settled) return success();
   if (Status made = make_temp_folder(); !made.ok()) return made;
   const bool has_copy =
       request_.job.spec.staging == StagingMode::none || !is_home_or_root(request_.source);
@@ -201,7 +201,10 @@ Status Submission::bring_tree(Session& session, const Voice& voice) {
 
 Status Submission::take_trees(Session* session, const Voice& voice) {
   std::vector<DataSet>& sets = request_.job.requirement.data;
-  sets.clear();
+  std::erase_if(sets, [&](const DataSet& set) {
+    return set.kind != DataSet::Kind::python || !request_.python_is_settled;
+  });
+  if (Status taken = take_arguments(session, voice); !taken.ok()) return taken;
   std::vector<artifact::Note> notes = selection_.notes;
   if (!python_files_.empty()) {
     const PythonEnvironment& own = request_.python->environment;
@@ -237,12 +240,29 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
   Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
       root, entries, &cache, upload ? static_cast<artifact::ChunkSink&>(*upload) : nowhere,
       posix::wall_clock(), {});
-  (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
+  if (root != request_.arguments)
+    (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
   if (!taken.ok()) return std::move(taken).error();
   notes.insert(notes.end(), taken.value().notes.begin(), taken.value().notes.end());
   Result<ContentId> id = commit_to(upload, taken.value().manifest);
   if (!id.ok()) return std::move(id).error();
   return Tree{std::move(id).value(), std::move(taken.value().manifest)};
+}
+
+Status Submission::take_arguments(Session* session, const Voice& voice) {
+  if (request_.arguments.empty()) return success();
+  artifact::SelectionOptions all;
+  all.always = {"."};
+  const Result<artifact::Selection> files = artifact::select(request_.arguments, all);
+  if (!files.ok()) return files.error();
+  std::vector<artifact::Note> notes;
+  const Result<Tree> tree =
+      take_tree(session, request_.arguments, files.value().entries, notes, voice);
+  if (!tree.ok()) return tree.error();
+  request_.job.requirement.data.push_back({DataSet::Kind::arguments,
+                                           request_.job.spec.command.front(), tree.value().id,
+                                           size_of(tree.value().manifest)});
+  return success();
 }
 
 Status Submission::name_parts(Session* session, const Tree& tree, const Voice& voice) {

@@ -118,6 +118,15 @@ constexpr auto variants = std::to_array<FrameworkVariant>({
 constexpr auto device_frameworks = std::to_array<std::string_view>(
     {"torch", "jax", "tensorflow", "mlx", "cupy", "onnxruntime", "tensorrt"});
 
+constexpr auto integration_rows = std::to_array<Integration>({
+    {"pytorch", "torch"},
+    {"jax", "jax", "JAX_PLATFORMS=cpu", "XLA_PYTHON_CLIENT_PREALLOCATE=false"},
+    {"cupy", "cupy"},
+    {"tensorflow", "tensorflow", "", "TF_FORCE_GPU_ALLOW_GROWTH=true"},
+    {"mlx", "mlx"},
+    {"onnxruntime", "onnxruntime"},
+});
+
 struct CondaPackage {
   std::string_view name;
   std::string_view framework;
@@ -174,6 +183,8 @@ std::optional<std::string_view> framework_of_conda_package(std::string_view name
   }
   return std::nullopt;
 }
+
+std::span<const Integration> integrations() { return integration_rows; }
 
 bool computes_on_devices(std::string_view framework) {
   return std::find(device_frameworks.begin(), device_frameworks.end(), framework) !=

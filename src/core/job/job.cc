@@ -209,8 +209,13 @@ Status validate(const JobDescription& job) {
     return invalid_description("time limit: at most " + format_duration(longest_duration));
   Status requirement = validate(job.requirement);
   if (!requirement.ok()) return requirement;
-  if (job.requirement.python && job.requirement.python->travels && python_tree_of(job).empty())
+  if (job.requirement.python && job.requirement.python->travels &&
+      tree_of(job, DataSet::Kind::python).empty())
     return invalid_description("environment: it travels, and has no tree");
+  if (job.spec.calls &&
+      (job.spec.calls->size() > most_inline_calls_bytes || job.spec.pass_stdin || job.has_lines))
+    return invalid_description(
+        "function: its calls are too long, or it has standard input or lines");
   Status shape = std::visit(Shapes{}, job.shape);
   if (!shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);
@@ -269,9 +274,9 @@ std::vector<ContentId> trees_of(const JobDescription& job) {
   return trees;
 }
 
-ContentId python_tree_of(const JobDescription& job) {
+ContentId tree_of(const JobDescription& job, DataSet::Kind kind) {
   for (const DataSet& set : job.requirement.data)
-    if (set.kind == DataSet::Kind::python) return set.tree;
+    if (set.kind == kind) return set.tree;
   return {};
 }
 

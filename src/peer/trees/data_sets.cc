@@ -56,6 +56,7 @@ void DataSets::save() {
 }
 
 void DataSets::used(const DataSet& set) {
+  if (set.kind == DataSet::Kind::arguments && set.size_bytes < artifact::chunk_size_bytes) return;
   wire::HeldData row{set, parts_.identity.name, posix::wall_clock(), false};
   const auto same =
       std::find_if(held_.begin(), held_.end(), [&](const auto& each) { return each.set == set; });

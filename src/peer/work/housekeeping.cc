@@ -24,6 +24,10 @@ Housekeeping::Housekeeping(Parts& parts)
       next_hour_(parts.loop.after(first_hour, [this] { each_hour(); })) {}
 
 void Housekeeping::look() {
+  if (!tidied_.pending()) {
+    tidied_ = parts_.loop.after(seconds(60), [] {});
+    parts_.data->collect(DataSets::Need::tidy);
+  }
   if (!made_room_.pending() && parts_.disk.shortage()) {
     made_room_ = parts_.loop.after(make_room_every, [] {});
     parts_.data->collect(DataSets::Need::room);

@@ -30,6 +30,7 @@ class Housekeeping {
   bool prunes_ = false;  ///< one is proposed
   posix::Timer next_hour_;
   posix::Timer made_room_;
+  posix::Timer tidied_;
 };
 
 }  // namespace gpl::peer

@@ -133,7 +133,7 @@ void JobPythons::bring(JobId id, bool again) {
   const ClusterState* state = parts_.consensus->state();
   const JobRecord* job = state != nullptr ? state->find_job(id) : nullptr;
   if (job == nullptr) return tell(id, Error{Code::busy, "the job is not known now"});
-  const ContentId tree = python_tree_of(*job->description);
+  const ContentId tree = tree_of(*job->description, DataSet::Kind::python);
   Search& search = searches_.at(id);
   search.pin = parts_.trees->bring(
       *job, {tree}, again,

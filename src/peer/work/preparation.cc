@@ -24,7 +24,46 @@ auto Preparation::then(std::map<Fence, Entry>& all, const Fence& attempt, F&& ne
 void Preparation::begin(AttemptOrder order) {
   const Fence attempt = order.fence;
   const auto [entry, is_new] = starting_.try_emplace(attempt, Starting{std::move(order), {}});
-  if (is_new) find_python(attempt, entry->second);
+  if (is_new) find_arguments(attempt, entry->second);
+}
+
+/// Those of a function are a tree of their own, so that calls have the same copy of the code.
+void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
+  if (!starting.order.description.spec.calls || starting.has_arguments)
+    return find_python(attempt, starting);
+  const ClusterState* state = parts_.consensus->state();
+  const JobRecord* job = state != nullptr ? state->find_job(starting.order.job) : nullptr;
+  if (job == nullptr) return put_off(attempt);
+  starting.submitter = job->submitter;
+  const ContentId tree = tree_of(*job->description, DataSet::Kind::arguments);
+  if (tree.empty()) return find_python(attempt, starting);
+  const auto found =
+      then(starting_, attempt, [this, attempt](Starting& asked, const Result<std::string>& folder) {
+        if (!folder.ok()) return fail_to_start(attempt, asked, "arguments", folder.error());
+        asked.order.description.spec.env.push_back({"GPL_INPUT", folder.value()});
+        asked.has_arguments = true;
+        find_python(attempt, asked);
+      });
+  starting.pin = parts_.trees->bring(
+      *job, {tree}, starting.failed_once, [this, tree, found](const Status& brought) {
+        if (!brought.ok()) return found(Result<std::string>(brought.error()));
+        // One after the other: tasks are started in their order.
+        if (!unpacking_) unpacking_.emplace(*parts_.pool);
+        unpacking_->ask(
+            [tree, &unpacked = *parts_.unpacked] {
+              return unpacked.unpack(*artifact::Digest::from_bytes(tree), {"in", {}, {}}, {});
+            },
+            found, Pool::Length::lengthy);
+      });
+}
+
+void Preparation::fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
+                                const Error& why) {
+  if (tries_again(attempt, why, starting.failed_once)) return;
+  starting_.erase(attempt);
+  parts_.assignments->failed(attempt, FailedToStart{0, 125,
+                                                    "cannot have the job's " + what + " on " +
+                                                        parts_.identity.name + ": " + why.message});
 }
 
 void Preparation::find_python(const Fence& attempt, Starting& starting) {
@@ -39,12 +78,7 @@ void Preparation::find_python(const Fence& attempt, Starting& starting) {
                asked.remark = found.value().remark;
                return find_secrets(attempt, asked);
              }
-             if (tries_again(attempt, found.error(), asked.failed_once)) return;
-             starting_.erase(attempt);
-             parts_.assignments->failed(
-                 attempt, FailedToStart{0, 125,
-                                        "cannot have the job's Python on " + parts_.identity.name +
-                                            ": " + found.error().message});
+             fail_to_start(attempt, asked, "Python", found.error());
            }));
 }
 
@@ -81,7 +115,8 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
   Starting starting = std::move(starting_.extract(attempt).mapped());
   const bool followed = parts_.watch->is_attached(starting.order.job);
   parts_.keeper->send(wire::to_keeper::Start{std::move(starting.order), std::move(secrets),
-                                             followed, starting.remark.value_or("")});
+                                             followed, starting.remark.value_or(""),
+                                             starting.submitter});
   parts_.watch->tell(attempt);
 }
 
@@ -98,18 +133,20 @@ void Preparation::bring(const Fence& attempt, Bringing& bringing) {
   if (job == nullptr) return put_off(attempt);
   bringing.tree = job->description->tree;
   std::vector<ContentId> trees = trees_of(*job->description);
-  std::erase(trees, python_tree_of(*job->description));
-  const bool is_array = std::holds_alternative<Array>(job->description->shape);
+  std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
+  const bool is_short =
+      std::holds_alternative<Array>(job->description->shape) || job->description->spec.calls;
   bringing.pin = parts_.trees->bring(
       *job, trees, bringing.failed_once,
-      then(bringing_, attempt, [this, attempt, is_array](Bringing& here, const Status& brought) {
-        brought.ok() ? stage(attempt, here, is_array)
+      then(bringing_, attempt, [this, attempt, is_short](Bringing& here, const Status& brought) {
+        brought.ok() ? stage(attempt, here, is_short)
                      : fail_to_bring(attempt, here, brought.error());
       }));
 }
 
-/// To mount an overlay takes longer than a short task: those of an array hand their copies on.
-void Preparation::stage(const Fence& attempt, const Bringing& bringing, bool is_array) {
+/// To mount an overlay takes longer than a short task: those of an array, and calls of functions,
+/// hand their copies on.
+void Preparation::stage(const Fence& attempt, const Bringing& bringing, bool is_short) {
   using Overlay = Staging::Overlay;
   parts_.staging->prepare(
       attempt, bringing.tree,
@@ -122,7 +159,7 @@ void Preparation::stage(const Fence& attempt, const Bringing& bringing, bool is_
              if (files.value().unpacked) parts_.data->collect(DataSets::Need::tidy);
            }),
       !bringing.can_overlay ? Overlay::never
-      : is_array            ? Overlay::unless_shared
+      : is_short            ? Overlay::unless_shared
                             : Overlay::gladly);
 }
 
@@ -154,7 +191,7 @@ void Preparation::put_off(const Fence& attempt, bool briefly) {
   if (again_.pending()) return;
   again_ = parts_.loop.after(briefly ? milliseconds(200) : prepare_again_after, [this] {
     for (const Fence& each : std::exchange(put_off_, {})) {
-      then(starting_, each, [&](Starting& starting) { find_python(each, starting); })();
+      then(starting_, each, [&](Starting& starting) { find_arguments(each, starting); })();
       then(bringing_, each, [&](Bringing& bringing) { bring(each, bringing); })();
     }
   });
@@ -168,6 +205,7 @@ bool Preparation::stop(const Fence& attempt) {
   }
   const auto stopped = starting_.extract(attempt);
   if (stopped.empty()) return false;
+  parts_.pulls->release(stopped.mapped().pin);
   const JobId job = stopped.mapped().order.job;
   if (std::none_of(starting_.begin(), starting_.end(),
                    [&](const auto& each) { return each.second.order.job == job; }))

@@ -12,6 +12,7 @@
 #include "gpl/core/result.h"
 #include "gpl/posix/loop.h"
 #include "gpl/wire/keeper_message.h"
+#include "peer/pool.h"
 
 namespace gpl::peer {
 
@@ -36,6 +37,9 @@ class Preparation {
     AttemptOrder order;
     std::optional<Moment> secrets_due;       ///< they were not found yet
     std::optional<std::string> remark = {};  ///< nothing: its Python is not found yet
+    bool has_arguments = false;
+    std::uint64_t pin = 0;     ///< that they come under
+    Submitter submitter = {};  ///< of a function
     bool failed_once = false;
   };
   struct Bringing {
@@ -50,11 +54,14 @@ class Preparation {
   template <class Entry, class F>
   static auto then(std::map<Fence, Entry>& all, const Fence& attempt, F&& next);
 
+  void find_arguments(const Fence& attempt, Starting& starting);
+  void fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
+                     const Error& why);
   void find_python(const Fence& attempt, Starting& starting);
   void find_secrets(const Fence& attempt, Starting& starting);
   void start(const Fence& attempt, std::vector<wire::Secret> secrets);
   void bring(const Fence& attempt, Bringing& bringing);
-  void stage(const Fence& attempt, const Bringing& bringing, bool is_array);
+  void stage(const Fence& attempt, const Bringing& bringing, bool is_short);
   /// Not for good where the disk is full: that is not the job's fault, and over by itself.
   bool tries_again(const Fence& attempt, const Error& why, bool& failed_once);
   void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);
@@ -65,6 +72,7 @@ class Preparation {
   std::map<Fence, Starting> starting_;
   std::map<Fence, Bringing> bringing_;
   std::set<Fence> put_off_;
+  std::optional<Strand> unpacking_;
   posix::Timer again_;
 };
 

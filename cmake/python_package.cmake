@@ -1,0 +1,13 @@
+# The files of the Python package as rows of a table, for src/python/package.cc.
+file(GLOB python_files CONFIGURE_DEPENDS src/python/gpulayer/*.py src/python/gpulayer/py.typed)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${python_files})
+set(python_rows "")
+foreach(path IN LISTS python_files)
+  cmake_path(GET path FILENAME name)
+  file(READ "${path}" text)
+  string(APPEND python_rows "{\"${name}\", R\"python(${text})python\"},\n")
+endforeach()
+string(MD5 python_digest "${python_rows}")
+file(CONFIGURE OUTPUT python/package_files.inc CONTENT "@python_rows@" @ONLY)
+target_include_directories(gpl_python PRIVATE "${CMAKE_BINARY_DIR}/python")
+target_compile_definitions(gpl_python PRIVATE GPL_PACKAGE_DIGEST="${python_digest}")

@@ -1,0 +1,251 @@
+// gpl call and gpl map: a Python function from the shell.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <filesystem>
+
+#include "commands.h"
+#include "gpl/client/callers_python.h"
+#include "gpl/client/function_calls.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/signals.h"
+#include "job_request.h"
+#include "json.h"
+
+namespace gpl::cmd {
+namespace {
+
+using client::FunctionCalls;
+
+constexpr const char* call_help_head =
+    R"(Call a Python function where it fits, and print its result as JSON.
+
+  gpl call stats.py:mean values.csv
+  gpl call --integration pytorch --gpu cuda train.py:fit lr=0.1 'layers=[64, 64]'
+  gpl call --result a.npy numpy:eye 3
+
+Usage: gpl call [OPTIONS] FILE.py:FUNC|MODULE:FUNC [ARG | NAME=ARG]...
+
+An ARG is JSON, or else a string. What the function prints goes to stderr. Exit 1: it raised.
+)";
+
+constexpr const char* map_help_head =
+    R"(Call a Python function for each line, many at a time, and print the results in that order.
+
+  gpl map score.py:score < inputs.jsonl > results.jsonl
+  ls *.wav | gpl map --unordered audio.py:length
+
+Usage: gpl map [OPTIONS] FILE.py:FUNC|MODULE:FUNC
+
+A line is JSON, or else a string. One that fails is told on stderr, and gives null; exit 1.
+)";
+
+std::string call_fault(const ParsedOptions& options) {
+  if (options.rest.empty()) return "which function? FILE.py:FUNC, or MODULE:FUNC";
+  const std::string& target = options.rest.front();
+  const std::size_t colon = target.rfind(':');
+  if (colon == 0 || colon == target.npos || colon + 1 == target.size())
+    return in_quotes(target) + " names no function: write FILE.py:FUNC, or MODULE:FUNC";
+  const std::string place = target.substr(0, colon);
+  return place.ends_with(".py") && ::access(place.c_str(), R_OK) != 0
+             ? place + ": " + posix::errno_text(errno)
+             : "";
+}
+
+std::string map_fault(const ParsedOptions& options) {
+  return options.rest.size() > 1
+             ? "the arguments are the lines of standard input, not " + in_quotes(options.rest[1])
+             : call_fault(options);
+}
+
+/// Its file goes along whatever the rules say. Returns the target as the job finds it.
+std::string take_target(ParsedOptions& options, const std::string& here) {
+  const std::string& target = options.rest.front();
+  const std::size_t colon = target.rfind(':');
+  const std::filesystem::path file = target.substr(0, colon);
+  if (file.extension() != ".py" || options.has("no-stage")) return target;
+  const std::string inside = (here / file).lexically_normal().lexically_relative(here);
+  const bool is_outside = inside.starts_with("../");
+  options.values[is_outside ? "data" : "stage"].push_back(inside);
+  return (is_outside ? file.filename().string() : inside) + target.substr(colon);
+}
+
+/// To its end, or to that of who listens. Returns the signal that has cancelled it, or 0.
+Result<int> stay_with(client::Session& session, FunctionCalls& calls, const int& print_failed) {
+  if (Status submitted = calls.submit(session); !submitted.ok()) return submitted.error();
+  for (int by = 0;;) {
+    bool leaves = false;
+    {
+      const auto stop = [&](int number) {
+        leaves = std::exchange(by, number) != 0;
+        calls.cancel();
+      };
+      const Result<posix::Signals> signals =
+          posix::Signals::create(session.loop(), {SIGINT, SIGTERM, SIGHUP}, stop);
+      if (!signals.ok()) return signals.error();
+      const Status waited = session.run_until([&] {
+        if (print_failed != 0 && by == 0) stop(SIGPIPE);
+        return calls.is_due() || leaves;
+      });
+      if (!waited.ok()) return waited.error();
+    }
+    if (by != 0) return by;
+    const Result<bool> is_over = calls.go_on();
+    if (!is_over.ok()) return is_over.error();
+    if (is_over.value()) return 0;
+  }
+}
+
+/// The exit code for what gpl or a signal did to it; 0: each call has had its answer.
+int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
+               FunctionCalls::Told told, const int& print_failed) {
+  ::signal(SIGPIPE, SIG_IGN);
+  const Result<Surroundings> around = look_around();
+  if (!around.ok()) return complain_of(around.error(), exit_failed);
+  const auto& [folders, configuration, here] = around.value();
+  const auto session = client::find_cluster(cluster_choice(call.options), folders, call.voice);
+  if (!session.ok()) return complain_of(session.error(), exit_failed);
+  const Json header = {{"target", take_target(call.options, here)},
+                       {"arguments", form},
+                       {"result", call.options.last("result")},
+                       {"folder", here}};
+  constexpr std::size_t most_listed = 200;
+  call.options.rest.resize(std::min<std::size_t>(call.options.rest.size(), 20));
+  for (std::string& word : call.options.rest) word.resize(std::min(word.size(), most_listed));
+  Result<client::SubmissionRequest> request =
+      function_request(call.options, around.value(), session.value() != nullptr);
+  if (!request.ok()) return complain_of(request.error(), exit_failed);
+  client::choose_python(request.value(), session.value() == nullptr, call.voice);
+  told.of_waiting = [] { return true; };
+  FunctionCalls calls(std::move(request).value(), {to_text(header), "", std::move(arguments)},
+                      std::move(told), call.voice);
+  if (session.value() == nullptr) {
+    const Status ran = calls.run_here(configuration, folders.state);
+    return ran.ok() ? calls.exit_status() : complain_of(ran.error(), exit_failed);
+  }
+  const Result<int> by = stay_with(*session.value(), calls, print_failed);
+  if (!by.ok()) return complain_of(by.error(), exit_failed);
+  return by.value() != 0 ? 128 + by.value() : calls.exit_status();
+}
+
+void to_stderr(std::string_view bytes) { (void)posix::write_all(STDERR_FILENO, bytes); }
+std::string_view traceback_in(std::string_view raised) {
+  return raised.substr(0, raised.find('\0'));
+}
+
+int write_result(const std::string& path, std::string_view bytes) {
+  const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666));
+  if (file.valid() && posix::write_all(file.get(), bytes).ok()) return 0;
+  return complain_of(posix::io_error("cannot write the result to " + path), exit_failed);
+}
+
+int call_function(Call& call) {
+  const std::string file = call.options.last("result");
+  const std::string folder = (std::filesystem::path(".") / file).parent_path();
+  if (!file.empty() && ::access(file.c_str(), W_OK) != 0 && ::access(folder.c_str(), W_OK) != 0)
+    return usage_error("call", "--result " + file + ": " + posix::errno_text(errno));
+  std::string words;
+  for (std::size_t i = 1; i < call.options.rest.size(); ++i)
+    words.append(call.options.rest[i]).push_back('\0');
+  int code = 0;
+  const auto answer = [&](std::size_t, FunctionCalls::Answer kind, std::string_view data) {
+    if (kind == FunctionCalls::Answer::lost) return complain(data);
+    if (kind == FunctionCalls::Answer::raised) to_stderr(traceback_in(data));
+    code = kind == FunctionCalls::Answer::raised ? 1
+           : file.empty()                        ? print(data, exit_failed)
+                                                 : write_result(file, data);
+  };
+  const int ended = make_calls(call, "words", {words}, {answer, to_stderr}, 0);
+  return ended != 0 ? ended : code;
+}
+
+/// Prints the results of a map, and how far it is.
+class MapOutput {
+ public:
+  MapOutput(const Call& call, std::size_t count)
+      : count_(count),
+        ordered_(!call.options.has("unordered")),
+        shows_(call.voice.shows_progress() && ::isatty(STDOUT_FILENO) == 0) {}
+
+  void answer(std::size_t line, FunctionCalls::Answer kind, std::string_view data) {
+    if (kind != FunctionCalls::Answer::value) {
+      say_failure(line, kind, data);
+      data = ordered_ ? "null\n" : "";
+    }
+    early_.emplace(ordered_ ? line : next_, data);
+    for (; early_.contains(next_); early_.erase(next_++))
+      if (print_failed == 0) print_failed = print(early_[next_], exit_failed);
+    if (!shows_ || posix::awake_clock() < show_at_) return;
+    show_at_ = posix::awake_clock() + milliseconds(200);
+    const std::size_t done = next_ + early_.size();
+    line_.show(client::progress_bar(static_cast<double>(done) / static_cast<double>(count_)) + " " +
+               std::to_string(done) + "/" + std::to_string(count_) +
+               (failed > 0 ? "  " + std::to_string(failed) + " failed" : ""));
+  }
+  void printed(std::string_view bytes) {
+    line_.clear();
+    to_stderr(bytes);
+  }
+
+  std::size_t failed = 0;
+  int print_failed = 0;
+
+ private:
+  /// The first with its whole traceback.
+  void say_failure(std::size_t line, FunctionCalls::Answer kind, std::string_view data) {
+    printed(++failed == 1 && kind == FunctionCalls::Answer::raised ? traceback_in(data) : "");
+    const std::string_view text = trimmed(traceback_in(data));
+    complain("line " + std::to_string(line + 1) + ": " +
+             std::string(text.substr(text.rfind('\n') + 1)));
+  }
+
+  std::size_t count_;
+  bool ordered_;
+  bool shows_;
+  std::size_t next_ = 0;
+  std::map<std::size_t, std::string> early_;
+  Instant show_at_ = posix::awake_clock() + seconds(1);
+  client::ProgressLine line_;
+};
+
+int map_function(Call& call) {
+  constexpr std::size_t most_bytes = std::size_t{1} << 30U;
+  const std::optional<std::string> input = posix::read_bytes(STDIN_FILENO, most_bytes);
+  if (!input) return complain_of(posix::io_error("cannot read standard input"), exit_failed);
+  if (input->size() == most_bytes)
+    return usage_error("map", "its input is 1 GiB or more: split it");
+  if (input->empty()) return 0;
+  const std::vector<std::string_view> lines = split(
+      std::string_view(*input).substr(0, input->size() - (input->ends_with('\n') ? 1 : 0)), '\n');
+  MapOutput output(call, lines.size());
+  const int ended = make_calls(call, "line", {lines.begin(), lines.end()},
+                               {[&](auto... told) { output.answer(told...); },
+                                [&](std::string_view bytes) { output.printed(bytes); }},
+                               output.print_failed);
+  if (output.print_failed != 0) return output.print_failed;
+  const bool was_stopped = ended == exit_failed || ended == 128 + SIGINT || ended == 128 + SIGTERM;
+  return output.failed > 0 && !was_stopped ? 1 : ended;
+}
+
+}  // namespace
+
+const Command call_command = {.name = "call",
+                              .summary = "call a Python function, and print its result",
+                              .run = call_function,
+                              .options = call_options,
+                              .help = call_help_head,
+                              .takes = Takes::function,
+                              .place = OptionPlace::before_words,
+                              .fault = call_fault};
+
+const Command map_command = {.name = "map",
+                             .summary = "the same for each line of standard input",
+                             .run = map_function,
+                             .options = map_options,
+                             .help = map_help_head,
+                             .takes = Takes::function,
+                             .fault = map_fault};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,100 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/client/submission.h"
+#include "gpl/probe/configuration.h"
+
+namespace gpl::client {
+
+/// Calls of one Python function, as the runner takes them (gpl-protocol(7), FUNCTIONS).
+struct CallList {
+  std::string header;  ///< a JSON object, to which "count" and "batch" are added
+  std::string function;
+  std::vector<std::string> arguments;  ///< of each call; at least one
+  std::string files = {};  ///< a folder with those that are large, which may be written to
+  std::size_t batch = 0;   ///< calls a task; 0: as is best
+};
+
+/// Makes a job of calls, an array where they are several, and tells what became of each, once.
+/// Calls that a task did not come to, since another had ended its interpreter, are a further job.
+class FunctionCalls {
+ public:
+  enum class Answer { value = 0, raised = 1, lost = 2 };
+  struct Told {
+    /// `data`: the runner's; of one that is lost, why.
+    std::function<void(std::size_t call, Answer, std::string_view data)> answer;
+    std::function<void(std::string_view)> printed;
+    std::function<void(JobId)> taken =
+        {};                     ///< the log has it; without a cluster 0, once its files are copied
+    bool of_kept_files = true;  ///< it is said when files stay on the worker
+    std::function<bool()> of_waiting = {};  ///< whether it is said what the job waits for
+  };
+  /// The voice outlives it.
+  FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);
+
+  /// Without a cluster: all of it, one call after the other.
+  Status run_here(const probe::Configuration& configuration, const std::string& state_folder);
+
+  /// Returns once its files are with the peer; answers are told from the loop. The session outlives
+  /// it.
+  Status submit(Session& session);
+  /// Its job has ended: `go_on` is due, from outside of the loop.
+  bool is_due() const { return ended_ || refused_; }
+  /// Whether all calls have been told of. After an error the rest are not.
+  Result<bool> go_on();
+  void cancel();
+
+  /// As it was submitted.
+  const Requirement& requirement() const { return first_.job.requirement; }
+  /// That of gpl run for the last job that was lost or whose files did not come back; else 0.
+  int exit_status() const { return exit_status_; }
+
+ private:
+  struct Stream {
+    std::uint64_t offset = 0;
+    std::string rest;  ///< of stdout: no whole answer yet
+  };
+  using StreamName = std::tuple<TaskId, AttemptId, wire::OutputStream>;
+
+  Result<SubmissionRequest> plan(bool as_one_task);
+  void heard(wire::Answer&& answer);
+  wire::Question anew() const;
+  void say_what_it_waits_for();
+  void take_output(wire::Output output);
+  void take_answers(std::string& bytes);
+  void lose_task(std::size_t task, const Outcome& outcome);
+  void tell_held();
+  Result<wire::JobEnded> outcome_of(TaskId task);
+
+  SubmissionRequest request_;
+  CallList calls_;
+  Told told_;
+  const Voice& voice_;
+  Instant taken_at_;
+  std::optional<attempt::TempFolder> temp_;
+  std::vector<bool> answered_;     ///< by call
+  std::vector<std::size_t> open_;  ///< the calls of the present job
+  std::size_t batch_ = 1;
+  std::map<std::size_t, std::pair<Answer, std::string>> held_;  ///< until the job's end
+  int exit_status_ = 0;
+
+  Session* session_ = nullptr;
+  wire::SubmitJob first_;
+  std::optional<JobId> job_;
+  std::string peer_;
+  std::map<StreamName, Stream> streams_;
+  std::optional<Outcome> ended_;
+  std::optional<Error> refused_;
+  bool cancelled_ = false;
+  Asked question_;
+  Asked cancelling_;
+  Asked looking_;
+  posix::Timer look_;
+};
+
+}  // namespace gpl::client

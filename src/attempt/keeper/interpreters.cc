@@ -1,0 +1,247 @@
+#include "attempt/keeper/interpreters.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstring>
+
+#include "attempt/guard.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/wire/codec.h"
+
+namespace gpl::attempt {
+namespace {
+
+constexpr Duration warm_for = seconds(300);
+// Others than this keeper cannot say that they wait for them.
+constexpr Duration warm_with_devices_for = seconds(60);
+
+/// Of a variable, "NAME=VALUE" or its name: it is another in each task.
+bool is_of_task(std::string_view variable) {
+  const std::string_view name = variable.substr(0, variable.find('='));
+  return name == "GPL_CALLS" || name == "GPL_INPUT" || name == "GPL_JOB_ID" ||
+         name == "GPL_TASK_ID" || name == "GPL_ATTEMPT" || name.starts_with("SLURM_ARRAY_");
+}
+
+/// Equal for the calls that one interpreter may serve.
+std::string interpreter_key(const AttemptOrder& order, const Submitter& submitter) {
+  AttemptOrder same;
+  same.allocation = order.allocation;
+  same.description.tree = order.description.tree;
+  same.description.requirement.cpus = order.description.requirement.cpus;
+  same.description.requirement.python = order.description.requirement.python;
+  for (const EnvironmentVariable& variable : order.description.spec.env)
+    if (!is_of_task(variable.name)) same.description.spec.env.push_back(variable);
+  return wire::encode(same) +
+         joined({submitter.client, hex(submitter.peer.value), hex(submitter.uid)}, " ");
+}
+
+/// The task's variables; its stdout, its stderr and the lock of its folder.
+bool send_task(int socket, const Launch& launch) {
+  std::vector<std::string> variables;
+  std::copy_if(launch.command.environment.begin(), launch.command.environment.end(),
+               std::back_inserter(variables), is_of_task);
+  return send_packet(socket, joined(variables, std::string_view("\0", 1)),
+                     {launch.stdio.out, launch.stdio.err, launch.locks.front()});
+}
+
+bool swap_folders(const std::string& one, const std::string& other) {
+  return ::renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE) == 0;
+}
+
+}  // namespace
+
+/// Its guard ends it when this goes.
+struct Interpreters::Interpreter {
+  Interpreter(AttemptSite& on, int in, AttemptFolder own)
+      : site(on), parent(in), folder(std::move(own)), guard(on.family) {}
+  ~Interpreter() {
+    if (!temp_folder.empty()) site.removal.remove_temp_folder(temp_folder);
+    site.removal.remove_tree(parent, folder.path());
+  }
+
+  /// With what the first call was to run with.
+  Status start(Launch launch) {
+    temp_folder = folder.take_temp_folder();
+    const bool has_temp_folder = !temp_folder.empty();
+    if (!has_temp_folder) temp_folder = TempFolder::plan();
+    // By which the next keeper finds it.
+    if (Status noted = folder.write_order({}, {temp_folder, std::nullopt}); !noted.ok())
+      return noted;
+    if (!has_temp_folder) {
+      Result<TempFolder> made = TempFolder::make_at(temp_folder);
+      if (!made.ok()) return made.error();
+      temp_folder = made.value().release();
+    }
+    int ends[2];
+    if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
+      return posix::io_error("cannot make a socket for an interpreter");
+    socket.reset(ends[0]);
+    const posix::Fd its(ends[1]);
+    launch.command.argv.emplace_back("--warm");
+    launch.command.working_folder = folder.work_path();
+    std::erase_if(launch.command.environment, is_of_task);
+    for (std::string& variable : launch.command.environment) {
+      if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
+      if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + folder.work_path();
+    }
+    launch.stdio = {its.get(), launch.stdio.err, launch.stdio.err};
+    launch.locks.erase(launch.locks.begin());
+    has_devices = !launch.locks.empty();
+    launch.mark.clear();
+    launch.mark_to = -1;
+    return guard.start(launch);
+  }
+
+  AttemptSite& site;
+  int parent;            ///< of its folder
+  AttemptFolder folder;  ///< a spare one
+  GuardRunner guard;
+  std::string key;
+  std::string temp_folder;
+  posix::Fd socket;
+  bool has_devices = false;
+  posix::Timer end;
+};
+
+/// A task that the interpreter has answered has ended. Whatever else happens, ends the interpreter,
+/// and is told by its guard.
+class Interpreters::CallRunner : public Runner {
+ public:
+  CallRunner(Interpreters& all, std::string key) : all_(all), key_(std::move(key)) {}
+
+  bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
+
+  Status start(const Launch& launch) override {
+    const bool is_new = !interpreter_;
+    if (is_new) {
+      std::optional<AttemptFolder> folder = all_.folders_.take_spare();
+      if (!folder) return Error{Code::io, "cannot make a folder for an interpreter"};
+      interpreter_ =
+          std::make_unique<Interpreter>(all_.site_, all_.folders_.descriptor(), std::move(*folder));
+      interpreter_->key = key_;
+    }
+    if (Status marked = posix::write_all(launch.mark_to, launch.mark); !marked.ok()) return marked;
+    work_ = launch.command.working_folder;
+    if (!swap_work()) return posix::io_error("cannot give " + work_ + " to an interpreter");
+    if (Status started = is_new ? interpreter_->start(launch) : success(); !started.ok()) {
+      swap_work();
+      return started;
+    }
+    if (!send_task(interpreter_->socket.get(), launch)) end(0);
+    return success();
+  }
+
+  void signal(int number) override {
+    if (interpreter_) interpreter_->guard.signal(number);
+  }
+  void end(std::int64_t grace_ms) override {
+    if (interpreter_) interpreter_->guard.end(grace_ms);
+    ends_ = true;
+  }
+  int descriptor() const override {
+    return interpreter_ && !ends_ ? interpreter_->socket.get() : -1;
+  }
+  int wait_ms() const override { return interpreter_ && ends_ ? 2 : -1; }
+
+  std::vector<RunnerEvent> take_events() override {
+    std::vector<RunnerEvent> events;
+    while (interpreter_ && !ends_) {
+      char packet[32];
+      const ssize_t got = ::recv(interpreter_->socket.get(), packet, sizeof packet, MSG_DONTWAIT);
+      if (got < 0 && errno == EAGAIN) return events;
+      TextCursor said({packet, static_cast<std::size_t>(std::max<ssize_t>(got, 0))});
+      if (said.take("began ")) {
+        events.emplace_back(Started{number_in<pid_t>(said.rest()).value_or(1)});
+      } else if (said.take("ended ")) {
+        events.emplace_back(FirstProcessEnded{W_EXITCODE(said.rest() == "0" ? 0 : 1, 0)});
+        events.emplace_back(AllGone{});
+        if (swap_work()) all_.keep(std::move(interpreter_));
+        return events;
+      } else {
+        ends_ = true;
+      }
+    }
+    for (const RunnerEvent& event :
+         interpreter_ ? interpreter_->guard.take_events() : std::vector<RunnerEvent>()) {
+      if (std::holds_alternative<Started>(event)) continue;
+      events.push_back(event);
+      if (!std::holds_alternative<FirstProcessEnded>(event)) swap_work();
+    }
+    return events;
+  }
+
+ private:
+  bool swap_work() const { return swap_folders(work_, interpreter_->folder.work_path()); }
+
+  Interpreters& all_;
+  std::string key_;
+  std::unique_ptr<Interpreter> interpreter_;
+  std::string work_;   ///< the attempt's
+  bool ends_ = false;  ///< the interpreter
+};
+
+Interpreters::Interpreters(AttemptSite& site, AttemptFolders& folders)
+    : site_(site), folders_(folders) {}
+Interpreters::~Interpreters() = default;
+
+std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
+                                                 const Submitter& submitter) {
+  const JobSpec& spec = order.description.spec;
+  const bool stays =
+      spec.calls && spec.secrets.empty() && spec.staging == StagingMode::copy && can_swap();
+  const std::string key = stays ? interpreter_key(order, submitter) : "";
+  // What they hold of memory is nowhere accounted for.
+  if (order.allocation.memory_bytes > 0)
+    std::erase_if(idle_, [&](const auto& each) { return each->key != key; });
+  return stays ? std::make_unique<CallRunner>(*this, key) : nullptr;
+}
+
+/// NFS cannot.
+bool Interpreters::can_swap() {
+  if (can_swap_) return true;
+  std::optional<AttemptFolder> one = folders_.take_spare();
+  std::optional<AttemptFolder> other = folders_.take_spare();
+  can_swap_ = one && other && swap_folders(one->work_path(), other->work_path());
+  for (auto* spare : {&one, &other})
+    if (*spare) folders_.put_spare(std::move(**spare));
+  return can_swap_;
+}
+
+std::unique_ptr<Interpreters::Interpreter> Interpreters::take_idle(const std::string& key) {
+  std::erase_if(idle_, [](const auto& each) {
+    pollfd has_ended{each->socket.get(), POLLIN, 0};
+    return ::poll(&has_ended, 1, 0) > 0;
+  });
+  const auto found = std::find_if(idle_.rbegin(), idle_.rend(),
+                                  [&](const auto& each) { return each->key == key; });
+  if (found == idle_.rend()) return nullptr;
+  std::unique_ptr<Interpreter> taken = std::move(*found);
+  idle_.erase(std::next(found).base());
+  taken->end.cancel();
+  return taken;
+}
+
+void Interpreters::keep(std::unique_ptr<Interpreter> interpreter) {
+  interpreter->end = site_.loop.after(
+      interpreter->has_devices ? warm_with_devices_for : warm_for, [this, old = interpreter.get()] {
+        site_.stir();
+        std::erase_if(idle_, [old](const auto& each) { return each.get() == old; });
+      });
+  if (std::ssize(idle_) > std::max(site_.offer.host.cpus, 1)) idle_.erase(idle_.begin());
+  idle_.push_back(std::move(interpreter));
+}
+
+void Interpreters::free_devices() {
+  std::erase_if(idle_, [](const auto& each) { return each->has_devices; });
+}
+
+void Interpreters::end_idle() { idle_.clear(); }
+
+}  // namespace gpl::attempt

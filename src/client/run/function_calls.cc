@@ -1,0 +1,284 @@
+#include "gpl/client/function_calls.h"
+
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstring>
+
+#include "gpl/attempt/task_lines.h"
+#include "gpl/client/embedded_run.h"
+#include "gpl/client/peer_run.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::client {
+namespace {
+
+/// A task costs some milliseconds, and a call some microseconds.
+constexpr std::size_t usual_most_tasks = 128;
+
+std::string loss_words(const Outcome& outcome) {
+  return std::visit(
+      Overloaded{[](const Exited& exited) {
+                   return "its interpreter exited with " + std::to_string(exited.code) +
+                          " and no answer";
+                 },
+                 [](const Signalled& by) -> std::string {
+                   if (by.signal == SIGKILL)
+                     return "its interpreter was killed (SIGKILL), as the kernel does when it is "
+                            "out of memory: say how much memory it needs";
+                   return "its interpreter was ended by signal " + std::to_string(by.signal) +
+                          " (" + ::strsignal(by.signal) + ")";
+                 },
+                 [](const TimedOut&) -> std::string { return "its time limit was reached"; },
+                 [](const Cancelled&) -> std::string { return "it was cancelled"; },
+                 [](const FailedToStart& failed) { return failed.message; },
+                 [](const Lost& lost) { return "it is lost: " + lost.why; }},
+      outcome);
+}
+
+}  // namespace
+
+FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told told,
+                             const Voice& voice)
+    : request_(std::move(request)),
+      calls_(std::move(calls)),
+      told_(std::move(told)),
+      voice_(voice),
+      taken_at_(posix::wall_clock()),
+      answered_(calls_.arguments.size()) {}
+
+/// The job of all that have no answer yet. A time limit and retries are a task's: so each call is
+/// one then.
+Result<SubmissionRequest> FunctionCalls::plan(bool as_one_task) {
+  SubmissionRequest request = request_;
+  JobDescription& job = request.job;
+  const bool each_alone = job.spec.time_limit || job.retries > 0;
+  open_.clear();
+  for (std::size_t call = 0; call < answered_.size(); ++call)
+    if (!answered_[call] && !(as_one_task && each_alone && !open_.empty())) open_.push_back(call);
+  batch_ = as_one_task        ? open_.size()
+           : each_alone       ? 1
+           : calls_.batch > 0 ? calls_.batch
+                              : (open_.size() - 1) / usual_most_tasks + 1;
+  if (open_.size() > batch_)
+    job.shape = Array{{TaskId{0}, TaskId{(open_.size() - 1) / batch_}}, std::nullopt};
+  const std::string header = "{\"count\":" + std::to_string(open_.size()) +
+                             ",\"batch\":" + std::to_string(batch_) + "," + calls_.header.substr(1);
+  std::vector<std::string_view> records = {header, calls_.function};
+  for (const std::size_t call : open_) records.push_back(calls_.arguments[call]);
+  job.spec.calls = attempt::encode_lines(records);
+  if (job.spec.calls->size() > most_inline_calls_bytes) {
+    if (calls_.files.empty()) {
+      Result<attempt::TempFolder> made = attempt::TempFolder::make_at(attempt::TempFolder::plan());
+      if (!made.ok()) return made.error();
+      calls_.files = temp_.emplace(std::move(made).value()).path();
+    }
+    const Result<posix::Fd> folder = posix::open_folder(calls_.files);
+    if (!folder.ok()) return folder.error();
+    if (Status put = posix::replace_file_at(folder.value().get(), "calls",
+                                            std::exchange(*job.spec.calls, {}));
+        !put.ok())
+      return put.error();
+  }
+  request.arguments = calls_.files;
+  return request;
+}
+
+Status FunctionCalls::run_here(const probe::Configuration& configuration,
+                               const std::string& state_folder) {
+  while (std::find(answered_.begin(), answered_.end(), false) != answered_.end()) {
+    Result<SubmissionRequest> request = plan(true);
+    if (!request.ok()) return request.error();
+    request.value().job.spec.env.push_back({"GPL_INPUT", calls_.files});
+    const posix::Fd answers(::memfd_create("gpl-answers", MFD_CLOEXEC));
+    if (!answers.valid()) return posix::io_error("cannot make a file for the answers");
+    const Result<RunReport> report =
+        run_embedded(std::move(request).value(), {.out = answers.get()}, configuration,
+                     state_folder, voice_, [this] {
+                       if (told_.taken) told_.taken(JobId{});
+                     });
+    if (!report.ok()) return report.error();
+    ::lseek(answers.get(), 0, SEEK_SET);
+    std::string bytes = posix::read_bytes(answers.get(), SIZE_MAX).value_or("");
+    take_answers(bytes);
+    if (!report.value().results.complete) exit_status_ = 125;
+    lose_task(0, *report.value().outcome);
+    tell_held();
+    if (exit_status_ == 128 + SIGINT || exit_status_ == 128 + SIGTERM) break;
+  }
+  return success();
+}
+
+Status FunctionCalls::submit(Session& session) {
+  session_ = &session;
+  Result<SubmissionRequest> request = plan(false);
+  if (!request.ok()) return request.error();
+  Result<Submission> submission = Submission::begin(session, std::move(request).value(), voice_);
+  if (!submission.ok()) return submission.error();
+  if (Status brought = submission.value().bring_tree(session, voice_); !brought.ok())
+    return brought;
+  job_.reset();
+  ended_.reset();
+  streams_.clear();
+  first_ = submission.value().question(true);
+  question_ = session.ask(
+      first_, [this](wire::Answer&& answer) { heard(std::move(answer)); },
+      [this] { return anew(); });
+  look_ = session.loop().after(seconds(voice_.shows_progress() ? 2 : 10),
+                               [this] { say_what_it_waits_for(); });
+  return success();
+}
+
+/// Of the many calls that a program may have queued, the first speaks.
+void FunctionCalls::say_what_it_waits_for() {
+  if (!job_) return voice_.say("the cluster has not taken the call yet: waiting (gpl status)");
+  if (!streams_.empty() || !told_.of_waiting || !told_.of_waiting()) return;
+  looking_ =
+      session_->ask(wire::AskExplanation{job_, {}}, [this, job = *job_](wire::Answer&& answer) {
+        const auto* said = std::get_if<wire::Explained>(&answer);
+        if (said != nullptr && said->explanation.verdict != Verdict::fits &&
+            !said->explanation.headline.ends_with("under way"))
+          voice_.say(name_of_job(job) + ": " + said->explanation.headline);
+      });
+}
+
+wire::Question FunctionCalls::anew() const {
+  if (!job_) return first_;
+  wire::Follow follow{*job_, std::nullopt, {}, true, true};
+  for (const auto& [name, stream] : streams_)
+    follow.from.push_back({std::get<0>(name), std::get<1>(name), std::get<2>(name), stream.offset});
+  return follow;
+}
+
+void FunctionCalls::heard(wire::Answer&& answer) {
+  if (const auto* submitted = std::get_if<wire::Submitted>(&answer)) {
+    job_ = submitted->job;
+    if (told_.taken) told_.taken(*job_);
+    if (cancelled_) cancel();
+  } else if (auto* output = std::get_if<wire::Output>(&answer)) {
+    take_output(std::move(*output));
+  } else if (const auto* task = std::get_if<wire::TaskEnded>(&answer)) {
+    peer_ = task->peer;
+  } else if (const auto* ended = std::get_if<wire::JobEnded>(&answer)) {
+    ended_ = ended->outcome;
+  } else if (const auto* refused = std::get_if<wire::Refused>(&answer)) {
+    refused_ = refusal(*refused);
+  }
+}
+
+void FunctionCalls::take_output(wire::Output output) {
+  session_->say(question_.number(), wire::Taken{question_.number(), output.data.size()});
+  Stream& stream = streams_[{output.at.task, output.at.attempt, output.at.stream}];
+  const bool has_gap = output.at.offset > stream.offset;
+  if (!has_gap) output.data.erase(0, stream.offset - output.at.offset);
+  stream.offset = std::max(stream.offset, output.at.offset) + output.data.size();
+  if (output.at.stream == wire::OutputStream::err) return told_.printed(output.data);
+  if (has_gap)
+    refused_ =
+        Error{Code::io, "a part of the answers was not kept on the worker: its disk was full"};
+  if (!refused_) take_answers(stream.rest += output.data);
+}
+
+/// Each is a line "NUMBER KIND SIZE" and so many bytes. Other lines were printed while Python
+/// began.
+void FunctionCalls::take_answers(std::string& bytes) {
+  std::string_view rest = bytes;
+  for (std::size_t end = rest.find('\n'); end != rest.npos; end = rest.find('\n')) {
+    const std::vector<std::string_view> words = split(rest.substr(0, end), ' ');
+    const auto number = words.size() == 3 ? number_in<std::size_t>(words[0]) : std::nullopt;
+    const std::size_t size = number ? number_in<std::size_t>(words[2]).value_or(0) : 0;
+    if (size > rest.size() - end - 1) break;
+    const std::string_view data = rest.substr(end + 1, size);
+    rest.remove_prefix(end + 1 + size);
+    if (!number || *number >= open_.size()) continue;
+    const std::size_t call = open_[*number];
+    if (answered_[call] && held_.erase(call) == 0) continue;
+    answered_[call] = true;
+    const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
+    // Its files come first, and another try may do better.
+    if (!request_.job.spec.outputs.empty() || (kind == Answer::raised && request_.job.retries > 0))
+      held_[call] = {kind, std::string(data)};
+    else
+      told_.answer(call, kind, data);
+  }
+  bytes.erase(0, bytes.size() - rest.size());
+  if (bytes.empty()) bytes.shrink_to_fit();
+}
+
+/// An interpreter that has ended by itself did so in the first call that has no answer.
+void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
+  const bool by_itself =
+      std::holds_alternative<Exited>(outcome) || std::holds_alternative<Signalled>(outcome);
+  const std::string whose =
+      job_ ? name_of_job(*job_) + (peer_.empty() ? "" : " on " + peer_) + ": " : "";
+  for (std::size_t i = task * batch_; i < std::min((task + 1) * batch_, open_.size()); ++i) {
+    if (answered_[open_[i]]) continue;
+    answered_[open_[i]] = true;
+    held_[open_[i]] = {Answer::lost, whose + loss_words(outcome)};
+    exit_status_ = std::max(gpl::exit_status(outcome), 1);
+    if (by_itself) return;
+  }
+}
+
+void FunctionCalls::tell_held() {
+  for (const auto& [call, answer] : std::exchange(held_, {}))
+    told_.answer(call, answer.first, answer.second);
+}
+
+Result<bool> FunctionCalls::go_on() {
+  look_.cancel();
+  if (refused_) {
+    tell_held();
+    return *refused_;
+  }
+  for (std::size_t task = 0; task * batch_ < open_.size(); ++task) {
+    if (answered_[open_[std::min((task + 1) * batch_, open_.size()) - 1]]) continue;
+    Result<wire::JobEnded> end = wire::JobEnded{*job_, {}, cancelled_ ? Cancelled{} : *ended_};
+    if (open_.size() > batch_ && !cancelled_) end = outcome_of(TaskId{task});
+    if (!end.ok()) return end.error();
+    lose_task(task, end.value().outcome);
+  }
+  if (!cancelled_ && (told_.of_kept_files || !request_.job.spec.outputs.empty())) {
+    RunReport report;
+    report.job = *job_;
+    report.peer = peer_;
+    Attachment attachment;
+    attachment.spec = request_.job.spec;
+    attachment.target_folder = request_.source;
+    attachment.taken_at = taken_at_;
+    if (!settle_files(*session_, report, attachment, nullptr,
+                      told_.of_kept_files ? voice_ : Voice(true))
+             .complete)
+      exit_status_ = 125;
+  }
+  tell_held();
+  if (std::find(answered_.begin(), answered_.end(), false) == answered_.end()) return true;
+  if (Status again = submit(*session_); !again.ok()) return again.error();
+  return false;
+}
+
+Result<wire::JobEnded> FunctionCalls::outcome_of(TaskId task) {
+  Result<wire::JobEnded> end =
+      Error{Code::not_found, name_of_job(*job_) + " is not known any more"};
+  bool is_told = false;
+  const Asked asked =
+      session_->ask(wire::WaitFor{{*job_}, TaskRange{task, task}}, [&](wire::Answer&& answer) {
+        if (const auto* ended = std::get_if<wire::JobEnded>(&answer)) end = *ended;
+        is_told = true;
+      });
+  if (Status waited = session_->run_until([&] { return is_told; }); !waited.ok())
+    return waited.error();
+  return end;
+}
+
+void FunctionCalls::cancel() {
+  cancelled_ = true;
+  if (job_ && !ended_)
+    cancelling_ = session_->ask(wire::CancelJob{*job_, std::nullopt}, [](wire::Answer&&) {});
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,110 @@
+"""The commands of gpl, from Python."""
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from typing import Any, Mapping, Sequence
+
+from ._errors import Error
+
+_OPTIONS = {"timeout": "time-limit", "frameworks": "framework", "labels": "label", "secrets": "secret"}
+
+
+def program() -> str:
+    """$GPL_PROGRAM; the binary that wrote this package; that of its wheel; the one on PATH."""
+    for path in (os.environ.get("GPL_PROGRAM"), os.path.join(os.path.dirname(__file__), "gpl"),
+                 os.path.join(sys.prefix, "bin", "gpl"), shutil.which("gpl")):
+        if path and os.access(path, os.X_OK):
+            return path
+    raise Error("the program gpl is not found: put it on PATH, or name it in GPL_PROGRAM")
+
+
+def _own_python() -> str:
+    """This interpreter's environment; "" where it is the machine's."""
+    return sys.prefix if sys.prefix not in ("/usr", "/usr/local") else ""
+
+
+def variables() -> dict[str, str]:
+    """For gpl. A job's Python is this one, whatever the shell had activated."""
+    found = dict(os.environ, VIRTUAL_ENV=_own_python())
+    # In a job: the folders of its worker.
+    found.update({name[4:]: value for name, value in os.environ.items() if name.startswith("GPL_XDG_")})
+    return found
+
+
+def words_of(options: Mapping[str, Any]) -> list[str]:
+    """The options of gpl run, which judges them."""
+    words = [] if _own_python() else ["--environment=none"]
+    for key, value in options.items():
+        name = "--" + _OPTIONS.get(key, key.replace("_", "-"))
+        if value is None or isinstance(value, bool):
+            words += [name] if value else []
+            continue
+        if key in ("timeout", "time_limit") and not isinstance(value, str):
+            value = f"{-int(-value // 1)}s"
+        if isinstance(value, Mapping):
+            value = [f"{k}{v or ''}" if key == "frameworks" else f"{k}={v}" for k, v in value.items()]
+        for each in value if isinstance(value, (list, tuple, set)) else [value]:
+            words += [name, str(each)]
+    return words
+
+
+def _gpl(*words: Any) -> str:
+    done = subprocess.run([program(), *map(str, words)], env=variables(), stdin=subprocess.DEVNULL, capture_output=True,
+                          text=True, errors="replace")
+    if done.returncode:
+        raise Error(done.stderr.strip())
+    return done.stdout
+
+
+def run(command: Sequence[Any], *, input: Any = None, capture_output: bool = False, text: bool = False,
+        check: bool = False, **options: Any) -> subprocess.CompletedProcess[Any]:
+    """As subprocess.run, through gpl run."""
+    if isinstance(command, (str, bytes)):
+        raise TypeError("a command is a list of words: ['sh', '-c', ...] has a shell")
+    words = words_of({"stdin": input is not None, **options})
+    return subprocess.run([program(), "run", *words, "--", *map(str, command)], env=variables(), input=input,
+                          capture_output=capture_output, text=text, check=check)
+
+
+class Job:
+    """A job of the cluster."""
+
+    def __init__(self, id: int) -> None:
+        self.id = id
+
+    def __repr__(self) -> str:
+        return f"gpulayer.job({self.id})"
+
+    def status(self) -> dict[str, Any]:
+        """As gpl status --json has it."""
+        return json.loads(_gpl("status", "--json", self.id))["jobs"][0]
+
+    def wait(self, timeout: float | None = None) -> int:
+        """Its exit code."""
+        return subprocess.run([program(), "wait", str(self.id)], env=variables(), timeout=timeout).returncode
+
+    def logs(self, stream: str = "stdout") -> str:
+        """What a function prints is in "stderr"."""
+        words = [program(), "logs", "--" + stream, str(self.id)]
+        return subprocess.check_output(words, env=variables(), stderr=subprocess.STDOUT, text=True, errors="replace")
+
+    def cancel(self) -> None:
+        _gpl("cancel", self.id)
+
+    def get(self, *patterns: str, into: str = ".") -> None:
+        """Brings back files that it made."""
+        _gpl("get", "--into", into, self.id, *patterns)
+
+
+def job(id: int | str) -> Job:
+    """By its number, or "last"."""
+    return Job(json.loads(_gpl("status", "--json", id))["jobs"][0]["job"])
+
+
+def devices() -> dict[str, Any]:
+    """What this machine has, as gpl devices --json says it."""
+    return json.loads(_gpl("devices", "--json"))

@@ -1,0 +1,174 @@
+"""Values between interpreters that may be of different versions: by reference, else by source, else by cloudpickle."""
+import importlib
+import io
+import os
+import pickle
+import sys
+import types
+
+from . import _source
+from ._errors import SerializationError
+
+PROTOCOL = 4  # the newest that all versions read alike
+MOST_CAPTURED_BYTES = 64 << 20
+
+
+def main_script():
+    """The file of __main__; None in a notebook."""
+    path = getattr(sys.modules["__main__"], "__file__", None)
+    return path if path and os.path.isfile(path) else None
+
+
+def has_name(thing, main_counts):
+    """Whether the other side finds it by its module and name."""
+    found = sys.modules.get(getattr(thing, "__module__", None))
+    if found is sys.modules["__main__"] and not main_counts:
+        return False
+    for name in getattr(thing, "__qualname__", "?").split("."):
+        found = getattr(found, name, None)
+    return found is thing
+
+
+class _Counter:
+    size = 0
+
+    def write(self, data):
+        self.size += memoryview(data).nbytes
+
+
+def _check_size(function, name, value):
+    if isinstance(value, (type, types.FunctionType, types.ModuleType)):
+        return
+    size = getattr(value, "nbytes", None)
+    if not isinstance(size, int):
+        counter = _Counter()
+        try:
+            pickle.dump(value, counter, PROTOCOL)
+        except Exception:  # said when it is sent
+            pass
+        size = counter.size
+    if size > MOST_CAPTURED_BYTES:
+        raise SerializationError(f"{function.__qualname__} captures {name!r} ({size / 1e6:.0f} MB): pass it as an "
+                                 "argument, which travels once, or load it in the function")
+
+
+def _by_cloudpickle(thing):
+    try:
+        import cloudpickle
+    except ImportError:
+        raise SerializationError(f"{thing.__qualname__} cannot be imported, and its source is not known: define it at "
+                                 "the top of a file, or install cloudpickle on both sides") from None
+    return _from_cloudpickle, (thing.__qualname__, "%d.%d" % sys.version_info[:2], cloudpickle.dumps(thing, PROTOCOL))
+
+
+def _from_cloudpickle(name, version, data):
+    """Bytecode of another version crashes the interpreter."""
+    own = "%d.%d" % sys.version_info[:2]
+    if version != own:
+        raise SerializationError(f"{name} can travel only by cloudpickle, and that not from Python {version} to {own}: "
+                                 "define it at the top of a file")
+    return pickle.loads(data)
+
+
+class _Pickler(pickle.Pickler):
+    goes_back = False
+
+    def reducer_override(self, thing):
+        if isinstance(thing, types.GeneratorType):
+            raise SerializationError("a generator stays where it runs: make a list of it")
+        if isinstance(thing, io.IOBase) and not isinstance(thing, (io.BytesIO, io.StringIO)):
+            raise SerializationError("an open file stays where it is: pass its path, or what is in it")
+        if isinstance(thing, types.ModuleType):
+            return importlib.import_module, (thing.__name__,)
+        if not isinstance(thing, (type, types.FunctionType)) or thing.__module__ == "builtins":
+            return NotImplemented
+        if has_name(thing, thing.__module__ != "__main__" or self.goes_back or main_script()):
+            return NotImplemented
+        if isinstance(thing, type):
+            return _source.reduce_class(thing) or _by_cloudpickle(thing)
+        captured = _source.captured_by(thing)
+        for name, value in captured.items():
+            _check_size(thing, name, value)
+        return _source.reduce_function(thing, captured) or _by_cloudpickle(thing)
+
+
+class _Unpickler(pickle.Unpickler):
+    load_main = None  # the runner's: the caller's script is loaded when something of it is needed
+
+    def find_class(self, module, name):
+        if module in ("__main__", "__mp_main__"):
+            module = "__main__"
+            if _Unpickler.load_main:
+                _Unpickler.load_main()
+        if (module, name) == ("torch.storage", "_load_from_bytes"):
+            module, name = "gpulayer.pytorch", "_load_storage"
+        if module == "pathlib._local":  # as 3.13 alone calls it
+            module = "pathlib"
+        return super().find_class(module, name)
+
+
+def on_first_use_of_main(load_main):
+    _Unpickler.load_main = load_main
+
+
+def dump(value, file, what, goes_back=False):
+    pickler = _Pickler(file, PROTOCOL)
+    pickler.goes_back = goes_back
+    try:
+        pickler.dump(value)
+    except Exception as error:
+        raise SerializationError(f"{what} cannot travel: {error}") from None
+
+
+def dumps(value, what, goes_back=False):
+    file = io.BytesIO()
+    dump(value, file, what, goes_back)
+    return file.getvalue()
+
+
+def load(file):
+    return _Unpickler(file).load()
+
+
+def loads(data):
+    return load(io.BytesIO(data))
+
+
+class _WithoutConstructor:
+    """An exception whose constructor does not take its own args, or that holds what cannot travel."""
+
+    def __init__(self, error):
+        self.error = error
+
+    def __reduce__(self):
+        attributes = dict(vars(self.error))
+        if isinstance(self.error, OSError):
+            attributes.update({name: getattr(self.error, name) for name in ("errno", "strerror", "filename")
+                               if getattr(self.error, name) is not None})
+        for name, value in attributes.items():
+            try:
+                loads(dumps(value, name, True))
+            except Exception:
+                attributes[name] = io.BytesIO() if isinstance(value, io.IOBase) else None
+        return _make_exception, (type(self.error), self.error.args, attributes)
+
+
+def _make_exception(cls, args, attributes):
+    error = cls.__new__(cls)
+    error.args = args
+    for name, value in attributes.items():
+        object.__setattr__(error, name, value)
+    return error
+
+
+def dumps_exception(error):
+    """b"" unless it comes out as it went in."""
+    for form in (error, _WithoutConstructor(error)):
+        try:
+            data = dumps(form, "it", True)
+            again = loads(data)
+            if type(again) is type(error) and str(again) == str(error):
+                return data
+        except Exception:  # the next form, or its type and text alone
+            continue
+    return b""

@@ -1,0 +1,13 @@
+"""TensorFlow: see gpulayer(3)."""
+from typing import Any
+
+from ._functions import accelerator, integration
+
+function = integration("tensorflow")
+
+
+def device() -> Any:
+    """For `with`: the first of those that the job was given."""
+    import tensorflow
+    has_gpu = accelerator() != "cpu" and tensorflow.config.list_physical_devices("GPU")
+    return tensorflow.device("/GPU:0" if has_gpu else "/CPU:0")
