@@ -23,6 +23,7 @@ probe     what this machine has: devices, python
 artifact  files: select (which), tree (store, copies, what a command made)
 python    the package gpulayer and its runner, carried in the binary
 attempt   how one try runs: guard, output, folder; the keeper
+gang      what runs within the attempts of a job across machines
 peer      log, links, work, trees, output (and copies elsewhere), clients
 client    session (whom to ask), run (a job from its user's side), words
 cmd/gpl   a table of commands, a file each
@@ -581,6 +582,16 @@ answers from its stdout, which is kept and resumed like any, and submits again w
 to. The package (_python/gpulayer_) speaks no protocol of the cluster: it keeps a *gpl python --serve*. On a worker
 _attempt/keeper/interpreters_ is a Runner that hands a task to an interpreter that is there. An integration is a row in
 _core/job/environment_ and a module of the package.
+
+# GANGS
+
+In the state a gang has a task for each node. One command places them all; a node that is over waits for the others, a
+failure tells them to end, and when none is left all tasks end alike or wait for the next try (_core/state/state_change_).
+Only the first job that finds no place reserves peers, so no two gangs hold a part of what the other needs.
+
+Keepers know nothing of gangs: the first process of each attempt is _gang/node_. The nodes meet without their peers
+(_gang/links_), so a gang outlives a restart of any. On node 0 _gang/conductor_ is the barrier, and names who failed first.
+The table of launchers is _gang/launchers_; what they run for ssh, and in front of each rank, is _gang/callers_.
 
 # THE SIMULATOR
 

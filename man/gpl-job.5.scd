@@ -13,7 +13,7 @@ gpl-job - a job as a file
 
 A file in TOML 1.0 whose name ends in _.toml_. Its keys are the long options of *gpl-run*(1), with *\_* for
 *-*, and *command*. An unknown key is an error that names the line and the nearest known key; so is a value of
-the wrong type, and an option of a later version. A file larger than 1 MiB is refused.
+the wrong type. A file larger than 1 MiB is refused.
 
 Paths and patterns are relative to the folder that *gpl run* is started in, not to the file.
 
@@ -108,6 +108,18 @@ Paths and patterns are relative to the folder that *gpl run* is started in, not 
 
 *each_line* = "_FILE_"
 	As *--each-line*.
+
+*nodes* = _N_ | "_N_-_M_"
+	As *--nodes*.
+
+*ranks_per_node* = _N_
+	As *--ranks-per-node*.
+
+*launcher* = "_NAME_"
+	As *--launcher*.
+
+*start_timeout* = "_DUR_"
+	As *--start-timeout*.
 
 *max_failures* = _N_
 	As *--max-failures*.

@@ -34,6 +34,9 @@ _JOB_ is a number, or *last*: your newest one.
 *--stderr*
 	Prints only what it wrote to its standard error.
 
+*--rank* _N_
+	Of a job of *--nodes*: only the lines of that rank, without their tag.
+
 *--everyone*
 	*last* is of everyone's jobs.
 

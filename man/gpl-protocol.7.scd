@@ -671,8 +671,8 @@ command has the time at which it was made.
 *1 place* (job, placing, at)
 	Some of its tasks go to a peer.
 
-*2 place gang* (job, task, nodes..., first port, port count, at)
-	Of a later version.
+*2 place gang* (job, nodes..., at)
+	A try of a gang: task _N_ to the peer of node _N_, all or none.
 
 *3 start* (attempt, at)
 	It runs.
@@ -725,6 +725,14 @@ its folder's lock. It answers "began PID" and "ended CODE".
 *gpl python --serve* reads messages: a size, then records, each behind its size: a request in JSON, the function, the
 arguments of each call. It writes events: the request's id, a kind, a number, a size and so many bytes. Kinds, from 0:
 value, raised, lost (of call _number_); printed; taken (as job _number_); ended; busy; hello (1 with a cluster).
+
+# GANGS
+
+The nodes of a gang connect to node 0 as peers do to each other, with a key that each peer derives for this try, and
+that proves nothing to the cluster. The port is the first free one of four that follow from it. A message is (word, to,
+from, round, call); the words are in _include/gpl/wire/gang_message.h_. Each node says *here*; node 0 names the job's port
+(*try port*), and once all have *reached* it says *go*. They tell it of ranks (*began*, *over*), and when they are *idle*;
+it says *stop* after a failure, and leaves when all are idle. *gpl rsh* is *run*, *wrote*, *took*, *signal* and *over*.
 
 # HOW MACHINES ARE FOUND
 
@@ -805,7 +813,10 @@ environment, on, labels..., python?, data...)
 
 *array* (tasks, limit?)
 
-*gang* (nodes, launcher)
+*gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?)
+
+*launcher* (runs, args..., env..., rank variable)
+	Runs: each rank, each node, first node.
 
 *service* (replicas)
 

@@ -78,6 +78,19 @@ and ends with it.
 	Runs the command once for each line of _FILE_ (*-*: standard input), which is its last word. With *--array* only
 	those lines, counted from 0; *--array %8* runs 8 at once. Needs a peer.
 
+*--nodes* _N_[-_M_]
+	Runs it on _N_ machines at once, or on up to _M_ if they are free. What it needs, it needs of each. See
+	*gpl-launcher*(5).
+
+*--ranks-per-node* _N_
+	So many processes on each.
+
+*--launcher* _NAME_
+	For a command that calls its launcher itself, or the file of one's own.
+
+*--start-timeout* _DUR_
+	How long nodes wait for each other before the start; 5m.
+
 *--max-failures* _N_
 	Cancels what is left of an array once _N_ of its tasks have failed.
 
@@ -178,8 +191,6 @@ and ends with it.
 
 *--help*
 	Prints a summary.
-
-Options of later versions are refused by name: *--nodes*, *--launcher*.
 
 # THROUGH A PEER
 

@@ -62,6 +62,19 @@ As of *gpl-run*(1), where each is described:
 *--each-line* _FILE_
 	Runs it once for each line.
 
+*--nodes* _N_[-_M_]
+	Runs it on _N_ machines at once, or on up to _M_ if they are free. What it needs, it needs of each. See
+	*gpl-launcher*(5).
+
+*--ranks-per-node* _N_
+	So many processes on each.
+
+*--launcher* _NAME_
+	For a command that calls its launcher itself, or the file of one's own.
+
+*--start-timeout* _DUR_
+	How long nodes wait for each other before the start; 5m.
+
 *--max-failures* _N_
 	Cancels the rest once _N_ tasks have failed.
 

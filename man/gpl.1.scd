@@ -34,9 +34,8 @@ prints, and brings results and exit code back. A workload is a command in any la
 With nothing set up a job runs in the *gpl* process itself (the embedded peer): there is nothing to configure and no
 daemon. *gpl worker* makes the machine a cluster of one: jobs are queued, survive their client, the daemon and its
 restart, and are watched, cancelled and fetched by number. *gpl worker --join* on a second machine makes that one of
-the same cluster: a job runs on whichever fits, and every command works on any. Distributed jobs
-come with later versions. Their commands and options are known by name: each is refused with a line that says so, and
-none is ever ignored.
+the same cluster: a job runs on whichever fits, and every command works on any. One job may have several of them at once:
+*gpl-launcher*(5).
 
 # COMMANDS
 
@@ -79,6 +78,9 @@ none is ever ignored.
 
 *exec*
 	Runs a command inside a job that runs. See *gpl-exec*(1).
+
+*rsh*
+	Within a job of *--nodes*: runs a command on another node. See *gpl-rsh*(1).
 
 *rerun*
 	Submits jobs again as they were. See *gpl-rerun*(1).
@@ -269,6 +271,6 @@ _.gplignore_
 *gpl-run*(1), *gpl-submit*(1), *gpl-status*(1), *gpl-explain*(1), *gpl-wait*(1), *gpl-logs*(1), *gpl-attach*(1),
 *gpl-cancel*(1), *gpl-hold*(1), *gpl-release*(1), *gpl-exec*(1), *gpl-rerun*(1), *gpl-get*(1), *gpl-history*(1),
 *gpl-data*(1), *gpl-devices*(1), *gpl-worker*(1), *gpl-coordinator*(1), *gpl-peers*(1), *gpl-leave*(1), *gpl-key*(1), *gpl-doctor*(1),
-*gpl-call*(1), *gpl-map*(1), *gpl-python*(1), *gpulayer*(3),
+*gpl-call*(1), *gpl-map*(1), *gpl-python*(1), *gpulayer*(3), *gpl-rsh*(1), *gpl-launcher*(5),
 *gpl-match*(1), *gpl-completion*(1), *gpl-wal*(1), *gpl.toml*(5), *gpl-job*(5), *gpl-wal*(5), *gpl-architecture*(7),
 *gpl-protocol*(7)

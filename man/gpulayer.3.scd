@@ -20,8 +20,9 @@ if __name__ == "__main__":
 # DESCRIPTION
 
 For Python 3.8 to 3.13; *gpl-python*(1) installs it. A call is a job, in the cluster's log before it runs, with the
-current folder as it was at that moment and the environment of the calling interpreter. Without a cluster it runs on
-this machine. What it prints comes to the caller's stderr.
+current folder as it was at that moment and the environment of the calling interpreter. With the machine's own Python
+it gets the worker's; a script outside the current folder has its own folder instead. Without a cluster it runs on this
+machine, a map's values come at its end, and *submit* waits while every processor has a call. What it prints comes to the caller's stderr.
 
 *function*(options)
 	A decorator. The options are those of *gpl-call*(1), with an underscore for a dash; a list repeats one. _timeout_ is
@@ -53,8 +54,8 @@ f.*options*(options)
 *devices*()
 	What *gpl devices --json* says.
 
-A function may call others remotely. Where nothing is free for one that has the same options, or none, it runs in its
-caller's place.
+A function may call others remotely. Where nothing is free for one that needs nothing but what its caller asked
+for, it runs in that one's place, as a plain call.
 
 # WHAT TRAVELS
 
@@ -82,9 +83,10 @@ An exception comes back as itself; its cause is a *RemoteTraceback*. Besides:
 # INTERPRETERS
 
 A worker keeps an interpreter for five minutes, with what it has imported and loaded. It serves only calls of the same
-submitter with the same files, Python, variables and devices. One with a GPU holds it, as *gpl devices* shows, for a
+submitter with the same script, files, Python, variables and devices. One with a GPU holds it, as *gpl devices* shows, for a
 minute or until another job of that worker needs one. None stays after a call with secrets, one without staging, or one
-whose private copy is an overlay.
+whose private copy is an overlay; nor after one that leaves processes, or files of the job open for writing. What a function keeps in
+its globals stays as long.
 
 # INTEGRATIONS
 
@@ -93,6 +95,7 @@ default), and asks for a build of its framework that can drive that: *--integrat
 
 *gpulayer.pytorch*
 	*device*() is the job's. What is written to *checkpoint_folder*() comes back to _checkpoints_.
+	*launch*(script, args, nodes=2, gpus_per_node=4) runs it under torchrun: *gpl-launcher*(5).
 
 *gpulayer.jax*, *gpulayer.cupy*, *gpulayer.tensorflow*, *gpulayer.mlx*
 	*device*()

@@ -67,6 +67,8 @@ std::string take_target(ParsedOptions& options, const std::string& here) {
   const std::filesystem::path file = target.substr(0, colon);
   if (file.extension() != ".py" || options.has("no-stage")) return target;
   const std::string inside = (here / file).lexically_normal().lexically_relative(here);
+  // An interpreter that has imported from one folder is not for a file of another.
+  options.values["env"].push_back("GPL_CALLER=" + inside);
   const bool is_outside = inside.starts_with("../");
   options.values[is_outside ? "data" : "stage"].push_back(inside);
   return (is_outside ? file.filename().string() : inside) + target.substr(colon);

@@ -75,6 +75,10 @@ extern const Command run_command, submit_command, status_command, explain_comman
     rerun_command, get_command, data_command, call_command, map_command, python_command,
     history_command, worker_command, coordinator_command, peers_command, leave_command, key_command,
     doctor_command, devices_command, match_command, completion_command, wal_command, keeper_command,
-    complete_command;
+    complete_command, rsh_command, node_command;
+
+/// Launchers take one word for a program: in a gang this one has other names too. Nothing: it was
+/// not `called` by one of them.
+std::optional<int> run_for_launcher(std::string_view called, std::vector<std::string> words);
 
 }  // namespace gpl::cmd

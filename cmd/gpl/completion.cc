@@ -239,8 +239,7 @@ void add_values(Candidates& to, const OptionRow& row) {
 
 void add_options(Candidates& to, std::span<const OptionRow> rows) {
   for (const OptionRow& row : with_help(rows))
-    if (row.kind != Kind::later && row.kind != Kind::later_flag)
-      to.add("--" + std::string(row.name), row.help);
+    if (row.kind != Kind::later_flag) to.add("--" + std::string(row.name), row.help);
 }
 
 /// `before`: the words between the command and the one that is typed that are no options.

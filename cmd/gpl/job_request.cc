@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "gang_request.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
@@ -47,6 +48,13 @@ constexpr OptionRow run_options_rows[] = {
      "Many tasks:", "one for each line, which is its last word (GPL_TASK_LINE)"},
     {"max-failures", Kind::value, "N", "Many tasks:", "end the others once N have failed"},
     {"output-dir", Kind::value, "DIR", "Many tasks:", "what each writes goes to DIR/TASK.out"},
+    {"nodes", Kind::value, "N[-M]",
+     "Many tasks:", "on N machines at once; what it needs, it needs of each"},
+    {"ranks-per-node", Kind::value, "N",
+     "Many tasks:", "processes on each (torchrun, mpirun: one a GPU)"},
+    {"launcher", Kind::value, "NAME",
+     "Many tasks:", "torchrun, mpirun, FILE.toml (default: by the command)"},
+    {"start-timeout", Kind::value, "DUR", "Many tasks:", "for all nodes to be ready (default: 5m)"},
     {"out", Kind::list, "PATTERN", "Files:", "bring back new and changed files that match"},
     {"stage", Kind::list, "PATH", "Files:", "take PATH along whatever the ignore rules say"},
     {"data", Kind::list, "PATH[=NAME]",
@@ -79,8 +87,6 @@ constexpr OptionRow run_options_rows[] = {
      "This call:", "one object on stdout at the end; the job's stdout goes to stderr"},
     {"quiet", Kind::flag, "", "This call:", "say nothing of gpl's own but errors"},
 
-    {"nodes", Kind::later, "N", "", ""},
-    {"launcher", Kind::later, "NAME", "", ""},
 };
 
 constexpr std::size_t most_line_file_bytes = std::size_t{256} << 20U;
@@ -103,8 +109,8 @@ constexpr auto submit_options_rows = [] {
 }();
 
 constexpr bool is_for_functions(const OptionRow& row) {
-  return row.kind != Kind::later && row.group != "Many tasks:" && row.name != "stdin" &&
-         row.name != "json" && row.name != "dry-run" && row.name != "explain";
+  return row.group != "Many tasks:" && row.name != "stdin" && row.name != "json" &&
+         row.name != "dry-run" && row.name != "explain";
 }
 
 constexpr auto function_rows_with(const OptionRow& own) {
@@ -318,6 +324,7 @@ Result<JobRequest> read_options(const ParsedOptions& options, std::string& fault
     if (!names.insert(wish.name).second)
       return Error{Code::invalid, "--data: two are named '" + wish.name + "'; write PATH=NAME"};
   if (Status tasks = read_tasks(options, asked, faulty); !tasks.ok()) return tasks.error();
+  if (Status nodes = read_gang(options, job, faulty); !nodes.ok()) return nodes.error();
   faulty.clear();
   Result<Requirement> wanted = parse_requirement(requirement_text(options));
   if (!wanted.ok()) return std::move(wanted).error();
@@ -381,7 +388,7 @@ void read_key(probe::TomlTable& table, const OptionRow& row, ParsedOptions& opti
     values = read_env(table);
   } else if (row.kind == Kind::list) {
     values = table.strings(key, "write [\"...\"], also for one").value_or(values);
-  } else if (row.value == "N") {
+  } else if (row.value == "N" || (row.name == "nodes" && table.holds_integer(key))) {
     if (const auto number = table.integer(key)) values = {std::to_string(*number)};
   } else if (auto text = table.string(key, hint_of(row))) {
     values = {std::move(*text)};
@@ -416,10 +423,6 @@ Result<ParsedOptions> parse_job_file(std::string_view text, const std::string& f
   Result<probe::TomlTable> parsed = probe::TomlTable::parse(text, file_name);
   if (!parsed.ok()) return parsed.error();
   probe::TomlTable& table = parsed.value();
-  std::vector<std::string> later;
-  for (const OptionRow& row : run_options)
-    if (row.kind == Kind::later) later.push_back(key_of(row.name));
-  table.refuse_later(later);
   ParsedOptions job;
   job.rest = table
                  .strings("command",
@@ -427,7 +430,7 @@ Result<ParsedOptions> parse_job_file(std::string_view text, const std::string& f
                           "[\"sh\", \"-c\", \"...\"]")
                  .value_or(std::vector<std::string>());
   for (const OptionRow& row : run_options)
-    if (row.kind != Kind::later && is_of_job(row)) read_key(table, row, job);
+    if (is_of_job(row)) read_key(table, row, job);
   if (Status known = table.finish(); !known.ok()) return std::move(known).error();
 
   std::string faulty;
@@ -477,8 +480,8 @@ Result<JobRequest> read_job_request(const std::string& command, std::span<const 
 
 std::string needing_cluster(const JobRequest& asked) {
   if (asked.job.retries > 0) return "--retries";
-  for (const char* option :
-       {"array", "each-line", "max-failures", "on-loss", "priority", "after", "allow-pending"})
+  for (const char* option : {"nodes", "array", "each-line", "max-failures", "on-loss", "priority",
+                             "after", "allow-pending"})
     if (asked.options.has(option)) return std::string("--") + option;
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });
@@ -492,6 +495,7 @@ void forward_variables(JobSpec& spec, const probe::Configuration& configuration)
     const std::size_t equals = variable.find('=');
     if (equals == 0 || equals == variable.npos) continue;
     const std::string_view name = variable.substr(0, equals);
+    if (is_of_other_launcher(name)) continue;
     const auto takes = [&](const std::string& glob) { return probe::matches(glob, name); };
     if (std::any_of(configuration.forward_env.begin(), configuration.forward_env.end(), takes)) {
       forwarded.push_back({std::string(name), std::string(variable.substr(equals + 1))});

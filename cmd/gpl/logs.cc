@@ -12,6 +12,7 @@ constexpr OptionRow logs_rows[] = {
     {"follow", Kind::flag, "", "Options:", "and what it writes, until it has ended (-f)", 'f'},
     {"stdout", Kind::flag, "", "Options:", "only what it wrote to its standard output"},
     {"stderr", Kind::flag, "", "Options:", "only what it wrote to its standard error"},
+    {"rank", Kind::value, "N", "Options:", "only what that rank of a job of --nodes wrote"},
     {"everyone", Kind::flag, "", "Options:", "last is of everyone's jobs, not of yours"},
     {"quiet", Kind::flag, "", "Options:", "say nothing of gpl's own but errors"},
     peers_row,
@@ -31,6 +32,8 @@ Of output that nobody followed a very long middle may have been left out; it is 
 )";
 
 std::string logs_fault(const ParsedOptions& options) {
+  if (options.has("rank") && !number_in<unsigned>(options.last("rank")))
+    return "--rank takes a number, from 0";
   const bool both = options.has("stdout") && options.has("stderr");
   return both ? "--stdout or --stderr, or neither for both" : "";
 }
@@ -42,8 +45,13 @@ int print_logs(Call& call) {
   wish.job = call.jobs.front().job.id;
   wish.tasks = call.jobs.front().tasks;
   wish.follow = options.has("follow");
-  if (const auto& job = call.jobs.front().job.description)
+  if (const auto& job = call.jobs.front().job.description) {
     wish.may_repeat = client::may_repeat_itself(*job);
+    wish.targets.of_gang = is_gang(*job);
+  }
+  wish.targets.only_rank = options.last("rank");
+  if (options.has("rank") && !wish.targets.of_gang)
+    return usage_error("logs", "--rank: " + name_of_job(wish.job) + " was not run with --nodes");
   const std::optional<TaskRange>& tasks = wish.tasks;
   wish.targets.tags_tasks = call.jobs.front().job.tasks > 1 && (!tasks || tasks->count() > 1);
   if (options.has("stdout")) wish.only = wire::OutputStream::out;

@@ -29,15 +29,16 @@ gpl COMMAND --help tells more, as do gpl(1) and gpl-architecture(7).
 )";
 
 constexpr const Command* command_table[] = {
-    &run_command,     &submit_command,     &call_command,   &map_command,         &status_command,
-    &explain_command, &wait_command,       &logs_command,   &attach_command,      &cancel_command,
-    &hold_command,    &release_command,    &exec_command,   &rerun_command,       &get_command,
-    &history_command, &data_command,       &worker_command, &coordinator_command, &peers_command,
-    &leave_command,   &key_command,        &doctor_command, &devices_command,     &match_command,
-    &python_command,  &completion_command, &wal_command,    &keeper_command,      &complete_command,
+    &run_command,      &submit_command,  &call_command,       &map_command,    &status_command,
+    &explain_command,  &wait_command,    &logs_command,       &attach_command, &cancel_command,
+    &hold_command,     &release_command, &exec_command,       &rsh_command,    &rerun_command,
+    &get_command,      &history_command, &data_command,       &worker_command, &coordinator_command,
+    &peers_command,    &leave_command,   &key_command,        &doctor_command, &devices_command,
+    &match_command,    &python_command,  &completion_command, &wal_command,    &keeper_command,
+    &complete_command, &node_command,
 };
 /// Commands that later versions have are known by name.
-constexpr const char* later_commands[] = {"modify", "top", "rsh"};
+constexpr const char* later_commands[] = {"modify", "top"};
 
 bool is_for_people(const Command& command) { return *command.summary != '\0'; }
 
@@ -174,5 +175,6 @@ std::span<const Command* const> commands() { return command_table; }
 int main(int argc, char** argv) {
   gpl::cmd::keep_name_services_inside();
   const unsigned closed_stdio = gpl::posix::open_missing_stdio();
+  if (const auto code = gpl::cmd::run_for_launcher(argv[0], {argv + 1, argv + argc})) return *code;
   return gpl::cmd::dispatch({argv + 1, argv + argc}, closed_stdio);
 }

@@ -8,15 +8,11 @@
 namespace gpl::cmd {
 namespace {
 
-bool takes_value(const OptionRow& row) {
-  return row.kind == Kind::value || row.kind == Kind::list || row.kind == Kind::later;
-}
+bool takes_value(const OptionRow& row) { return row.kind == Kind::value || row.kind == Kind::list; }
 
 bool may_take_value(const OptionRow& row) { return row.kind == Kind::optional_value; }
 
-bool is_later(const OptionRow& row) {
-  return row.kind == Kind::later || row.kind == Kind::later_flag;
-}
+bool is_later(const OptionRow& row) { return row.kind == Kind::later_flag; }
 
 Error unknown_option(std::span<const OptionRow> table, const std::string& word) {
   const std::string given = word.substr(0, word.find('='));

@@ -17,8 +17,7 @@ struct OptionRow {  // NOLINT(clang-analyzer-optin.performance.Padding): rows ar
     value,           ///< the last one given counts
     list,            ///< may be repeated
     optional_value,  ///< may be given without one: "" then
-    later,           ///< takes a value; named by the design, refused until a version has it
-    later_flag,
+    later_flag,      ///< named by the design, refused until a version has it
   };
   std::string_view name;  ///< without the dashes
   Kind kind = Kind::flag;

@@ -120,6 +120,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.is_array = std::holds_alternative<Array>(job.shape);
   attachment.targets.task_folder = options.last("output-dir");
   attachment.targets.tags_tasks = attachment.is_array;
+  attachment.targets.of_gang = is_gang(job);
   attachment.shows_progress = attachment.is_array && attachment.on_terminal && !to_err &&
                               attachment.targets.task_folder.empty() &&
                               ::isatty(STDOUT_FILENO) != 0;
@@ -161,7 +162,7 @@ Result<Explanation> explain(client::Session* session, client::SubmissionRequest 
   Result<wire::Explained> explained = session->ask_for<wire::Explained>(
       wire::AskExplanation{std::nullopt, request.job.requirement});
   if (!explained.ok()) return std::move(explained).error();
-  return std::move(explained.value().explanation);
+  return for_nodes(std::move(explained.value().explanation), least_peers(request.job.shape));
 }
 
 // Shows where the job would run: 0 it fits now, 1 it does not.

@@ -1,6 +1,5 @@
 #include "attempt/attempt_launch.h"
 
-#include <sodium.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -32,11 +31,6 @@ bool always_inherited(std::string_view name) {
   return name == "PATH" || name == "LANG" || name == "VIRTUAL_ENV";
 }
 
-// A launcher inside the job would take these for its own batch system's.
-bool scrubbed(std::string_view name) {
-  return name.starts_with("SLURM_") || name.starts_with("OMPI_") || name.starts_with("PMI_");
-}
-
 bool forwarded(const std::vector<std::string>& globs, std::string_view name) {
   return std::any_of(globs.begin(), globs.end(),
                      [&](const std::string& glob) { return probe::matches(glob, name); });
@@ -47,7 +41,7 @@ void inherit(const EnvironmentSource& source, Variables& variables) {
     const std::size_t equals = entry.find('=');
     if (equals == std::string::npos || equals == 0) continue;
     const std::string_view name = std::string_view(entry).substr(0, equals);
-    if (scrubbed(name)) continue;
+    if (is_of_other_launcher(name)) continue;
     if (always_inherited(name) || forwarded(source.forward, name)) {
       variables.try_emplace(std::string(name),
                             entry.substr(equals + 1));  // as getenv(3): the first
@@ -133,10 +127,7 @@ std::vector<EnvironmentVariable> variables_of_travelled(const std::string& root,
 }
 
 void add_function_variables(const std::string& calls, std::vector<EnvironmentVariable>& variables) {
-  std::string digits(2 * calls.size(), '\0');
-  sodium_bin2hex(digits.data(), digits.size() + 1,
-                 reinterpret_cast<const unsigned char*>(calls.data()), calls.size());
-  variables.push_back({"GPL_CALLS", std::move(digits)});
+  variables.push_back({"GPL_CALLS", hex_of_bytes(calls)});
   // By which a call within the call finds this machine's peer.
   const char* home = std::getenv("HOME");
   for (const auto& [name, usual] :
@@ -267,6 +258,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
     add_function_variables(*spec.calls, source.asked);
   }
+  if (is_gang(job)) words.insert(words.begin(), {"/proc/self/exe", "__node"});
   if (job.has_lines) {
     Result<std::string> line = read_line(
         posix::seen_in(view, work_folder) + "/" + std::string(lines_path), source.task.value);

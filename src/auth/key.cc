@@ -12,6 +12,7 @@ namespace {
 
 // The numbers of crypto_kdf's subkeys: a role's pre-shared key has the role's own.
 constexpr std::uint64_t signing_subkey = 4;
+constexpr std::uint64_t circles_subkey = 5;
 constexpr const char* derivation = "gpl-key1";
 constexpr std::string_view signed_context = "gpl-peer-static-1";
 constexpr std::size_t check_bytes = 4;
@@ -113,6 +114,14 @@ Key Key::draw() {
   need_sodium();
   SecretKey secret;
   randombytes_buf(secret.data(), secret.size());
+  return Key(Role::peer, secret, SigningPair(secret).public_half);
+}
+
+Key Key::of_circle(std::string_view name) const {
+  const SecretKey of_all = subkey(secret_, circles_subkey);
+  SecretKey secret;
+  crypto_generichash_blake2b(secret.data(), secret.size(), octets(name), name.size(), of_all.data(),
+                             of_all.size());
   return Key(Role::peer, secret, SigningPair(secret).public_half);
 }
 

@@ -256,4 +256,22 @@ std::string format_file_size(std::uint64_t bytes) {
          std::string(shown[i].name);
 }
 
+std::string hex_of_bytes(std::string_view bytes) {
+  std::string digits;
+  for (const char byte : bytes)
+    for (const unsigned shift : {4U, 0U})
+      digits += "0123456789abcdef"[static_cast<unsigned>(byte) >> shift & 15U];
+  return digits;
+}
+
+std::string bytes_in_hex(std::string_view digits) {
+  std::string bytes;
+  for (; digits.size() >= 2; digits.remove_prefix(2)) {
+    const auto byte = number_in<unsigned char>(digits.substr(0, 2), 16);
+    if (!byte) break;
+    bytes += static_cast<char>(*byte);
+  }
+  return bytes;
+}
+
 }  // namespace gpl

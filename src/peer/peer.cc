@@ -335,7 +335,7 @@ Placements Peer::State::place(const ClusterState& state, Instant now) {
   constexpr std::size_t checks_a_ms = 100;
   const auto pause = std::clamp<std::size_t>(pass.checks / checks_a_ms, 1, 10);
   return Placements{std::move(pass.places), pass.complete, pass.again_at,
-                    milliseconds(static_cast<std::int64_t>(pause))};
+                    milliseconds(static_cast<std::int64_t>(pause)), std::move(pass.gangs)};
 }
 
 /// Once the cluster knows what is lent here; without a majority of it, after a while all the same.

@@ -278,14 +278,9 @@ bool TomlTable::holds_table(std::string_view key) const {
   return entry && entry->node->is_table();
 }
 
-void TomlTable::refuse_later(const std::vector<std::string>& keys) {
-  for (const Entry& entry : entries_of(parsed_->table)) {
-    const std::string_view key = entry.key->str();
-    if (std::find(keys.begin(), keys.end(), key) != keys.end())
-      parsed_->refuse(entry.line(), Code::unsupported,
-                      in_quotes(key) + " comes with a later version of gpl: leave it out for now");
-  }
-  parsed_->known.insert(parsed_->known.end(), keys.begin(), keys.end());
+bool TomlTable::holds_integer(std::string_view key) const {
+  const auto entry = parsed_->find(key);
+  return entry && entry->node->is_integer();
 }
 
 void TomlTable::refuse(std::string_view key, Code code, std::string_view message) {

@@ -1,5 +1,6 @@
 #include "gpl/wire/codec.h"
 
+#include "gpl/wire/gang_message.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -56,6 +57,8 @@ GPL_TRAVELS(PeerToKeeper, "message to the keeper");
 GPL_TRAVELS(KeeperToPeer, "message of the keeper");
 GPL_TRAVELS(EndedAttempt, "end of an attempt");
 GPL_TRAVELS(AttemptOrder, "order to start");
+GPL_TRAVELS(GangPlan, "plan of a gang");
+GPL_TRAVELS(GangMessage, "message of a gang");
 GPL_TRAVELS(Command, "command");
 GPL_TRAVELS(std::vector<Command>, "commands");
 GPL_TRAVELS(StatePart, "state part");

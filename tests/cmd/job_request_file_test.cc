@@ -125,16 +125,6 @@ TEST_CASE("an unknown key names its line and the nearest known one") {
         "job.toml:3: unknown key 'nmae'; did you mean 'name'?");
 }
 
-TEST_CASE("an option of a later version is refused as such") {
-  for (const std::string key : {"nodes", "launcher"}) {
-    CAPTURE(key);
-    CHECK(refusal_of(command + key + " = 1\n") ==
-          gpl::Error{Code::unsupported, "job.toml:2: '" + key +
-                                            "' comes with a later version of gpl: leave it out "
-                                            "for now"});
-  }
-}
-
 TEST_CASE("what a cluster is to do with a job is read") {
   const JobRequest asked = job_of(command + R"(retries = 2
 on_loss = "retry"

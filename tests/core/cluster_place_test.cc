@@ -344,12 +344,4 @@ TEST_CASE("of many that hold a peer's processors the eight that began first are 
   CHECK(cluster.state.view_of(lab1).cpus_held == 5);
 }
 
-TEST_CASE("gangs are not placed yet") {
-  Cluster cluster;
-  cluster.add(one_task());
-  CHECK(cluster
-            .refused(command::PlaceGang{job1, task0, {{lab1, {}}, {lab2, {}}}, 0, 0, cluster.now()})
-            .code == Code::unsupported);
-}
-
 }  // TEST_SUITE("cluster place")

@@ -198,9 +198,8 @@ TEST_CASE("jobs that cannot be are refused") {
         "job 1 has no description");
   CHECK(with_description(0, [](JobDescription& job) { job.spec.command.clear(); }) ==
         "job 1: there is no command to run");
-  CHECK(with_description(0, [](JobDescription& job) {
-          job.shape = Gang{2, ""};
-        }) == "job 1 is above the feature level");
+  CHECK(with_description(0, [](JobDescription& job) { job.shape = Service{2}; }) ==
+        "job 1 is above the feature level");
   CHECK(with_job(1, [](JobRecord& job) { job.request.low = 1; }) ==
         "job 2 has the request of another");
   CHECK(with_job(0, [](JobRecord& job) { job.overlaps = {TaskId{10}}; }) ==

@@ -63,9 +63,9 @@ TEST_CASE("a description that is not valid is refused") {
         Error{Code::invalid, "there is no command to run"});
 }
 
-TEST_CASE("gangs and services are refused below feature level 2") {
+TEST_CASE("services are refused below feature level 2") {
   Cluster cluster;
-  for (const JobShape& shape : {JobShape(Gang{2, "plain"}), JobShape(Service{1})}) {
+  for (const JobShape& shape : {JobShape(Service{1})}) {
     JobDescription job = one_task();
     job.shape = shape;
     CHECK(cluster.refused(cluster.submit(job)) ==

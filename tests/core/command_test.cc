@@ -36,16 +36,16 @@ TEST_CASE("every command keeps its number in the log") {
     CHECK(name_of(all[number]) == names[number]);
 }
 
-TEST_CASE("only gangs and services are above feature level 1") {
+TEST_CASE("only services are above feature level 1") {
   for (const Command& command : all) {
     CAPTURE(name_of(command));
-    CHECK(feature_level_of(command) == (name_of(command) == "place gang" ? 2 : 1));
+    CHECK(feature_level_of(command) == 1);
   }
   command::Submit submit;
   submit.job.shape = Array{};
   CHECK(feature_level_of(Command(submit)) == 1);
   submit.job.shape = Gang{};
-  CHECK(feature_level_of(Command(submit)) == 2);
+  CHECK(feature_level_of(Command(submit)) == 1);
   submit.job.shape = Service{};
   CHECK(feature_level_of(Command(submit)) == 2);
 }

@@ -101,7 +101,7 @@ TEST_CASE("a job depends on at most 1024 others") {
 TEST_CASE("the tasks of a shape") {
   CHECK(tasks_of(Single{}) == task(0));
   CHECK(tasks_of(Array{tasks(3, 9), std::nullopt}) == tasks(3, 9));
-  CHECK(tasks_of(Gang{4, "torchrun"}) == task(0));
+  CHECK(tasks_of(Gang{4, "torchrun", 2}) == tasks(0, 5));
   CHECK(tasks_of(Service{3}) == tasks(0, 2));
 }
 

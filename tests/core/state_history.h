@@ -197,7 +197,7 @@ class History {
       case 3:
         return command::SetFeatureLevel{static_cast<std::uint32_t>(prng_.below(4)), now()};
       case 4:
-        return command::PlaceGang{some_job(state), task0, {}, 0, 0, now()};
+        return command::PlaceGang{some_job(state), {{some_peer(), {}}, {some_peer(), {}}}, now()};
       default:
         return command::PeerDown{some_peer(), now()};
     }

@@ -11,7 +11,7 @@ import time
 import pytest
 
 COMMANDS = {"run", "submit", "call", "map", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
-            "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
+            "rsh", "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "python", "completion", "wal"}
 BASH_COMPLETION = pathlib.Path("/usr/share/bash-completion/bash_completion")
 
@@ -62,7 +62,7 @@ def test_bash_offers_no_command_of_a_later_version(place):
 
 
 def test_bash_offers_the_options_of_run(place):
-    assert offered_by_bash(place, "gpl", "run", "--st") == {"--stdin", "--stage"}
+    assert offered_by_bash(place, "gpl", "run", "--st") == {"--stdin", "--stage", "--start-timeout"}
 
 
 def test_bash_offers_no_option_of_a_later_version(place):

@@ -8,7 +8,7 @@ from conftest import ROOT
 README = (ROOT / "README.md").read_text()
 RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
 COMMANDS = ["run", "submit", "call", "map", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
-            "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
+            "rsh", "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "python", "completion", "wal"]
 
 # Examples of README that take a second machine: what they begin with.
@@ -16,7 +16,7 @@ OF_TWO_MACHINES = {"gpl worker --detach", "gpl key show | ssh HOST gpl key set",
 
 # A terminal of 24 lines shows a page of help at once; run has more options than that.
 HELP_COLUMNS = 100
-HELP_LINES = {"": 40, "run": 60, "submit": 56, "call": 50, "map": 50}
+HELP_LINES = {"": 40, "run": 64, "submit": 60, "call": 50, "map": 50}
 HELP_LINES_OTHERWISE = 24
 
 
@@ -39,12 +39,6 @@ def options_in_help(run, command):
     """The options that --help lists, with what stands for their values."""
     text = run(command, "--help", text=True).stdout
     return set(re.findall(r"^  (?:-h, )?(--[a-z-]+)", text, re.MULTILINE))
-
-
-def refused_options(run):
-    """Those of run that a later version has: the program's own sources name them."""
-    table = (ROOT / "cmd" / "gpl" / "job_request.cc").read_text()
-    return {f"--{name}" for name in re.findall(r'\{"([a-z-]+)", Kind::later', table)}
 
 
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda path: path.name)
@@ -86,13 +80,6 @@ def test_the_man_page_has_every_option(run, command):
     if command in ("call", "map"):  # whose pages refer to that of run
         listed -= options_in_help(run, "run") - {"--help"}
     assert described == listed
-
-
-def test_the_man_page_of_run_names_the_options_of_later_versions(run):
-    later = refused_options(run)
-    assert later
-    assert later <= set(re.findall(r"--[a-z-]+", man("gpl-run.1")))
-    assert not later & options_in_help(run, "run")
 
 
 def test_the_job_file_page_has_every_key():

@@ -57,18 +57,19 @@ def test_what_is_unknown_is_told_with_the_nearest(run, words, near):
 
 
 @pytest.mark.parametrize("words", [
-    ["--nodes", "2"], ["--launcher", "mpirun"],
+    ["--nodes", "0"], ["--nodes", "3-2"], ["--nodes", "2-"], ["--launcher", "mpirun"], ["--launcher", "x", "--nodes", "2"],
+    ["--ranks-per-node", "0", "--nodes", "2"], ["--array", "0-1", "--nodes", "2"], ["--start-timeout", "x", "--nodes", "2"],
 ])
-def test_options_of_a_later_version_are_refused_with_a_word(run, words):
+def test_wrong_options_of_nodes_are_refused_with_a_word(run, words):
     done = run("run", *words, "--", "touch", str(run.base / "ran"))
-    assert done.returncode == 125
-    assert words[0] in said(done) and "later version" in said(done)
+    assert done.returncode == 2
+    assert words[0] + ":" in said(done)
     assert not (run.base / "ran").exists()
 
 
 @pytest.mark.parametrize("words", [
     ["--retries", "1"], ["--on-loss", "wait"], ["--priority", "1"], ["--after", "1"], ["--allow-pending"],
-    ["--array", "0-9"], ["--each-line", "/etc/passwd"],
+    ["--nodes", "2"], ["--array", "0-9"], ["--each-line", "/etc/passwd"],
 ])
 def test_options_that_need_a_cluster_are_refused_without_one(run, words):
     done = run("run", *words, "--", "touch", str(run.base / "ran"))
@@ -257,7 +258,6 @@ def test_help_fits_a_screen_and_begins_with_examples(run):
     for option in ("--out", "--env", "--stage", "--no-stage", "--stdin", "--time-limit", "--name",
                    "--json", "--quiet", "--local"):
         assert option in done.stdout.decode()
-    assert "--nodes" not in done.stdout.decode()
 
 
 @pytest.mark.parametrize("command", ["run", "get", "history", "match", "completion"])

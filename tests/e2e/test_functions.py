@@ -214,6 +214,56 @@ def test_a_notebook(laptop):
         assert "scaled captures 'factor' (800 MB)" in str(error_of(f.remote, Point(1)))""")
 
 
+def test_classes_and_globals_of_a_notebook_are_as_they_are_now_without_cloudpickle(laptop):
+    notebook(laptop, """
+        import functools, multiprocessing, typing
+        sys.modules["cloudpickle"], there, K, T, model = None, gpulayer.function, 1, typing.TypeVar("T"), None
+        class A(typing.Generic[T]):
+            k, rate = K, 1
+            class Inner: pass
+            def __init__(self, n=K): super().__init__(); self.n = n
+            def other(self): return B()
+        class B:
+            def other(self): return A()
+        @functools.lru_cache
+        def load():
+            global model; model = 5
+        def square(x): return x * x
+        def f(inner):
+            load()
+            with multiprocessing.Pool(1) as pool:
+                return model, A.k, A.rate, B().other().n, isinstance(inner, A.Inner), pool.map(square, [3])""", """
+        K = A.rate = 2
+        assert there(f).remote(A.Inner()) == (5, 1, 2, 1, True, [9])
+        def adder(K): return lambda: K + square(2)
+        assert there(adder(3)).remote() == 7""")
+
+
+def test_a_warm_call_does_what_a_cold_one_would(laptop):
+    script(laptop, """
+        import functools, logging, subprocess
+        there, words = gpulayer.function, sys.argv[1:]
+        @there(out="log")
+        def log(text): logging.basicConfig(filename="log", format="%(message)s"); logging.error(text)
+        def shared(one, other): return one is other[0], words
+        def leave_one(): return subprocess.Popen(["sleep", "60"]).pid
+        """, """
+        for text in "ab":
+            log.remote(text)
+            assert open("log").read() == text + "\\n"
+            os.remove("log")
+            sys.argv[1:], one = [text], []
+            assert there(shared).remote(one, other=[one]) == (True, [text])
+            sys.argv[1:] = []
+            assert there(functools.partial(list.pop, [1, 2])).remote() == 2
+        future = there(leave_one).submit()
+        assert gpulayer.job(future.job).wait() == 0 and not os.path.exists(f"/proc/{future.result()}")
+        assert "UTF-8" in str(error_of(there(abs, out="\\udcff").remote, 1))
+        there(time.sleep).map([600]).close()""")
+    laptop.bash("for n in 1 2; do mkdir $n; echo f = lambda: $n > $n/helper.py; echo from helper import f > $n/x.py; done")
+    assert [laptop("call", f"{n}/x.py:f").stdout for n in (1, 2)] == [b"1\n", b"2\n"]
+
+
 def test_ctrl_c_in_a_map_cancels_the_rest_and_the_next_call_works(laptop):
     script(laptop, "nap = gpulayer.function(time.sleep)", """
         import signal, threading

@@ -89,14 +89,6 @@ def test_what_is_wrong_is_told_with_the_line_and_the_nearest_key(run, text, line
         assert word in said
 
 
-@pytest.mark.parametrize("key", ["nodes = 2", 'launcher = "mpirun"'])
-def test_keys_of_a_later_version_are_refused_with_a_word(run, key):
-    write(run, f'command = ["true"]\n{key}\n')
-    done = run("run", "job.toml")
-    assert done.returncode == 125
-    assert b"job.toml:2" in done.stderr and b"later version" in done.stderr
-
-
 @pytest.mark.parametrize("text", ["", "name = \"x\"\n", "command = []\n", "command = [\"\"]\n"])
 def test_a_file_without_a_command_is_a_usage_error(run, text):
     write(run, text)

@@ -126,15 +126,6 @@ TEST_CASE("the first thing wrong is the one that is told") {
   CHECK(message_of(table.finish()) == "gpl.toml:2: 'b' must be a string, but is an integer");
 }
 
-TEST_CASE("a key of a later version is told apart from an unknown one") {
-  auto table = table_of("x = 1\npeers = []\n");
-  table.refuse_later({"devices", "peers"});
-  const auto status = table.finish();
-  CHECK(message_of(status) ==
-        "gpl.toml:2: 'peers' comes with a later version of gpl: leave it out for now");
-  CHECK(status.error().code == Code::unsupported);
-}
-
 TEST_CASE("a value that its reader refuses is told with its line") {
   auto table = table_of("a = 1\nb = 'x'\n");
   table.integer("a");

@@ -13,7 +13,8 @@ bool can_end(const ClusterState& state, const JobRecord& job) {
     return state.find_peer(peer)->offer.accelerators.size() >= gpus;
   };
   const auto ends = [&](const Dependency& on) { return can_end(state, *state.find_job(on.job)); };
-  return std::any_of(peers.begin(), peers.end(), has_as_many) &&
+  return std::count_if(peers.begin(), peers.end(), has_as_many) >=
+             least_peers(job.description->shape) &&
          std::all_of(blocking.begin(), blocking.end(), ends);
 }
 
@@ -81,6 +82,8 @@ void JobChecker::placed(AttemptId id, const ClusterState& state) {
   }
   for (const auto other_id : state.placed_of(placed->job)) {
     if (other_id == id) continue;
+    if (const auto& gang = state.find_job(placed->job)->gang; gang && other_id < gang->name.attempt)
+      world_.violate(name_of(other_id) + " is of an earlier try of a gang than " + name_of(id));
     for (const TaskRange& tasks : placed->tasks)
       for (TaskId task = tasks.first; task <= tasks.last; ++task.value)
         if (has_task(state.find_placed(other_id)->tasks, task))

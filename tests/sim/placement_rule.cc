@@ -40,6 +40,23 @@ std::vector<command::Place> PlacementRule::place_waiting() {
   return places;
 }
 
+std::vector<command::PlaceGang> PlacementRule::place_gangs() {
+  std::vector<command::PlaceGang> gangs;
+  for (const auto id : state_.placeable(jobs_at_a_time)) {
+    const auto& job = *state_.find_job(id)->description;
+    if (!is_gang(job) || state_.ready(id, now_, 1).empty()) continue;
+    command::PlaceGang gang{id, {}, now_};
+    for (const auto& [peer, view] : free_)
+      if (const auto fit = judge(job.requirement, view, now_);
+          fit.fits() && gang.nodes.size() < tasks_of(job.shape).count())
+        gang.nodes.push_back({peer, allocation_of(job.requirement, *fit.placement)});
+    if (gang.nodes.size() < least_peers(job.shape)) continue;
+    for (const auto& node : gang.nodes) hold(free_.at(node.peer), node.allocation);
+    gangs.push_back(std::move(gang));
+  }
+  return gangs;
+}
+
 std::vector<command::Placing> PlacementRule::place_new(const JobDescription& job) {
   if (job.held || !job.after.empty()) return {};
   const auto* array = std::get_if<Array>(&job.shape);
@@ -50,6 +67,7 @@ std::vector<command::Placing> PlacementRule::place_new(const JobDescription& job
 std::vector<command::Placing> PlacementRule::place(const JobDescription& job,
                                                    std::vector<TaskRange> waiting,
                                                    std::uint64_t slots_left) {
+  if (is_gang(job)) return {};
   std::vector<command::Placing> placings;
   std::size_t at = 0;
   while (slots_left > 0 && at < waiting.size()) {

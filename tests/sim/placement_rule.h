@@ -18,6 +18,7 @@ class PlacementRule {
 
   /// What waits, as far as it fits.
   std::vector<command::Place> place_waiting();
+  std::vector<command::PlaceGang> place_gangs();
   /// Where a job that is being submitted starts at once.
   std::vector<command::Placing> place_new(const JobDescription& job);
 

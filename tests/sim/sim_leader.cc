@@ -11,7 +11,10 @@ namespace gpl::sim {
 namespace {
 
 Placements place_waiting(const ClusterState& state, Instant now) {
-  Placements found{PlacementRule(state, now).place_waiting()};
+  PlacementRule rule(state, now);
+  Placements found;
+  found.gangs = rule.place_gangs();
+  found.places = rule.place_waiting();
   for (const JobId job : state.placeable())
     if (const auto at = state.ready_at(job); at && !is_due(*at, now))
       found.again_at = std::min(found.again_at.value_or(*at), *at);

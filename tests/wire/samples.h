@@ -92,7 +92,9 @@ inline std::vector<Command> sample_commands() {
   const command::Placing placing = {{TaskId{1}, TaskId{70000}}, peer, sample_allocation()};
   const RequestId request{0x0123456789abcdef, 0xfedcba9876543210};
   JobDescription gang = JobDescription{};
-  gang.shape = Gang{4, "torchrun"};
+  gang.shape =
+      Gang{4, "own",       2,
+           8, seconds(60), Launcher{Launcher::Runs::each_node, {"-n"}, {{"N", "{nodes}"}}, "R"}};
   JobDescription service = JobDescription{};
   service.shape = Service{2};
   return {
@@ -101,7 +103,7 @@ inline std::vector<Command> sample_commands() {
       command::Submit{request, {}, gang, {}, at},
       command::Submit{request, {}, service, {}, at},
       command::Place{JobId{12}, placing, at},
-      command::PlaceGang{JobId{12}, TaskId{3}, {{peer, sample_allocation()}}, 29500, 16, at},
+      command::PlaceGang{JobId{12}, {{peer, sample_allocation()}}, at},
       command::Start{fence, at},
       command::Report{fence.placing(),
                       {{{TaskId{1}, TaskId{480}}, Exited{255}},

@@ -66,6 +66,8 @@ class Key {
   Role role() const { return role_; }
   /// Code::denied when this key is not the cluster key; Code::invalid for Role::peer.
   Result<Key> derive(Role role) const;
+  /// The key of a circle of its own, the same on every peer. It proves nothing to the cluster.
+  Key of_circle(std::string_view name) const;
   /// The pre-shared key of a role's handshakes. Code::denied: this key was derived for another
   /// role.
   Result<SecretKey> psk(Role role) const;

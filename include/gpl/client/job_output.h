@@ -84,15 +84,18 @@ class JobOutput {
   void leave_out_repetition(wire::Position& at, std::string& data);
   void add_lines(const wire::Position& at, const std::string& data);
   void show_lines(const wire::Position& at, std::string_view lines);
-  void add_to_file(const wire::Position& at, std::string_view data);
+  std::string sort_ranks(wire::OutputStream stream, std::string_view lines);
+  void add_to_file(const std::string& tag, wire::OutputStream stream, std::string_view data);
   void handed_on(const wire::Position& end, std::uint64_t bytes);
   void count_taken(std::uint64_t bytes);
 
   posix::Loop& loop_;
   bool tags_tasks_;
   std::string task_folder_;
+  bool of_gang_;
+  std::string only_rank_;
   std::map<Key, std::string> unfinished_;  ///< lines
-  std::set<TaskId> in_files_;              ///< tasks of which something was written there
+  std::set<std::string> in_files_;         ///< tags of which something was written there
   std::optional<wire::OutputStream> only_;
   Told told_;
   OutputQueue out_;

@@ -31,6 +31,18 @@ struct RefusedBy {
   friend bool operator==(const RefusedBy&, const RefusedBy&) = default;
 };
 
+/// The latest try of a gang. Tasks that are over, or were not needed, wait for the others.
+struct GangTry {
+  PlacingName name;  ///< that of node 0
+  PeerId first_peer;
+  std::vector<std::string> peers;  ///< their names, by node
+  std::uint32_t number = 0;        ///< from 1
+  std::uint32_t failures = 0;      ///< of those before
+  std::optional<Outcome> failure = {};
+  bool was_refused = false;  ///< by a peer: it does not count
+  friend bool operator==(const GangTry&, const GangTry&) = default;
+};
+
 /// A job and how far it is. Its tasks are elsewhere, in ranges: each of them is waiting, under way
 /// in one placing, or ended.
 struct JobRecord {
@@ -57,6 +69,7 @@ struct JobRecord {
   /// Of an array: so many tasks are placed at once, since they are about two seconds of work.
   std::uint32_t batch = 1;
   std::vector<RefusedBy> refused_by;  ///< by peer
+  Boxed<GangTry> gang;
 
   bool has_ended() const { return ended_at.has_value(); }
   /// Compares what the descriptions say.

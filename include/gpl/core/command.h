@@ -60,7 +60,8 @@ struct Place {
   Instant at;
   friend bool operator==(const Place&, const Place&) = default;
 };
-/// From feature level 2 on: one task to several peers, node ranks in this order.
+/// A try of a gang: its first tasks, one to each of these peers; all or none. When one fails the
+/// others are told to end. Once all have, all its tasks end alike, or wait for the next try.
 struct PlaceGang {
   struct Node {
     PeerId peer;
@@ -68,10 +69,7 @@ struct PlaceGang {
     friend bool operator==(const Node&, const Node&) = default;
   };
   JobId job;
-  TaskId task;
   std::vector<Node> nodes;
-  std::uint16_t first_port = 0;  ///< leased on the peer of rank 0
-  std::uint16_t port_count = 0;
   Instant at;
   friend bool operator==(const PlaceGang&, const PlaceGang&) = default;
 };

@@ -38,6 +38,7 @@ struct Placements {
   /// Before, nothing more may be placed of what it has seen.
   std::optional<Instant> again_at = {};
   Duration pause = milliseconds(10);  ///< before the next look, whatever changes
+  std::vector<command::PlaceGang> gangs = {};
 };
 /// Where waiting tasks are to start. Must not place on a peer that is down.
 using PlacementRule = std::function<Placements(const ClusterState&, Instant)>;

@@ -61,6 +61,9 @@ struct Explanation {
 Explanation explain(const Requirement& requirement, const std::vector<PeerView>& peers,
                     Instant now);
 
+/// The same of a gang, for which so many have to fit at once.
+Explanation for_nodes(Explanation of_one, std::uint32_t nodes);
+
 /// "job 12 ends and 4 cpus are free": all that has to happen by itself.
 std::string awaited(const std::vector<Reason>& reasons);
 
@@ -84,7 +87,7 @@ JobExplanation explain_job(const ClusterState& state, JobId job, Instant now);
 /// The same for one that is not submitted. `all_reported`: every peer of the cluster has reported,
 /// or has had the time to: only then `never` is said.
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
-                        bool all_reported, Instant now);
+                        bool all_reported, Instant now, std::uint32_t nodes = 1);
 
 /// The reason of a queued job in a few words, for a row of a listing: no peer is judged. Requires a
 /// known job.

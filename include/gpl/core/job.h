@@ -62,10 +62,24 @@ struct Array {
   std::optional<std::uint64_t> limit;
   friend bool operator==(const Array&, const Array&) = default;
 };
-/// One task on several peers at once, all or none.
+/// How a program that starts ranks is told of its gang: gpl-launcher(5).
+struct Launcher {
+  enum class Runs : std::uint8_t { each_rank = 0, each_node = 1, first_node = 2 };
+  Runs runs = Runs::each_rank;
+  std::vector<std::string> args = {};  ///< behind the program's name
+  std::vector<EnvironmentVariable> env = {};
+  std::string rank_variable = {};
+  friend bool operator==(const Launcher&, const Launcher&) = default;
+};
+/// Several peers at once, all or none: a task for each node, and one outcome for all.
 struct Gang {
+  static constexpr std::uint32_t most_of_any = 256;  ///< nodes, and ranks of one
   std::uint32_t nodes = 1;
-  std::string launcher;
+  std::string launcher;              ///< "": by the command's program
+  std::uint32_t more_nodes = 0;      ///< that it takes if they are free
+  std::uint32_t ranks_per_node = 0;  ///< 0: as is usual with its launcher
+  Duration start_timeout = seconds(300);
+  Boxed<Launcher> own = {};  ///< its user's row
   friend bool operator==(const Gang&, const Gang&) = default;
 };
 /// Tasks that are started again whenever they end.
@@ -73,7 +87,7 @@ struct Service {
   std::uint32_t replicas = 1;
   friend bool operator==(const Service&, const Service&) = default;
 };
-/// The shape of a job. Gangs and services are understood from feature level 2 on.
+/// The shape of a job. Services are understood from feature level 2 on.
 using JobShape = std::variant<Single, Array, Gang, Service>;
 
 /// What becomes of an attempt whose peer is out of reach.
@@ -116,6 +130,21 @@ struct JobDescription {
   bool allow_pending = false;  ///< not refused although no known peer could run it
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
+
+inline bool is_gang(const JobDescription& job) { return std::holds_alternative<Gang>(job.shape); }
+inline std::uint32_t least_peers(const JobShape& shape) {
+  const auto* gang = std::get_if<Gang>(&shape);
+  return gang != nullptr ? gang->nodes : 1;
+}
+/// Its output and its files are with whichever peers ran its tasks.
+inline bool is_spread(const JobDescription& job) {
+  return !std::holds_alternative<Single>(job.shape);
+}
+
+/// Of a variable: a launcher inside a job would take it for its own batch system's.
+inline bool is_of_other_launcher(std::string_view name) {
+  return name.starts_with("SLURM_") || name.starts_with("OMPI_") || name.starts_with("PMI_");
+}
 
 /// All that it carries, each once: its data sets, which other jobs share, and last its own tree.
 std::vector<ContentId> trees_of(const JobDescription& job);

@@ -27,16 +27,17 @@ Requirement asked_in_cluster(const Requirement& requirement);
 Allocation allocation_of(const Requirement& asked, const Placement& placement,
                          const PeerView& peer);
 
-/// The first job of a round that finds no place now, and the peer that is kept for it.
+/// The first job of a round that finds no place now, and the peers that are kept for it: one, or a
+/// gang's.
 struct KeptPeer {
   QueuePlace job;
-  PeerId peer;
+  std::set<PeerId> peers;
   std::optional<Instant> free_by;  ///< as it was known when the round came to the job
 };
 
 /// Decides what starts where: by priority, then age; on the fullest peer that fits, with the least
-/// capable devices that serve. The first job that cannot start now reserves a peer: what is behind
-/// it may start there only beside it, or when its time limit lets it end before.
+/// capable devices that serve. The first job that cannot start now reserves its peers: what is
+/// behind it may start there only beside it, or when its time limit lets it end before.
 ///
 /// A pass calls `judge` no more often than it is told, but for what one or two jobs need (some 4
 /// calls a peer), and is resumed by the next one where it stopped. What a scheduler keeps is where
@@ -51,6 +52,7 @@ class Scheduler {
     /// When tasks that failed may be tried again, or refused ones offered again: nothing that is
     /// applied before says so.
     std::optional<Instant> again_at;
+    std::vector<command::PlaceGang> gangs;  ///< before or after `places`
   };
   /// Requires checks > 0, and that what the pass before has placed is in the state, or given up.
   /// `away`: peers that get nothing, though the state does not yet say that they are down.

@@ -129,4 +129,9 @@ std::string format_memory_size(std::uint64_t bytes);
 /// A file's size, short and decimal: `12 B`, `3 KB`, `5.1 MB`, `412 MB`.
 std::string format_file_size(std::uint64_t bytes);
 
+/// For a variable of the environment.
+std::string hex_of_bytes(std::string_view bytes);
+/// As far as they are digits.
+std::string bytes_in_hex(std::string_view digits);
+
 }  // namespace gpl

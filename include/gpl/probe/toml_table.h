@@ -46,9 +46,7 @@ class TomlTable {
 
   /// Whether the key is there and holds a table: for a key that may be written in two ways.
   bool holds_table(std::string_view key) const;
-
-  /// Refuses each of these keys that is there with Code::unsupported: a later version has them.
-  void refuse_later(const std::vector<std::string>& keys);
+  bool holds_integer(std::string_view key) const;
 
   /// Says that the key's value is wrong in meaning: `message` is told with file and line.
   void refuse(std::string_view key, Code code, std::string_view message);

@@ -20,6 +20,19 @@ namespace {
 /// A task costs some milliseconds, and a call some microseconds.
 constexpr std::size_t usual_most_tasks = 128;
 
+/// What has been edited since the first job of a map is not of it.
+void keep_files(const JobDescription& first, JobDescription& next) {
+  std::vector<DataSet> sets = std::move(next.requirement.data);
+  const auto is_of_arguments = [](const DataSet& set) {
+    return set.kind == DataSet::Kind::arguments;
+  };
+  next.tree = first.tree;
+  next.requirement = first.requirement;
+  std::erase_if(next.requirement.data, is_of_arguments);
+  std::copy_if(sets.begin(), sets.end(), std::back_inserter(next.requirement.data),
+               is_of_arguments);
+}
+
 std::string loss_words(const Outcome& outcome) {
   return std::visit(
       Overloaded{[](const Exited& exited) {
@@ -108,7 +121,8 @@ Status FunctionCalls::run_here(const probe::Configuration& configuration,
     if (!report.value().results.complete) exit_status_ = 125;
     lose_task(0, *report.value().outcome);
     tell_held();
-    if (exit_status_ == 128 + SIGINT || exit_status_ == 128 + SIGTERM) break;
+    if (report.value().interrupted || exit_status_ == 128 + SIGINT || exit_status_ == 128 + SIGTERM)
+      break;
   }
   return success();
 }
@@ -121,10 +135,12 @@ Status FunctionCalls::submit(Session& session) {
   if (!submission.ok()) return submission.error();
   if (Status brought = submission.value().bring_tree(session, voice_); !brought.ok())
     return brought;
-  job_.reset();
+  const bool is_again = std::exchange(job_, {}).has_value();
   ended_.reset();
   streams_.clear();
-  first_ = submission.value().question(true);
+  wire::SubmitJob next = submission.value().question(true);
+  if (is_again) keep_files(first_.job, next.job);
+  first_ = std::move(next);
   question_ = session.ask(
       first_, [this](wire::Answer&& answer) { heard(std::move(answer)); },
       [this] { return anew(); });
@@ -199,8 +215,9 @@ void FunctionCalls::take_answers(std::string& bytes) {
     if (answered_[call] && held_.erase(call) == 0) continue;
     answered_[call] = true;
     const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
-    // Its files come first, and another try may do better.
-    if (!request_.job.spec.outputs.empty() || (kind == Answer::raised && request_.job.retries > 0))
+    // The files come before the last answer, and another try may do better.
+    if ((!request_.job.spec.outputs.empty() && call + 1 == answered_.size()) ||
+        (kind == Answer::raised && request_.job.retries > 0))
       held_[call] = {kind, std::string(data)};
     else
       told_.answer(call, kind, data);
@@ -232,6 +249,7 @@ void FunctionCalls::tell_held() {
 Result<bool> FunctionCalls::go_on() {
   look_.cancel();
   if (refused_) {
+    cancel();
     tell_held();
     return *refused_;
   }
@@ -239,7 +257,7 @@ Result<bool> FunctionCalls::go_on() {
     if (answered_[open_[std::min((task + 1) * batch_, open_.size()) - 1]]) continue;
     Result<wire::JobEnded> end = wire::JobEnded{*job_, {}, cancelled_ ? Cancelled{} : *ended_};
     if (open_.size() > batch_ && !cancelled_) end = outcome_of(TaskId{task});
-    if (!end.ok()) return end.error();
+    if (!end.ok()) end = wire::JobEnded{*job_, {}, Lost{end.error().message}};
     lose_task(task, end.value().outcome);
   }
   if (!cancelled_ && (told_.of_kept_files || !request_.job.spec.outputs.empty())) {

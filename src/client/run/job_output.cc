@@ -28,6 +28,8 @@ JobOutput::JobOutput(posix::Loop& loop, const OutputTargets& targets,
     : loop_(loop),
       tags_tasks_(targets.tags_tasks),
       task_folder_(targets.task_folder),
+      of_gang_(targets.of_gang),
+      only_rank_(targets.only_rank),
       only_(only),
       told_(std::move(told)),
       out_(loop, targets.out, targets.out_closed, queue_told(wire::OutputStream::out)),
@@ -59,8 +61,12 @@ void JobOutput::take(wire::Output&& output) {
     return handed_on(at, output.data.size());
   }
   if (output.skipped_bytes > 0) shown_[{at.task, at.stream}] = {at.attempt, {}, {}, false};
-  if (!task_folder_.empty()) return add_to_file(at, output.data);
-  if (tags_tasks_) return add_lines(at, output.data);
+  if (!task_folder_.empty() && !of_gang_) {
+    add_to_file(std::to_string(at.task.value), at.stream, output.data);
+    at.offset = end;
+    return handed_on(at, output.data.size());
+  }
+  if (tags_tasks_ || of_gang_) return add_lines(at, output.data);
   if (may_repeat_) leave_out_repetition(at, output.data);
   queue_of(at.stream).add(at, std::move(output.data));
 }
@@ -82,6 +88,8 @@ void JobOutput::add_lines(const wire::Position& at, const std::string& data) {
 }
 
 void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
+  if (of_gang_)
+    return queue_of(at.stream).add_words(at, sort_ranks(at.stream, lines), lines.size());
   const std::string tag = "[" + std::to_string(at.task.value) + "] ";
   std::string words;
   const std::size_t bytes = lines.size();
@@ -94,18 +102,35 @@ void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
   queue_of(at.stream).add_words(at, std::move(words), bytes);
 }
 
+/// Gives what is to be shown. Lines without a tag are gpl's own.
+std::string JobOutput::sort_ranks(wire::OutputStream stream, std::string_view lines) {
+  if (task_folder_.empty() && only_rank_.empty()) return std::string(lines);
+  std::map<std::string, std::string> by_tag;
+  while (!lines.empty()) {
+    const std::string_view line = lines.substr(0, std::min(lines.find('\n'), lines.size() - 1) + 1);
+    lines.remove_prefix(line.size());
+    TextCursor text(line);
+    const std::string tag(text.take('[') ? text.take_while(is_alphanumeric, 16) : "");
+    if (text.take("] "))
+      by_tag[tag] += text.rest();
+    else
+      by_tag[""] += line;
+  }
+  for (const auto& [tag, text] : by_tag)
+    if (!task_folder_.empty() && !tag.empty()) add_to_file(tag, stream, text);
+  return by_tag[only_rank_];
+}
+
 /// Both streams in one, as they come. What an earlier run has left there goes.
-void JobOutput::add_to_file(const wire::Position& at, std::string_view data) {
-  const std::string path = task_folder_ + "/" + std::to_string(at.task.value) + ".out";
-  const bool is_first = in_files_.insert(at.task).second;
+void JobOutput::add_to_file(const std::string& tag, wire::OutputStream stream,
+                            std::string_view data) {
+  const std::string path = task_folder_ + "/" + tag + ".out";
+  const bool is_first = in_files_.insert(tag).second;
   const posix::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | (is_first ? O_TRUNC : O_APPEND), 0666));
   const Status written = file.valid() ? posix::write_all(file.get(), data)
                                       : Status(posix::io_error("cannot open " + path));
-  wire::Position end = at;
-  end.offset += data.size();
-  handed_on(end, data.size());
-  if (!written.ok()) told_.failed(at.stream, errno);
+  if (!written.ok()) told_.failed(stream, errno);
 }
 
 void JobOutput::finish() {

@@ -354,7 +354,7 @@ void Attendance::interrupt(int number) {
     cancel_on_submit_ = number;
     return;
   }
-  if (attachment_.is_array) {
+  if (attachment_.is_array || attachment_.targets.of_gang) {
     exit_instead_ = 128 + number;
     return cancel();
   }

@@ -95,8 +95,8 @@ void OutputQueue::write() {
   while (!pieces_.empty() && !failed_) {
     Piece& piece = pieces_.front();
     const std::string_view left = std::string_view(piece.data).substr(piece.done);
-    const std::size_t put = piece.known ? left.size() : sink_.write_some(left);
-    if (put == 0) break;
+    const std::size_t put = piece.known || left.empty() ? left.size() : sink_.write_some(left);
+    if (put == 0 && !left.empty()) break;
     piece.done += put;
     const Piece now{piece.at, {}, false, piece.stands_for, piece.data.size() - piece.done};
     if (!piece.stands_for) piece.at.offset += put;

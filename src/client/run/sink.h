@@ -108,6 +108,8 @@ struct OutputTargets {
   /// Whole lines, each with its task's number in front: "[17] ...".
   bool tags_tasks = false;
   std::string task_folder = {};  ///< what each task writes goes to a file there: "17.out"; "": not
+  bool of_gang = false;          ///< lines have their tags already, and files go by those
+  std::string only_rank = {};    ///< its lines alone, without the tag
 };
 
 }  // namespace gpl::client

@@ -112,7 +112,14 @@ struct Shapes {
   }
   Status operator()(const Gang& gang) const {
     if (gang.nodes == 0) return invalid_description("nodes: at least 1");
-    return success();
+    if (std::uint64_t{gang.nodes} + gang.more_nodes > Gang::most_of_any ||
+        gang.ranks_per_node > Gang::most_of_any)
+      return invalid_description("nodes, and ranks of each: at most " +
+                                 std::to_string(Gang::most_of_any));
+    if (gang.start_timeout <= Duration{} || gang.start_timeout > longest_duration)
+      return invalid_description("start-timeout: more than zero, and at most " +
+                                 format_duration(longest_duration));
+    return gang.own ? validate_env(gang.own->env) : success();
   }
   Status operator()(const Service& service) const {
     if (service.replicas == 0) return invalid_description("replicas: at least 1");
@@ -184,7 +191,9 @@ TaskRange tasks_of(const JobShape& shape) {
   struct Tasks {
     TaskRange operator()(const Single&) const { return {TaskId{0}, TaskId{0}}; }
     TaskRange operator()(const Array& array) const { return array.tasks; }
-    TaskRange operator()(const Gang&) const { return {TaskId{0}, TaskId{0}}; }
+    TaskRange operator()(const Gang& gang) const {
+      return {TaskId{0}, TaskId{gang.nodes + gang.more_nodes - 1}};
+    }
     TaskRange operator()(const Service& service) const {
       return {TaskId{0}, TaskId{service.replicas - std::uint64_t{1}}};
     }
@@ -196,7 +205,7 @@ std::uint32_t feature_level_of(const JobShape& shape) {
   struct Levels {
     std::uint32_t operator()(const Single&) const { return 1; }
     std::uint32_t operator()(const Array&) const { return 1; }
-    std::uint32_t operator()(const Gang&) const { return 2; }
+    std::uint32_t operator()(const Gang&) const { return 1; }
     std::uint32_t operator()(const Service&) const { return 2; }
   };
   return std::visit(Levels{}, shape);
@@ -221,6 +230,8 @@ Status validate(const JobDescription& job) {
   const bool is_array = std::holds_alternative<Array>(job.shape);
   if (job.spec.pass_stdin && is_array)
     return invalid_description("stdin: the tasks of an array cannot share one input");
+  if (is_gang(job) && (job.spec.pass_stdin || job.spec.calls || job.max_failures))
+    return invalid_description("nodes: not with stdin, max-failures or a function");
   if (job.has_lines && (!is_array || job.tree.empty()))
     return invalid_description("each-line: its tasks have no lines");
   for (const std::int32_t code : job.retry_on)

@@ -236,7 +236,8 @@ std::string ended_headline(const ClusterState& state, const JobRecord& job, Inst
   if (ended.size() != 1)
     return text + std::to_string(job.failed_count) + " of " + counted(job.ended_count, "task") +
            " failed";
-  if (job.ended_count > 1) text += "each of " + std::to_string(job.ended_count) + " tasks: ";
+  if (job.ended_count > 1 && !job.gang)
+    text += "each of " + std::to_string(job.ended_count) + " tasks: ";
   return text + outcome_words(ended.front().outcome);
 }
 
@@ -263,8 +264,8 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
   std::vector<std::string> names;
   names.reserve(peers.size());
   for (const PeerId peer : peers) names.push_back(state.find_peer(peer)->offer.name);
-  return counted(all.size(), "task") + (all.size() == 1 ? " runs on " : " run on ") +
-         some_of(std::move(names));
+  return counted(all.size(), job.gang ? "node" : "task") +
+         (all.size() == 1 ? " runs on " : " run on ") + some_of(std::move(names));
 }
 
 std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
@@ -365,6 +366,8 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   } else if (explanation.verdict == Verdict::fits) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = turn_headline(explanation, in_front) + words_in_front(in_front);
+  } else if (is_gang(*job.description)) {
+    explanation.headline += words_in_front(in_front);
   } else if (explanation.verdict == Verdict::waiting) {
     explanation.headline =
         job_headline(*soonest(explanation.peers), views, now) + words_in_front(in_front);
@@ -483,19 +486,44 @@ Explanation explain(const Requirement& requirement, const std::vector<PeerView>&
   return explanation;
 }
 
+Explanation for_nodes(Explanation explanation, std::uint32_t nodes) {
+  if (nodes == 1 || explanation.verdict == Verdict::never) return explanation;
+  std::vector<std::string> now;
+  std::vector<std::string> ever;
+  std::vector<PeerAnswer> others;
+  for (const PeerAnswer& peer : explanation.peers) {
+    if (peer.fits == PeerAnswer::Fits::yes) now.push_back(peer.peer);
+    peer.fits == PeerAnswer::Fits::no ? others.push_back(peer) : ever.push_back(peer.peer);
+  }
+  if (ever.empty() || now.size() >= nodes) return explanation;
+  if (ever.size() < nodes) {
+    explanation.verdict = Verdict::never;
+    explanation.headline =
+        "never: it needs " + counted(nodes, "node") + ", and only " + some_of(ever) + " can run it";
+    explanation.nearest = nearest_miss(others);
+  } else {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = waiting_words(*soonest(explanation.peers)) + "; of its " +
+                           counted(nodes, "node") + " " + std::to_string(now.size()) +
+                           " could begin now";
+  }
+  return explanation;
+}
+
 JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
   const JobRecord* job = state.find_job(id);
   assert(job != nullptr);
   JobExplanation result;
   Explanation& explanation = result.explanation;
-  if (job->waiting_count == 0) {
+  if (job->waiting_count == 0 || (job->gang && job->under_way_count > 0)) {
     explanation.verdict = Verdict::fits;
     explanation.headline =
         job->has_ended() ? ended_headline(state, *job, now) : running_headline(state, *job, now);
     return result;
   }
   const std::vector<PeerView> views = all_views(state);
-  explanation = explain(asked_in_cluster(job->description->requirement), views, now);
+  explanation = for_nodes(explain(asked_in_cluster(job->description->requirement), views, now),
+                          least_peers(job->description->shape));
   if (job->held) {
     explanation.verdict = Verdict::held;
     explanation.headline =
@@ -513,8 +541,9 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
 }
 
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
-                        bool all_reported, Instant now) {
-  Explanation explanation = explain(asked_in_cluster(requirement), all_views(state), now);
+                        bool all_reported, Instant now, std::uint32_t nodes) {
+  Explanation explanation =
+      for_nodes(explain(asked_in_cluster(requirement), all_views(state), now), nodes);
   if (explanation.verdict != Verdict::never || all_reported) return explanation;
   explanation.verdict = Verdict::waiting;
   explanation.headline = "waiting: not all peers have reported yet";
@@ -526,7 +555,9 @@ std::string why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (job.held) return "held";
   const std::vector<Dependency> blocking = state.blocked_by(id);
   if (!blocking.empty()) return wait_for_jobs(blocking);
-  return wait_for_room(state, job.description->requirement, now);
+  const std::uint32_t nodes = least_peers(job.description->shape);
+  return wait_for_room(state, job.description->requirement, now) +
+         (nodes > 1 ? " on " + counted(nodes, "node") : "");
 }
 
 }  // namespace gpl

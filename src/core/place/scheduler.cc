@@ -89,10 +89,10 @@ bool Newcomer::lets(std::size_t number, const Allocation& allocation) {
   bool is_kept = false;
   for (const QueuePlace& job : in_front_) {
     const JobDescription& other = *state_.find_job(job.job)->description;
-    if (!is_placed_by_task(other.shape) || state_.placings_left(job.job) == 0) continue;
+    if (state_.placings_left(job.job) == 0) continue;
     const Requirement asked = asked_in_cluster(other.requirement);
     const Fit fit = search_.judge_in(asked, room);
-    if (fit.fits()) return false;  // its turn
+    if (fit.fits() || (is_gang(other) && fit.will_fit())) return false;  // its turn
     if (is_kept || !fit.will_fit()) continue;
     is_kept = true;
     if (!lets_now(job, asked, fit, room, allocation)) return false;
@@ -142,6 +142,7 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
   pass.complete = go_on(state, work);
   pass.checks = work.checks();
   pass.places = work.take_places();
+  pass.gangs = work.take_gangs();
   pass.again_at = work.again_at();
   if (!pass.complete) return pass;
   next_.reset();

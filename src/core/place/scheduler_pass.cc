@@ -222,13 +222,15 @@ PassAtWork::Look PassAtWork::look_at(const QueuePlace& place) {
   if (!may_look()) return Look::out_of_checks;
   ++passed_;
   const JobRecord& job = *state_->find_job(place.job);
-  if (!is_placed_by_task(job.description->shape)) return Look::done;
+
   std::vector<TaskRange> ready = state_->ready(place.job, now_, most_ranges_a_look);
   if (ready.empty()) {
     come_back(state_->ready_at(place.job));
     return Look::done;
   }
   Wish& wish = search_.wish_for(job.description->requirement);
+  if (const auto* gang = std::get_if<Gang>(&job.description->shape))
+    return look_at_gang(job, *gang, wish);
   std::uint64_t left = state_->placings_left(place.job);
   const std::uint64_t batch = batch_of(job, wish);
   for (TaskRange& tasks : ready) {
@@ -240,12 +242,53 @@ PassAtWork::Look PassAtWork::look_at(const QueuePlace& place) {
       // What was refused for now keeps no peer from others.
       if (!room) return job.refused_by.empty() ? Look::stuck : Look::done;
       const TaskId last{std::min(tasks.last.value, tasks.first.value + batch - 1)};
-      put(job, {tasks.first, last}, *room, *wish.seen[*room].allocation);
+      const Allocation& allocation = *wish.seen[*room].allocation;
+      places_.push_back(
+          {job.id, {{tasks.first, last}, take(job.id, *room, allocation), allocation}, now_});
       tasks.first = TaskId{last.value + 1};
       --left;
     }
   }
   return Look::done;
+}
+
+/// With those that have refused it for good only for want of others.
+PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish) {
+  ++looked_;
+  std::vector<std::size_t> rooms;
+  for (const bool for_good : {true, false}) {
+    if (rooms.size() >= gang.nodes) break;
+    rooms.clear();
+    search_.best(wish, job.submitter.peer, [&](std::size_t room) {
+      if (!refuses(job, room, for_good) && lets(wish, room, job)) rooms.push_back(room);
+      return rooms.size() == gang.nodes + gang.more_nodes;
+    });
+  }
+  if (rooms.size() < gang.nodes) return awaits_refusers(job) ? Look::done : Look::stuck;
+  gangs_.push_back({job.id, {}, now_});
+  for (const std::size_t room : rooms) {
+    const Allocation& allocation = *wish.seen[room].allocation;
+    gangs_.back().nodes.push_back({take(job.id, room, allocation), allocation});
+  }
+  return Look::done;
+}
+
+bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
+  const PeerId peer = search_.rooms()[room].peer();
+  return std::any_of(job.refused_by.begin(), job.refused_by.end(), [&](const RefusedBy& each) {
+    return each.peer == peer && (each.until ? !is_due(*each.until, now_) : for_good);
+  });
+}
+
+/// Whether some will take it later; it comes back then.
+bool PassAtWork::awaits_refusers(const JobRecord& job) {
+  bool awaits = false;
+  for (const RefusedBy& each : job.refused_by) {
+    if (!each.until || is_due(*each.until, now_)) continue;
+    come_back(each.until);
+    awaits = true;
+  }
+  return awaits;
 }
 
 /// Short tasks are placed many at a time, and fewer where they would not go round.
@@ -262,24 +305,17 @@ std::uint64_t PassAtWork::batch_of(const JobRecord& job, const Wish& wish) const
 
 /// Not with a peer that has refused them, unless nobody else could ever begin them.
 std::optional<std::size_t> PassAtWork::find_room(Wish& wish, const JobRecord& job) {
-  const auto refuses = [&](std::size_t number, bool for_good) {
-    const PeerId peer = search_.rooms()[number].peer();
-    return std::any_of(job.refused_by.begin(), job.refused_by.end(), [&](const RefusedBy& each) {
-      return each.peer == peer && (each.until ? !is_due(*each.until, now_) : for_good);
-    });
-  };
   const auto find = [&](bool for_good) {
     return search_.best(wish, job.submitter.peer, [&](std::size_t number) {
-      return !refuses(number, for_good) && lets(wish, number, job);
+      return !refuses(job, number, for_good) && lets(wish, number, job);
     });
   };
   std::optional<std::size_t> room = find(true);
   if (room || job.refused_by.empty()) return room;
-  for (const RefusedBy& each : job.refused_by)
-    if (each.until && !is_due(*each.until, now_)) come_back(each.until);
+  awaits_refusers(job);
   for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
     const Fit fit = search_.judge_in(wish.asked, search_.rooms()[number]);
-    if (!refuses(number, true) && (fit.fits() || fit.will_fit())) return std::nullopt;
+    if (!refuses(job, number, true) && (fit.fits() || fit.will_fit())) return std::nullopt;
   }
   return find(false);
 }
@@ -299,22 +335,24 @@ bool PassAtWork::lets(Wish& wish, std::size_t room, const JobRecord& job) {
   return !seen.not_beside;
 }
 
-void PassAtWork::put(const JobRecord& job, TaskRange tasks, std::size_t number,
-                     Allocation allocation) {
+PeerId PassAtWork::take(JobId job, std::size_t number, const Allocation& allocation) {
   Room& room = search_.rooms()[number];
-  room.take(job.id, allocation);
-  if (Reservation* reservation = reservation_of(room.peer())) reservation->note(job.id, allocation);
-  places_.push_back({job.id, {tasks, room.peer(), std::move(allocation)}, now_});
+  room.take(job, allocation);
+  if (Reservation* reservation = reservation_of(room.peer())) reservation->note(job, allocation);
+  return room.peer();
 }
 
 Reservation* PassAtWork::reservation_of(PeerId peer) {
-  return reservation_ && reservation_->peer() == peer ? &*reservation_ : nullptr;
+  for (Reservation& each : reservations_)
+    if (each.peer() == peer) return &each;
+  return nullptr;
 }
 
 std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
                                             const std::optional<KeptPeer>& before) {
-  Wish& wish = search_.wish_for(state_->find_job(place.job)->description->requirement);
-  if (reservation_ || wish.never_alone) return std::nullopt;
+  const JobDescription& job = *state_->find_job(place.job)->description;
+  Wish& wish = search_.wish_for(job.requirement);
+  if (!reservations_.empty() || wish.never_alone) return std::nullopt;
   constexpr Instant latest{std::numeric_limits<std::int64_t>::max()};
   // Where it could start and when, the soonest first: as time limits say, else where most is free.
   std::map<std::tuple<bool, Instant, std::int64_t, std::uint64_t, std::size_t>,
@@ -323,25 +361,34 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
   for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
     Room& room = search_.rooms()[number];
     const Fit fit = search_.judge_in(wish.asked, room);
-    if (!fit.will_fit()) continue;
+    if (!fit.will_fit() && !(is_gang(job) && fit.fits())) continue;
     const PeerView& view = room.view();
     const std::uint64_t memory_taken =
         std::numeric_limits<std::uint64_t>::max() -
         (view.host.memory_bytes - std::min(view.host.memory_bytes, view.memory_held_bytes));
-    const bool again = before && before->job == place && before->peer == room.peer();
+    const bool again = before && before->job == place && before->peers.contains(room.peer());
     // What was let in because it ends before that hides it.
-    const auto free_by = again && before->free_by ? before->free_by : fit.free_by;
+    const auto free_by = again && before->free_by ? before->free_by
+                         : fit.fits()             ? now_
+                                                  : fit.free_by;
     starts[{!again, free_by.value_or(latest), -room.free_cpus(), memory_taken, number}] = free_by;
   }
+  KeptPeer kept{place, {}, Instant{}};
   for (const auto& [order, free_by] : starts) {
     Room& room = search_.rooms()[std::get<4>(order)];
     // Nobody knows how long what is used outside gpl stays so.
     search_.count_check();
     if (!judge(wish.asked, emptied(room.view()), now_).fits()) continue;
-    reservation_.emplace(*state_, place, wish.asked, room.peer(), room.view(), free_by);
-    return KeptPeer{place, room.peer(), free_by};
+    kept.peers.insert(room.peer());
+    kept.free_by = kept.free_by && free_by ? std::max(kept.free_by, free_by) : std::nullopt;
+    if (kept.peers.size() < least_peers(job.shape)) continue;
+    for (Room& each : search_.rooms())
+      if (kept.peers.contains(each.peer()))
+        reservations_.emplace_back(*state_, place, wish.asked, each.peer(), each.view(),
+                                   kept.free_by);
+    return kept;
   }
-  wish.never_alone = true;
+  wish.never_alone = kept.peers.empty();
   return std::nullopt;
 }
 

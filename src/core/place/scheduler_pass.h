@@ -144,7 +144,7 @@ class Search {
   std::size_t checks_ = 0;
 };
 
-/// Whether this version places jobs of this shape: those of single tasks.
+/// Whether its tasks are placed one by one.
 bool is_placed_by_task(const JobShape& shape);
 
 /// One pass of the scheduler at work.
@@ -174,24 +174,29 @@ class PassAtWork {
 
   std::size_t checks() const { return search_.checks(); }
   std::vector<command::Place> take_places() { return std::move(places_); }
+  std::vector<command::PlaceGang> take_gangs() { return std::move(gangs_); }
   /// Before, nothing more may be placed of the jobs that it has looked at.
   const std::optional<Instant>& again_at() const { return again_at_; }
 
  private:
   bool may_look() const;
+  Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
+  bool refuses(const JobRecord& job, std::size_t room, bool for_good) const;
+  bool awaits_refusers(const JobRecord& job);
   bool lets(Wish& wish, std::size_t room, const JobRecord& job);
   std::uint64_t batch_of(const JobRecord& job, const Wish& wish) const;
   std::optional<std::size_t> find_room(Wish& wish, const JobRecord& job);
   void come_back(std::optional<Instant> at);
-  void put(const JobRecord& job, TaskRange tasks, std::size_t room, Allocation allocation);
+  PeerId take(JobId job, std::size_t room, const Allocation& allocation);
   Reservation* reservation_of(PeerId peer);
 
   const ClusterState* state_;
   Instant now_;
   std::size_t most_checks_;
   Search search_;
-  /// One keeps the first job in order from being starved; with more, less is lent.
-  std::optional<Reservation> reservation_;
+  /// For one job: the first in order is not starved, and no two wait for each other.
+  std::vector<Reservation> reservations_;
+  std::vector<command::PlaceGang> gangs_;
   std::vector<command::Place> places_;
   std::optional<Instant> again_at_;
   std::size_t passed_ = 0;  ///< jobs

@@ -181,14 +181,30 @@ Status check_placing(const State& state, const JobRecord& job, const command::Pl
 Status apply(State& state, const command::Place& place, Effect& effect) {
   const JobRecord* job = state.jobs.find(place.job);
   if (job == nullptr) return no_such_job(place.job);
+  if (is_gang(*job->description)) return Error{Code::invalid, "a gang is placed as a whole"};
   Status fits = check_placing(state, *job, place.placing);
   if (!fits.ok()) return fits;
   StateChange(state, effect.applied, place.at).place(place.job, place.placing);
   return success();
 }
 
-Status apply(State&, const command::PlaceGang&, Effect&) {
-  return Error{Code::unsupported, "this version of gpl places no gangs: upgrade every peer"};
+Status apply(State& state, const command::PlaceGang& place, Effect& effect) {
+  const JobRecord* job = state.jobs.find(place.job);
+  if (job == nullptr) return no_such_job(place.job);
+  const auto* gang = std::get_if<Gang>(&job->description->shape);
+  if (gang == nullptr || job->under_way_count > 0 || place.nodes.size() < gang->nodes)
+    return Error{Code::invalid, name_of_job(place.job) + " does not wait for " +
+                                    counted(place.nodes.size(), "node")};
+  std::set<PeerId> peers;
+  for (const auto& [peer, allocation] : place.nodes) {
+    const TaskId task{peers.size()};
+    if (!peers.insert(peer).second)
+      return Error{Code::invalid, "a peer is one node of a gang, not two"};
+    if (Status fits = check_placing(state, *job, {{task, task}, peer, allocation}); !fits.ok())
+      return fits;
+  }
+  StateChange(state, effect.applied, place.at).place(place);
+  return success();
 }
 
 /// The keeper of an attempt that was given up says that it ran: news when another one has.
@@ -266,7 +282,8 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   change.add_job(std::move(job));
   for (const command::Placing& placing : submit.placings) {
     const JobRecord& added = *state.jobs.find(*effect.applied.job);
-    if (check_placing(state, added, placing).ok()) change.place(added.id, placing);
+    if (!is_gang(submit.job) && check_placing(state, added, placing).ok())
+      change.place(added.id, placing);
   }
   change.settle();
   return success();
@@ -277,7 +294,9 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
   if (!known.ok()) return known;
   const JobRecord& job = *state.jobs.find(cancel.job);
   const TaskRange all = tasks_of(job.description->shape);
-  const TaskRange range = cancel.tasks.value_or(all);
+  const bool is_whole = !cancel.tasks || is_gang(*job.description);
+  const bool has_nodes = job.gang && job.under_way_count > 0;
+  const TaskRange range = is_whole ? all : *cancel.tasks;
   if (range.first > range.last || !all.contains(range.first) || !all.contains(range.last))
     return Error{Code::not_found, name_of_job(job.id) + " has the tasks " +
                                       std::to_string(all.first.value) + " to " +
@@ -286,7 +305,7 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
   if (job.has_ended()) return success();
 
   StateChange change(state, effect.applied, cancel.at);
-  if (!cancel.tasks && !job.cancelled) {
+  if (is_whole && !job.cancelled) {
     change.write_job(cancel.job).cancelled = true;
     effect.changed = true;
   }
@@ -298,6 +317,7 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
       effect.changed = true;
     change.tell_to_end(PlacedTasks(tasks), range);
   }
+  if (has_nodes) return success();
   for (const Instant from : waiting_from(state.waiting, cancel.job)) {
     const WaitingTasks* run = run_from(state.waiting, cancel.job, range.first, from);
     if (run != nullptr && run->tasks.first <= range.last) effect.changed = true;

@@ -380,7 +380,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
     return std::tie(job.id, job.request, job.submitter, job.submitted_at, job.held, job.cancelled,
                     job.waiting_count, job.under_way_count, job.ended_count, job.failed_count,
                     job.ended_at, job.overlaps, job.ran_on, job.started_at, job.batch,
-                    job.refused_by);
+                    job.refused_by, job.gang);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

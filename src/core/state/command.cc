@@ -9,7 +9,7 @@ struct Levels {
   using Level = std::uint32_t;
   Level operator()(const command::Submit& c) const { return feature_level_of(c.job.shape); }
   Level operator()(const command::Place&) const { return 1; }
-  Level operator()(const command::PlaceGang&) const { return 2; }
+  Level operator()(const command::PlaceGang&) const { return 1; }
   Level operator()(const command::Start&) const { return 1; }
   Level operator()(const command::Report&) const { return 1; }
   Level operator()(const command::Cancel&) const { return 1; }

@@ -178,6 +178,7 @@ bool is_news_that_outlived(const State& state, const FencedAttempt& attempt) {
 }
 
 bool is_placeable(const State& state, const JobRecord& job) {
+  if (job.gang && job.under_way_count > 0) return false;
   return job.waiting_count > 0 && !job.held && !is_blocked(state, job);
 }
 
@@ -217,6 +218,21 @@ void StateChange::place(JobId job, const command::Placing& placing) {
   state_.placed.insert(std::move(placed));
   applied_.placed.push_back(id);
   review(job);
+}
+
+void StateChange::place(const command::PlaceGang& gang) {
+  const GangTry before = write_job(gang.job).gang ? *write_job(gang.job).gang : GangTry();
+  GangTry next{{state_.counters.epoch, state_.counters.next_attempt},
+               gang.nodes.front().peer,
+               {},
+               before.number + 1,
+               before.failures};
+  for (const auto& node : gang.nodes)
+    next.peers.push_back(state_.peers.find(node.peer)->offer.name);
+  write_job(gang.job).gang = std::move(next);
+  write_job(gang.job).started_at.reset();
+  for (TaskId task; task.value < gang.nodes.size(); ++task.value)
+    place(gang.job, {{task, task}, gang.nodes[task.value].peer, gang.nodes[task.value].allocation});
 }
 
 void StateChange::start(const PlacedTasks& placed, TaskId task, Instant at) {
@@ -344,6 +360,40 @@ void StateChange::end_or_try_again(const Part& part, const Outcome& outcome) {
   }
 }
 
+/// The first failure counts; but others fail when one is lost or out of time, and may say so
+/// sooner.
+void StateChange::end_node(const Part& part, const Outcome& outcome, bool is_refused) {
+  const PlacedTasks placed = *state_.placed.find(part.placing);
+  JobRecord& job = write_job(placed.job);
+  if (!job.started_at && placed.begun) job.started_at = placed.begun->at;
+  const bool is_cause =
+      std::holds_alternative<Lost>(outcome) || std::holds_alternative<TimedOut>(outcome);
+  if (!is_success(outcome) && (!job.gang->failure || is_cause)) {
+    job.gang->failure = outcome;
+    job.gang->was_refused = is_refused;
+  }
+  queue_again(part, {});
+  if (!is_success(outcome)) tell_all_to_end(placed.job);
+  if (state_.jobs.find(placed.job)->under_way_count == 0) end_try(placed.job);
+}
+
+void StateChange::end_try(JobId id) {
+  JobRecord& job = write_job(id);
+  const JobDescription& asked = *job.description;
+  const TaskRange all = tasks_of(asked.shape);
+  const Outcome outcome = job.gang->failure.value_or(Exited{0});
+  const bool is_lost = std::holds_alternative<Lost>(outcome);
+  const bool again = job.gang->was_refused || (is_lost ? asked.on_loss == OnLoss::retry
+                                                       : job.gang->failures < asked.retries &&
+                                                             is_to_be_retried(asked, outcome));
+  if (job.cancelled && !is_success(outcome)) return end_waiting(id, all, cancelled_by(outcome));
+  if (!again) return end_waiting(id, all, outcome);
+  if (!is_lost && !job.gang->was_refused) ++job.gang->failures;
+  for (const Instant from : waiting_from(state_.waiting, id))
+    take_runs(state_.waiting, id, all, from);
+  add_run(state_.waiting, WaitingTasks{id, all, try_again_from(at_, job.gang->number)});
+}
+
 /// Of what its peer refused: another one is there that has not, or this one may take it later.
 bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   constexpr Duration later = seconds(30);
@@ -352,6 +402,10 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   const PeerId refuses = placed.peer;
   const JobId id = placed.job;
   std::vector<RefusedBy> refused_by = state_.jobs.find(id)->refused_by;
+  // A gang comes back to such a peer only for want of others.
+  if (state_.jobs.find(id)->gang &&
+      std::count(refused_by.begin(), refused_by.end(), RefusedBy{refuses, {}}) > 0)
+    return false;
   std::erase_if(refused_by, [&](const RefusedBy& each) {
     return each.peer == refuses || (each.until && is_due(*each.until, at_));
   });
@@ -386,6 +440,10 @@ bool has_run(const Outcome& outcome) {
 void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const PlacedTasks placed = *state_.placed.find(part.placing);
   if (end.began || has_run(end.outcome)) note_run(placed.job, part.tasks, part.placing);
+  if (state_.jobs.find(placed.job)->gang) {
+    if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, lost->why);
+    return end_node(part, end.outcome, may_begin_elsewhere(part, end));
+  }
   const Outcome cancelled = std::holds_alternative<Exited>(end.outcome)
                                 ? end.outcome
                                 : Outcome{cancelled_by(end.outcome)};
@@ -451,6 +509,7 @@ void StateChange::lose_part(const Part& part, const std::string& why) {
     for (std::uint64_t i = 0; i < count; ++i)
       fence_off({placed.attempt_at({part.tasks.first.value + i}), placed.job, false, {}});
   }
+  if (state_.jobs.find(placed.job)->gang) return end_node(part, Lost{why}, false);
   if (has_task(placed.cancelled, part.tasks.first)) return end(part, Cancelled{});
   if (on_loss == OnLoss::retry) return queue_again(part, {});
   end(part, Lost{why});
@@ -467,7 +526,8 @@ void StateChange::lose(const std::vector<Part>& parts, const std::string& why) {
       take_tasks(others, range);
     }
     for (const TaskRange& range : others) lose_part({part.placing, range}, why);
-    if (on_loss == OnLoss::fail && !others.empty()) failed.insert(placed.job);
+    if (on_loss == OnLoss::fail && !others.empty() && !state_.jobs.find(placed.job)->gang)
+      failed.insert(placed.job);
   }
   for (const JobId job : failed) fail_rest(job, why + " (on-loss is fail)");
 }
@@ -475,8 +535,12 @@ void StateChange::lose(const std::vector<Part>& parts, const std::string& why) {
 /// A job that must not lose an attempt, or has failed too often: what has not begun never will,
 /// what runs is ended.
 void StateChange::fail_rest(JobId job, const std::string& why) {
+  end_waiting(job, {TaskId{0}, TaskId{last_task}}, FailedToStart{0, 125, "not begun: " + why});
+  tell_all_to_end(job);
+}
+
+void StateChange::tell_all_to_end(JobId job) {
   constexpr TaskRange all{TaskId{0}, TaskId{last_task}};
-  end_waiting(job, all, FailedToStart{0, 125, "not begun: " + why});
   std::vector<AttemptId> placed;
   for_each_of(state_.index.by_job, job, [&](AttemptId id) { placed.push_back(id); });
   for (const AttemptId id : placed) tell_to_end(PlacedTasks(*state_.placed.find(id)), all);

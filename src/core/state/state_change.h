@@ -33,6 +33,7 @@ class StateChange {
 
   /// Tasks that are waiting.
   void place(JobId job, const command::Placing& placing);
+  void place(const command::PlaceGang& gang);
   void start(const PlacedTasks& placed, TaskId task, Instant at);
   /// The peer is to end them. They are under way until that has been told.
   void tell_to_end(const PlacedTasks& placed, TaskRange tasks);
@@ -69,11 +70,14 @@ class StateChange {
   void leave(const Part& part);
   void end(const Part& part, const Outcome& outcome);
   void queue_again(const Part& part, Instant from);
+  void end_node(const Part& part, const Outcome& outcome, bool is_refused);
+  void end_try(JobId job);
   void end_or_try_again(const Part& part, const Outcome& outcome);
   bool has_failed_too_often(JobId job) const;
   bool may_begin_elsewhere(const Part& part, const TasksEnd& end);
   void lose_part(const Part& part, const std::string& why);
   void fail_rest(JobId job, const std::string& why);
+  void tell_all_to_end(JobId job);
   void add_ended(JobId job, TaskRange tasks, const Outcome& outcome);
   void fence_off(const FencedAttempt& attempt);
   void record_overlap(const FencedAttempt& attempt);

@@ -70,8 +70,7 @@ void FollowAnswer::route() {
   const ClusterState* state = parts().consensus->state();
   const JobRecord* job = state != nullptr ? state->find_job(asked_.job) : nullptr;
   if (is_to_come(session(), asked_.job)) return route_again();
-  const bool is_array = job != nullptr ? std::holds_alternative<Array>(job->description->shape)
-                                       : asked_.tasks.has_value();
+  const bool is_array = job != nullptr ? is_spread(*job->description) : asked_.tasks.has_value();
   if (is_array) {
     if (!asked_.tasks && job != nullptr) asked_.tasks = tasks_of(job->description->shape);
     return follow_array(session(), question(), std::move(asked_));

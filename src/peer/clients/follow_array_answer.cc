@@ -1,4 +1,4 @@
-// The output of an array's tasks, which is with the peers that ran them.
+// The output of an array's or a gang's tasks, which is with the peers that ran them.
 #include <algorithm>
 #include <deque>
 #include <map>
@@ -15,6 +15,12 @@ constexpr Duration ask_peer_again_after = milliseconds(200);
 /// After that what is with a peer that cannot be reached is called missing.
 constexpr Duration looker_waits_for_peer = seconds(5);
 constexpr Duration follower_waits_for_peer = seconds(60);
+
+/// Of a gang that has ended: that this peer's output is cut short is no news.
+bool has_given_up(const ClusterState& state, const JobRecord& job, const std::string& peer) {
+  return std::holds_alternative<Lost>(end_of(state, job.id).outcome) ||
+         std::count(job.gang->peers.begin(), job.gang->peers.end(), peer) == 0;
+}
 
 /// Hands on what all of them tell as it comes, this peer among them. Another peer that asks is told
 /// what is here.
@@ -94,6 +100,13 @@ void FollowArrayAnswer::told(PeerId peer, Result<wire::Answer> said) {
     return take(peer, std::move(said).value());
   }
   const Moment now = parts().loop.now();
+  const ClusterState* state = parts().consensus->state();
+  const JobRecord* job = state != nullptr ? state->find_job(asked_.job) : nullptr;
+  if (job != nullptr && job->gang && asked_.live) {
+    source.is_over = job->has_ended() && has_given_up(*state, *job, parts().names.of(peer));
+    if (source.is_over) return conclude();
+    if (!job->has_ended()) source.away_since.reset();
+  }
   if (!source.away_since) source.away_since = now;
   if (now - *source.away_since < (asked_.live ? follower_waits_for_peer : looker_waits_for_peer)) {
     source.again = parts().loop.after(ask_peer_again_after, [this, peer] { ask(peer); });

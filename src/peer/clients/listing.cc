@@ -133,6 +133,23 @@ void tell_waiting(const ClusterState& state, const JobRecord& job, Instant now,
   summary.why = why_it_waits(state, job.id, now);
 }
 
+/// To people it is one task, at several places.
+void tell_gang(const ClusterState& state, const JobRecord& job, wire::JobSummary& summary) {
+  summary.tasks = 1;
+  summary.failed_tasks.clear();
+  for (std::uint64_t* count : {&summary.running, &summary.succeeded, &summary.failed})
+    *count = std::min<std::uint64_t>(*count, 1);
+  summary.waiting = summary.running > 0 || job.has_ended() ? 0 : 1;
+  if (!job.gang || summary.waiting > 0) return;
+  summary.where = job.gang->peers;
+  for (const AttemptId id : state.placed_of(job.id)) {
+    const PlacedTasks& placed = *state.find_placed(id);
+    summary.where.at(placed.tasks.front().first.value) = place_words(state, placed);
+  }
+  for (std::size_t node = 0; node < summary.where.size(); ++node)
+    summary.where[node] += " (node " + std::to_string(node) + ")";
+}
+
 /// The first words, for a line: a list of many jobs has to fit an answer.
 std::vector<std::string> shortened(const std::vector<std::string>& command) {
   std::vector<std::string> words;
@@ -333,6 +350,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
     tell_placed(state, *job, now, summary);
   else
     tell_waiting(state, *job, now, summary);
+  if (is_gang(*job->description)) tell_gang(state, *job, summary);
   return summary;
 }
 

@@ -81,7 +81,7 @@ void ResultsAnswer::look() {
   const JobRecord* job = state->find_job(asked_.job);
   // What tasks of an array make is with whoever ran them, and no copy of their output says so.
   const bool is_home = job != nullptr && job->submitter.peer == parts().identity.peer &&
-                       !std::holds_alternative<Array>(job->description->shape);
+                       !is_spread(*job->description);
   if (session().caller().is_peer || (is_home && !attempts.empty())) return gather();
   find_workers();
 }

@@ -146,6 +146,7 @@ std::optional<net::PeerAddress> Mesh::address_of(PeerId peer) const {
 
 void Mesh::dial(PeerId peer, Dialled done) { state_->side.dial(peer, std::move(done)); }
 
+const MeshOptions& Mesh::options() const { return state_->options; }
 std::uint16_t Mesh::port() const { return state_->own.port; }
 
 std::string Mesh::shown_address() const {

@@ -97,6 +97,7 @@ class Mesh {
   using Dialled = std::function<void(Result<net::SecureSocket>)>;
   void dial(PeerId peer, Dialled done);
 
+  const MeshOptions& options() const;
   std::uint16_t port() const;
   /// The address to tell a person, "10.0.0.7:7457": the one that it was told to listen at, else of
   /// the route to a linked peer, of the default route, of any interface that is up.

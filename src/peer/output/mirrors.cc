@@ -19,7 +19,7 @@ constexpr Duration disk_patience = seconds(1);
 }  // namespace
 
 std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job, PeerId worker) {
-  if (std::holds_alternative<Array>(job.description->shape)) return std::nullopt;
+  if (is_spread(*job.description)) return std::nullopt;
   const PeerId home = job.submitter.peer;
   if (home != worker && state.find_peer(home) != nullptr) return home;
   if (home == worker && job.submitter.client.empty()) return std::nullopt;

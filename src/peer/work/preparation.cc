@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/wire/codec.h"
+#include "gpl/wire/gang_message.h"
 #include "peer/parts.h"
 
 namespace gpl::peer {
@@ -10,6 +12,34 @@ namespace {
 
 constexpr Duration prepare_again_after = seconds(2);
 constexpr Duration look_for_secrets = seconds(60);
+
+/// Nothing while the peer of node 0 is out of reach.
+std::optional<wire::GangPlan> gang_plan_of(const Parts& parts, const AttemptOrder& order) {
+  const ClusterState* state = parts.consensus->state();
+  const JobRecord* job = state != nullptr ? state->find_job(order.job) : nullptr;
+  if (job == nullptr || !job->gang || !state->find_under_way(order.fence)) return std::nullopt;
+  const MeshOptions& mesh = parts.mesh->options();
+  const auto node = static_cast<std::uint32_t>(order.fence.task.value);
+  const std::optional<net::PeerAddress> first = node == 0
+                                                    ? mesh.listen.value_or(net::PeerAddress{"::"})
+                                                    : parts.mesh->address_of(job->gang->first_peer);
+  if (!first) return std::nullopt;
+  const auto& [epoch, attempt] = job->gang->name;
+  const auto& wishes = order.description.requirement.frameworks;
+  return wire::GangPlan{
+      .job = order.job,
+      .gang = std::get<Gang>(order.description.shape),
+      .node = node,
+      .peers = job->gang->peers,
+      .host = first->host,
+      .key =
+          mesh.key.of_circle(hex(parts.identity.cluster) + hex(epoch) + hex(attempt.value)).text(),
+      .gpus = static_cast<std::uint32_t>(order.allocation.devices.size()),
+      .cpus = static_cast<std::uint32_t>(std::max(order.allocation.cpus, 1)),
+      .needs_jax = std::any_of(wishes.begin(), wishes.end(),
+                               [](const FrameworkWish& wish) { return wish.name == "jax"; }),
+      .is_restarted = job->gang->number > 1};
+}
 
 }  // namespace
 
@@ -112,6 +142,11 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
 }
 
 void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets) {
+  if (const AttemptOrder& order = starting_.at(attempt).order; is_gang(order.description)) {
+    const std::optional<wire::GangPlan> plan = gang_plan_of(parts_, order);
+    if (!plan) return put_off(attempt, true);
+    secrets.push_back({wire::gang_plan_variable, hex_of_bytes(wire::encode(*plan))});
+  }
   Starting starting = std::move(starting_.extract(attempt).mapped());
   const bool followed = parts_.watch->is_attached(starting.order.job);
   parts_.keeper->send(wire::to_keeper::Start{std::move(starting.order), std::move(secrets),

@@ -5,6 +5,7 @@ import atexit
 import concurrent.futures
 import contextlib
 import functools
+import itertools
 import os
 import pickle
 import queue
@@ -13,6 +14,8 @@ import sys
 import tempfile
 import threading
 import time
+import warnings
+import zlib
 from typing import Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar, overload
 
 from . import _commands, _link, _pickling
@@ -21,6 +24,7 @@ from ._link import Future
 
 T = TypeVar("T")
 LARGE_BYTES = 64 << 10
+_LIFE = [os.urandom(8).hex()]
 
 # The runner's:
 loading: str | None = None  # the script that it is loading
@@ -43,23 +47,29 @@ class _Arguments:
             self.file.write(self.data)
         self.file.write(data)
 
-    def _part(self, value, name):
+    def _part(self, value, what, has_company=False):
+        """Its pickle or its file's name; and, by their ids, what of it another argument might share."""
         if id(value) not in self.files:
             self.data, self.file = b"", None
             try:
-                _pickling.dump(value, self, f"argument {name!r}")
+                pickler = _pickling.dump(value, self, what)
             finally:
                 if self.file:
                     self.file.close()
+            mutable = pickler.mutable() if has_company else {}
             if not self.file:
-                return self.data
+                return self.data, mutable
             os.utime(self.file.name, (0, 0))
-            self.files[id(value)] = (os.path.basename(self.file.name), value)
-        return self.files[id(value)][0]
+            self.files[id(value)] = (os.path.basename(self.file.name), mutable, value)
+        return self.files[id(value)][:2]
 
     def record(self, args, kwargs):
-        return pickle.dumps(([self._part(value, number) for number, value in enumerate(args, 1)],
-                             {name: self._part(value, name) for name, value in kwargs.items()}), _pickling.PROTOCOL)
+        values = {**dict(enumerate(args, 1)), **kwargs}
+        parts = {name: self._part(value, f"argument {name!r}", len(values) > 1) for name, value in values.items()}
+        if all(one[1].keys().isdisjoint(other[1].keys()) for one, other in itertools.combinations(parts.values(), 2)):
+            return pickle.dumps({name: part for name, (part, _) in parts.items()}, _pickling.PROTOCOL)
+        # A model and its optimizer, say, stay one thing.
+        return pickle.dumps(self._part(values, "the arguments")[0], _pickling.PROTOCOL)
 
     def remove(self):
         if self.folder:
@@ -79,13 +89,30 @@ def _place(folder, script, paths, _modules):
         script = None  # pytest, say
     if script and not script.startswith(folder + "/"):
         folder = os.path.dirname(script)
+        warnings.warn(f"remote calls run in a copy of {folder}, where the script is, and not of the current folder")
     # Whatever the ignore rules say, and also of a home folder, of which nothing goes by itself.
     files = [script, *(getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values()))]
     staged = sorted({os.path.relpath(path, folder) for path in files
                      if isinstance(path, str) and _is_own(path, folder) and os.path.isfile(path)})
     return folder, staged[:200], {
-        "main": script and os.path.relpath(script, folder), "package": getattr(sys.modules["__main__"], "__package__", None),
+        "main": script and os.path.relpath(script, folder),
+        "module": getattr(getattr(sys.modules["__main__"], "__spec__", None), "name", None),
         "paths": [os.path.relpath(path, folder) for path in map(os.path.realpath, paths) if _is_own(path, folder)]}
+
+
+def _needs(words):
+    """Those of the options that its place is chosen by."""
+    chosen_by = ("--gpu", "--cpus", "--memory", "--framework", "--integration", "--environment", "--label", "--compute")
+    return {pair for pair in zip(words, words[1:]) if pair[0] == "--on" or (pair[0].startswith(chosen_by) and "=" not in pair[0])}
+
+
+def completed(value):
+    """Of a call, also of an async function."""
+    if not hasattr(type(value), "cr_await"):
+        return value
+    import asyncio
+    with concurrent.futures.ThreadPoolExecutor(1) as beside:
+        return beside.submit(asyncio.run, value).result() if asyncio._get_running_loop() else asyncio.run(value)
 
 
 def _submit(function, options, arguments, answer, batch=0):
@@ -96,12 +123,15 @@ def _submit(function, options, arguments, answer, batch=0):
     words, files = _commands.words_of(options), _Arguments()
     calls = _link.Calls(len(arguments), answer, files)
     # Calls that wait for their own could hold all processors: where none is free, these run in the outer one's place.
-    may_run_here = outer_options is not None and (not options or words == outer_options)
+    may_run_here = outer_options is not None and _needs(words) <= {("--cpus", "1"), *_needs(outer_options)}
+    # An interpreter serves one program: a script with its words, or one life of a notebook.
+    header = {**header, "argv": [os.fsencode(word).hex() for word in sys.argv[1:]] if header["main"] else _LIFE}
+    caller = f"--env=GPL_CALLER={zlib.crc32(ascii(header).encode())}"
     try:
         records = [_pickling.dumps(function, "the function"), *(files.record(*each) for each in arguments)]
         _link.link_for(options).submit({
             "name": f"{header['main'] or 'python'}:{getattr(function, '__qualname__', type(function).__name__)}",
-            "words": [*(["--priority=1"] if may_run_here else []), *words, *(f"--stage={path}" for path in staged)],
+            "words": [*(["--priority=1"] if may_run_here else []), caller, *words, *(f"--stage={path}" for path in staged)],
             "folder": folder, "files": files.folder, "batch": batch, "only_now": may_run_here,
             "header": {**header, "options": words, "folder": folder}}, records, calls)
         calls.taken.wait()
@@ -113,7 +143,7 @@ def _submit(function, options, arguments, answer, batch=0):
         raise calls.refusal
     for index, (args, kwargs) in enumerate(arguments if calls.is_busy else ()):
         try:
-            calls.tell(_link.VALUE, index, _pickling.dumps(function(*args, **kwargs), "the result", True))
+            calls.tell(_link.VALUE, index, _pickling.dumps(completed(function(*args, **kwargs)), "the result", True))
         except Exception as error:
             calls.tell(_link.RAISED, index, repr(error).encode() + b"\0" + _pickling.dumps_exception(error))
     return calls
@@ -172,11 +202,12 @@ class _Progress:
         self.name, self.count, self.width = name, count, 0
         self.began = time.monotonic()
         shows = count > 1 and ("ipykernel" in sys.modules or (sys.stderr and sys.stderr.isatty()))
+        self.is_in_the_way = shows and sys.stdout and sys.stdout.isatty()  # of what the loop prints
         self.due = self.began + 1 if shows else float("inf")
 
     def show(self, done):
         now = time.monotonic()
-        if now < self.due:
+        if now < self.due and (self.width or now < self.began + 1 or not self.is_in_the_way):
             return
         self.due, rate = now + 0.2, done / (now - self.began)
         line = f"{self.name}  [{'=' * (20 * done // self.count) + '>':20.20}] {done}/{self.count}"
@@ -187,6 +218,7 @@ class _Progress:
     def clear(self):
         if self.width:
             print("\r" + " " * self.width + "\r", end="", file=sys.stderr, flush=True)
+        self.width = 0
 
 
 def _map(function, options, arguments, return_exceptions=False, timeout=None, batch=0):
@@ -207,28 +239,37 @@ def _map(function, options, arguments, return_exceptions=False, timeout=None, ba
                     except queue.Empty:
                         if time.monotonic() >= until:
                             raise concurrent.futures.TimeoutError() from None
-                value, error = _link.outcome_of(*early.pop(index))
-                if error is not None and not return_exceptions:
-                    raise error
-                yield value if error is None else error
+                if progress.is_in_the_way:
+                    progress.clear()
+                yield _link.outcome_of(*early.pop(index))
         finally:
             progress.clear()
             if calls.open:
                 calls.cancel()
-    return _Values(values(len(arguments)), _awaited(calls.ended, calls))
+    return _Values(values(len(arguments)), _awaited(calls.ended, calls), return_exceptions)
 
 
 class _Values:
     """What a map gives. `ended`: a future of its job."""
 
-    def __init__(self, values, ended):
-        self.values, self.ended, self.close = values, ended, values.close
+    def __init__(self, outcomes, ended, return_exceptions):
+        self.outcomes, self.ended, self.return_exceptions = outcomes, ended, return_exceptions
 
     def __iter__(self):
         return self
 
     def __next__(self):
-        return next(self.values)
+        value, error = next(self.outcomes)
+        if error is None or self.return_exceptions:
+            return value if error is None else error
+        self.outcomes.close()
+        if isinstance(error, StopIteration):  # which would end its caller's loop in silence
+            raise RuntimeError("the function raised StopIteration") from error
+        raise error
+
+    def close(self):
+        self.outcomes.close()
+        self.ended.cancel()
 
 
 class Function(Generic[T]):
@@ -256,8 +297,7 @@ class Function(Generic[T]):
 
     def remote(self, /, *args: Any, **kwargs: Any) -> T:
         """There; waits for its value."""
-        [value] = _map(self, self._options, [(args, kwargs)])
-        return value
+        return next(_map(self, self._options, [(args, kwargs)]))
 
     def submit(self, /, *args: Any, **kwargs: Any) -> Future[T]:
         """There; returns once the cluster has the call."""
@@ -319,11 +359,13 @@ class Executor(concurrent.futures.Executor):
         self.shutdown(cancel_futures=kind is KeyboardInterrupt)
 
 
-def integration(name: str, **always: Any) -> Callable[..., Any]:
+def integration(name: str, out: Sequence[str] = ()) -> Callable[..., Any]:
     """The decorator of an integration: gpl knows what that adds."""
     def decorator(decorated: Any = None, /, *, accelerator: str = "any", **options: Any) -> Any:
         """As gpulayer.function. `accelerator`: "cuda", "rocm", "mps", "xpu", "any" of them, or "cpu"."""
-        return function(decorated, **{**always, "integration": name, "gpu": accelerator != "cpu" and accelerator, **options})
+        own = options.pop("out", [])
+        return function(decorated, **{"integration": name, "gpu": accelerator != "cpu" and accelerator,
+                                      "out": [*out, *([own] if isinstance(own, str) else own)], **options})
     return decorator
 
 

@@ -128,8 +128,12 @@ class Link:
         self.outbox.put(None)
         self.process.stdout.close()
         why = b"gpl has ended (%d)" % self.process.wait()
+        left = [str(calls.job) for calls in list(self.jobs.values()) if calls.job]
         while self.jobs:
             self.jobs.popitem()[1].tell(ENDED, 0, why)
+        if left:
+            subprocess.run([self.process.args[0], "cancel", *self.process.args[3:], *left], env=_commands.variables(),
+                           stdin=subprocess.DEVNULL, capture_output=True)
 
     def _speak(self):
         with contextlib.suppress(BrokenPipeError), self.process.stdin:  # which _listen tells
@@ -138,14 +142,18 @@ class Link:
                 self.process.stdin.flush()
 
     def _send(self, request, records=()):
-        body = b"".join(struct.pack("<Q", len(each)) + each for each in [json.dumps(request).encode(), *records])
+        body = b"".join(struct.pack("<Q", len(each)) + each for each in [json.dumps(request, ensure_ascii=False).encode(), *records])
         self.outbox.put(struct.pack("<Q", len(body)) + body)
 
     def submit(self, request, records, calls):
         number = next(self.numbers)
         self.jobs[number] = calls
         calls.cancel = (lambda: self._send({"cancel": number})) if self.has_cluster else self.process.terminate
-        self._send({**request, "id": number}, records)
+        try:
+            self._send({**request, "id": number}, records)
+        except UnicodeError:
+            del self.jobs[number]
+            raise Error("an option, or the name of the script or its folder, is not UTF-8") from None
         if not self.lives and self.jobs.pop(number, None):
             calls.tell(ENDED, 0, b"gpl has ended")
 

@@ -1,10 +1,12 @@
 """Values between interpreters that may be of different versions: by reference, else by source, else by cloudpickle."""
+import functools
 import importlib
 import io
 import os
 import pickle
 import sys
 import types
+import typing
 
 from . import _source
 from ._errors import SerializationError
@@ -16,7 +18,7 @@ MOST_CAPTURED_BYTES = 64 << 20
 def main_script():
     """The file of __main__; None in a notebook."""
     path = getattr(sys.modules["__main__"], "__file__", None)
-    return path if path and os.path.isfile(path) else None
+    return path if path and os.path.isfile(path) and not hasattr(sys.modules["__main__"], "_ih") else None
 
 
 def has_name(thing, main_counts):
@@ -70,8 +72,22 @@ def _from_cloudpickle(name, version, data):
     return pickle.loads(data)
 
 
+def _cached(function, size):
+    return functools.lru_cache(size)(function)
+
+
+_Cached = type(_cached(len, 1))
+
+
 class _Pickler(pickle.Pickler):
     goes_back = False
+    namespaces = None  # what stands for the globals of functions, by their id
+
+    def mutable(self):
+        """What it has pickled that can be changed, by id."""
+        fixed = (str, bytes, tuple, frozenset, type, types.FunctionType, types.BuiltinFunctionType, types.ModuleType)
+        return {key: thing for key, (_, thing) in self.memo.copy().items()
+                if not isinstance(thing, fixed) and "dtype" not in type(thing).__name__.lower()}
 
     def reducer_override(self, thing):
         if isinstance(thing, types.GeneratorType):
@@ -80,16 +96,22 @@ class _Pickler(pickle.Pickler):
             raise SerializationError("an open file stays where it is: pass its path, or what is in it")
         if isinstance(thing, types.ModuleType):
             return importlib.import_module, (thing.__name__,)
-        if not isinstance(thing, (type, types.FunctionType)) or thing.__module__ == "builtins":
+        if isinstance(thing, typing.TypeVar):
+            return typing.TypeVar, (thing.__name__,)
+        if not isinstance(thing, (type, types.FunctionType, _Cached)) or thing.__module__ == "builtins":
             return NotImplemented
         if has_name(thing, thing.__module__ != "__main__" or self.goes_back or main_script()):
             return NotImplemented
+        if isinstance(thing, _Cached):
+            return _cached, (thing.__wrapped__, thing.cache_info().maxsize)
         if isinstance(thing, type):
             return _source.reduce_class(thing) or _by_cloudpickle(thing)
         captured = _source.captured_by(thing)
         for name, value in captured.items():
             _check_size(thing, name, value)
-        return _source.reduce_function(thing, captured) or _by_cloudpickle(thing)
+        self.namespaces = self.namespaces or {}
+        names = self.namespaces.setdefault(id(thing.__globals__), {})
+        return _source.reduce_function(thing, captured, names) or _by_cloudpickle(thing)
 
 
 class _Unpickler(pickle.Unpickler):
@@ -118,6 +140,7 @@ def dump(value, file, what, goes_back=False):
         pickler.dump(value)
     except Exception as error:
         raise SerializationError(f"{what} cannot travel: {error}") from None
+    return pickler
 
 
 def dumps(value, what, goes_back=False):

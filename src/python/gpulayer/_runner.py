@@ -9,6 +9,7 @@ if __name__ == "__main__":
 
 import array
 import contextlib
+import fcntl
 import functools
 import importlib.machinery
 import io
@@ -17,25 +18,29 @@ import select
 import signal
 import socket
 import struct
+import threading
 import traceback
 import types
 
-from . import _functions, _pickling
+from . import _functions, _pickling, _source
 from ._errors import SerializationError
 
 VALUE, RAISED = 0, 1
 OWN = os.path.dirname(__file__)
 _scripts = {}
+_kept = {}  # functions, by their pickles
 
 
-def _load_script(path, package=None):
+def _load_script(path, name=None, words=()):
     """As multiprocessing does: what it does as __main__ is not done."""
     if path not in _scripts:
         loader = importlib.machinery.SourceFileLoader("__mp_main__", os.path.abspath(path))
         module = types.ModuleType("__mp_main__")
-        module.__file__, module.__package__, module.__loader__ = loader.path, package, loader
+        module.__file__, module.__loader__ = loader.path, loader
+        if name:  # python -m
+            module.__spec__, module.__package__ = importlib.machinery.ModuleSpec(name, loader), name.rpartition(".")[0]
         sys.modules["__main__"] = sys.modules["__mp_main__"] = module
-        sys.argv[:] = [path]
+        sys.argv[:] = [path, *(os.fsdecode(bytes.fromhex(word)) for word in words)]
         _functions.loading = path
         try:
             exec(loader.source_to_code(loader.get_data(path), loader.path), vars(module))
@@ -105,24 +110,29 @@ class ShellCalls:
         return b""
 
 
-@functools.lru_cache(maxsize=16)
-def _function_in(data, main):
-    """Once: what it keeps in its globals stays."""
-    return _pickling.loads(data)
-
-
 class PythonCalls:
     """Of gpulayer: pickles in and out."""
 
     def __init__(self, header, function):
         self.header, self.data, self.paths = header, function, header["paths"]
         _functions.outer_options = header["options"]
-        _pickling.on_first_use_of_main(header["main"] and functools.partial(_load_script, header["main"], header["package"]))
+        load = functools.partial(_load_script, header["main"], header["module"], header["argv"])
+        _pickling.on_first_use_of_main(header["main"] and load)
         if header["main"] in _scripts:
             _load_script(header["main"])
 
     def function(self):
-        return _function_in(self.data, self.header["main"])
+        if self.data in _kept:
+            return _kept[self.data]
+        function = plain = _pickling.loads(self.data)
+        while isinstance(plain, _functions.Function):
+            plain = plain._function
+        # What it keeps in its globals stays; an object's state is the caller's in each call.
+        if isinstance(plain, types.FunctionType) and not plain.__closure__:
+            if len(_kept) == 16:
+                del _kept[next(iter(_kept))]
+            _kept[self.data] = function
+        return function
 
     def arguments(self, data):
         def value_of(part):
@@ -130,8 +140,9 @@ class PythonCalls:
                 return _pickling.loads(part)
             with open(os.path.join(os.environ["GPL_INPUT"], part), "rb") as file:
                 return _pickling.load(file)
-        args, kwargs = _pickling.loads(data)
-        return [value_of(part) for part in args], {name: value_of(part) for name, part in kwargs.items()}
+        parts = _pickling.loads(data)
+        values = {name: value_of(part) for name, part in parts.items()} if isinstance(parts, dict) else value_of(parts)
+        return [values.pop(name) for name in list(values) if isinstance(name, int)], values
 
     def result(self, value):
         return _pickling.dumps(value, "the result", True)
@@ -174,16 +185,14 @@ def run_task(answers):
                 os.chdir(here)
                 function = calls.function()
                 args, kwargs = calls.arguments(_record(file, 2 + number))
-                value = function(*args, **kwargs)
-                if isinstance(value, types.CoroutineType):
-                    value = importlib.import_module("asyncio").run(value)
+                value = _functions.completed(function(*args, **kwargs))
                 kind, data = VALUE, calls.result(value)
             except BaseException as error:
                 kind, data, code = RAISED, _traceback_of(error, here, header["folder"]) + b"\0" + calls.exception(error), 1
             _flush()
             if os.getpid() != own_pid:
                 os._exit(code)
-            answers.write(b"%d %d %d\n" % (number, kind, len(data)))
+            answers.write(b"\n%d %d %d\n" % (number, kind, len(data)))
             answers.write(data)
             answers.flush()
     return code
@@ -211,10 +220,34 @@ class Sources:
         return any(self._time(path) != then for path, then in self.times.items())
 
 
+def _has_left_something(here):
+    """Processes, or files of the job that are open for writing: they end with it, and so with this interpreter."""
+    with contextlib.suppress(ChildProcessError):
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+        return True
+    with contextlib.suppress(OSError), open("/proc/{0}/task/{0}/children".format(os.getppid()), "rb", 0) as of_guard:
+        if len(of_guard.read().split()) > 1:
+            return True
+    for number in os.listdir("/proc/self/fd") if os.path.isdir("/proc/self") else ():
+        with contextlib.suppress(OSError):  # that of the listing
+            if fcntl.fcntl(int(number), fcntl.F_GETFL) & os.O_ACCMODE and os.readlink("/proc/self/fd/" + number).startswith(here):
+                return True
+    return sys.__stdout__.closed or sys.__stderr__.closed or signal.getitimer(signal.ITIMER_REAL)[0] > 0
+
+
+def _leave(code):
+    """Not waiting long for threads."""
+    timer = threading.Timer(10, os._exit, [code])
+    timer.daemon = True
+    timer.start()
+    return code
+
+
 def serve():
     keeper, here, variables = socket.socket(fileno=os.dup(0)), os.getcwd(), dict(os.environ)
     null, sources, of_task = os.open(os.devnull, os.O_RDWR), Sources(here), {}
     os.dup2(null, 0)
+    os.register_at_fork(after_in_child=keeper.close)
     while select.select([keeper], [], []):
         os.chdir(here)
         if sources.have_changed():
@@ -232,6 +265,8 @@ def serve():
         os.dup2(err, 1), os.dup2(err, 2)
         with open(out, "wb") as answers:
             code = run_task(answers)
+        if _has_left_something(here):
+            return _leave(code)
         os.dup2(null, 1), os.dup2(null, 2), os.close(err), os.close(lock)
         sources.note()
         keeper.send(b"ended %d" % code)
@@ -241,9 +276,10 @@ def main():
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     for stream in (sys.stdout, sys.stderr):  # whole lines, among those of other tasks
         stream.reconfigure(write_through=False, line_buffering=True)
+    _source.on_worker = True
     _scripts[None] = sys.modules["__main__"] = types.ModuleType("__main__")  # a notebook's
     if sys.argv[1:] == ["--warm"]:
         return serve()
     with open(os.dup(1), "wb") as answers:
         os.dup2(2, 1)
-        return run_task(answers)
+        return _leave(run_task(answers))

@@ -3,11 +3,14 @@ import __future__
 
 import ast
 import dis
+import enum
 import functools
 import importlib
 import linecache
 import sys
 import types
+
+on_worker = False  # then what arrives is found by its name in __main__, as it was at home
 
 
 @functools.lru_cache(maxsize=64)
@@ -62,17 +65,18 @@ def _submodules(code, captured):
     return found
 
 
-def reduce_function(function, captured):
-    """For pickle; None where its source is not known."""
+def reduce_function(function, captured, names):
+    """For pickle, with `names` for its globals; None where its source is not known."""
     code = function.__code__
     text = "".join(linecache.getlines(code.co_filename))
     nodes = [node for node in _nodes_in(text)
              if getattr(node, "name", "<lambda>") == code.co_name and _first_line(node) == code.co_firstlineno]
-    # What it takes from an enclosing function becomes a global.
+    # Its cells become its own.
     if len(nodes) != 1 or (code.co_freevars and any(isinstance(each, ast.Nonlocal) for each in ast.walk(nodes[0]))):
         return None
+    made_of = (_text_of(nodes[0], text), code.co_filename, function.__qualname__, code.co_freevars, names)
     state = (captured, _submodules(code, captured), function.__defaults__, function.__kwdefaults__)
-    return _make_function, (_text_of(nodes[0], text), code.co_filename), state, None, None, _fill_function
+    return _make_function, made_of, state, None, None, _fill_function
 
 
 def _remember(source, file):
@@ -87,39 +91,74 @@ def _remember(source, file):
     linecache.cache[file] = (0, None, lines, file)
 
 
-def _make_function(source, file):
+def _make_function(source, file, name, free, names):
     _remember(source, file)
     node = ast.parse(source, file).body[0]
     node = node.body[0] if isinstance(node, ast.If) else node
     # All that was evaluated where it was defined.
-    function = node.value if isinstance(node, ast.Expr) else node
-    function.decorator_list, function.args.defaults = [], []
-    function.args.kw_defaults = [None] * len(function.args.kwonlyargs)
-    names = {"__name__": "__main__"}
-    if function is not node:
-        return eval(compile(ast.Expression(function), file, "eval"), names)
-    exec(compile(ast.Module([node], []), file, "exec", __future__.annotations.compiler_flag), names)
-    return names.pop(node.name)
+    inner = node.value if isinstance(node, ast.Expr) else node
+    inner.decorator_list, inner.args.defaults, inner.type_params = [], [], []
+    inner.args.kw_defaults = [None] * len(inner.args.kwonlyargs)
+    own = "pass" if inner is not node or node.name in free else f"global {node.name}"
+    around = ast.parse(f"def around({', '.join(free)}): {own}")
+    around.body[0].body.append(node)
+    code = list(_codes(compile(around, file, "exec", __future__.annotations.compiler_flag)))[2]
+    names["__name__"], names["__builtins__"] = "__main__", __builtins__
+    function = types.FunctionType(code, names, closure=tuple(types.CellType() for _ in code.co_freevars))
+    function.__qualname__ = name
+    return _known(function)
+
+
+def _known(thing):
+    if on_worker and thing.__qualname__.isidentifier() and not hasattr(sys.modules["__main__"], "__file__"):
+        setattr(sys.modules["__main__"], thing.__qualname__, thing)
+    return thing
 
 
 def _fill_function(function, state):
     captured, modules, function.__defaults__, function.__kwdefaults__ = state
     for name in modules:
         importlib.import_module(name)
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
+        cell.cell_contents = captured.pop(name)
     function.__globals__.update(captured)
 
 
-def reduce_class(cls):
-    """Of a notebook: from the last cell that defines one of that name. None where there is none."""
-    for file, entry in reversed(list(linecache.cache.items())) if cls.__module__ == "__main__" else ():
-        text = "".join(entry[2]) if len(entry) == 4 and entry[1] is None else ""
+def _definition_of(cls):
+    """From the cell of its methods, or else the last one that defines one of that name."""
+    own = [each.__code__.co_filename for each in vars(cls).values() if isinstance(each, types.FunctionType)]
+    for file in [*own, *reversed(list(linecache.cache))]:
+        entry = linecache.cache.get(file, ())
+        text = "".join(entry[2]) if len(entry) == 4 and (entry[1] is None or file.startswith("<") or "ipykernel_" in file) else ""
         for node in reversed(_nodes_in(text)) if cls.__name__ in text else ():
             if isinstance(node, ast.ClassDef) and node.name == cls.__qualname__:
-                source, around = _text_of(node, text), vars(sys.modules["__main__"])
-                code = compile(source, file, "exec")
-                captured = {name: around[name] for name in _globals_of(code) if name in around and name != node.name}
-                return _make_class, (source, file, node.name, captured, _submodules(code, captured))
+                return _text_of(node, text), file
     return None
+
+
+def reduce_class(cls):
+    """Of a notebook: its definition is run again, and then it is made as it is now. None where there is none."""
+    around, (outer, _, name) = vars(sys.modules["__main__"]), cls.__qualname__.rpartition(".")
+    if outer and getattr(around.get(outer), name, None) is cls:
+        return getattr, (around[outer], name)
+    definition = cls.__module__ == "__main__" and _definition_of(cls)
+    if not definition:
+        return None
+    code = compile(*definition, "exec", dont_inherit=True)
+    captured = {each: around[each] for each in _globals_of(code) if each in around and each != name}
+    # What only methods name comes later: it may name this class.
+    bodies = [each for each in _codes(code) if not each.co_flags & 1 or each.co_name.startswith("<")]
+    early = {each: captured[each] for body in bodies for each in body.co_names if each in captured}
+    values, defaults = {}, {}
+    for key, value in () if issubclass(cls, enum.Enum) else vars(cls).items():
+        is_function = isinstance(value, types.FunctionType)
+        if is_function and "." in value.__qualname__:
+            if all(type(each).__module__ != "dataclasses" for each in value.__defaults__ or ()):
+                defaults[key] = value.__defaults__
+        elif is_function or not (key.startswith(("__", "_abc_")) or hasattr(value, "__get__")):
+            values[key] = value
+    made_of = (*definition, name, early, _submodules(code, captured))
+    return _make_class, made_of, (definition, captured, values, defaults), None, None, _fill_class
 
 
 _classes = {}
@@ -134,5 +173,13 @@ def _make_class(source, file, name, captured, modules):
     if name not in names:
         _remember(source, file)
         exec(compile(source, file, "exec"), names)
-    setattr(sys.modules["__main__"], name, names[name])  # its objects go back by that name
-    return names[name]
+    return _known(names[name])
+
+
+def _fill_class(cls, state):
+    definition, captured, values, defaults = state
+    _classes[definition].update(captured)
+    for key, value in values.items():
+        setattr(cls, key, value)
+    for key in defaults.keys() & vars(cls).keys():
+        vars(cls)[key].__defaults__ = defaults[key]

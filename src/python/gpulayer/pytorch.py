@@ -1,9 +1,11 @@
 """PyTorch: see gpulayer(3)."""
 import io
 import pathlib
+import subprocess
 import warnings
 from typing import Any
 
+from ._commands import run
 from ._functions import accelerator, integration
 
 _CHECKPOINTS = "checkpoints"
@@ -22,6 +24,13 @@ def checkpoint_folder() -> pathlib.Path:
     folder = pathlib.Path(_CHECKPOINTS).absolute()
     folder.mkdir(exist_ok=True)
     return folder
+
+
+def launch(script: str, *args: Any, nodes: "int | str" = 1, gpus_per_node: int = 0, check: bool = True,
+           **options: Any) -> "subprocess.CompletedProcess[Any]":
+    """Runs the script under torchrun on so many machines, a process a GPU. Other options are those of gpulayer.run."""
+    return run(["python3", "-m", "torch.distributed.run", script, *args], nodes=nodes, gpus=gpus_per_node or None,
+               integration="pytorch", check=check, **{"out": _CHECKPOINTS, **options})
 
 
 def _load_storage(data: bytes) -> Any:

@@ -1,0 +1,87 @@
+// gpl rsh, and what else this program is within a job across machines.
+#include <fcntl.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+
+#include "commands.h"
+#include "gpl/gang/roles.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr const char* rsh_help_head =
+    R"(Within a job of --nodes: run a command on another of its nodes, as ssh -n would.
+
+  gpl rsh 1 nvidia-smi
+
+Usage: gpl rsh NODE COMMAND...
+
+NODE is one of GPL_NODES, its number, or its peer's name. The words are joined, for a shell.
+Exit: the command's own code; 255 when it could not be reached; 2 usage.
+)";
+
+/// By the same signal, too.
+int end_alike(const char* who, const Result<int>& status, int of_error) {
+  if (!status.ok()) {
+    complain(who + (": " + status.error().message));
+    return of_error;
+  }
+  if (!WIFSIGNALED(status.value())) return WEXITSTATUS(status.value());
+  const rlimit no_core{0, 0};
+  ::setrlimit(RLIMIT_CORE, &no_core);
+  ::signal(WTERMSIG(status.value()), SIG_DFL);
+  ::raise(WTERMSIG(status.value()));
+  return 128 + WTERMSIG(status.value());
+}
+
+int remote_shell(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  auto host = words.begin();
+  // Launchers give it the options of ssh.
+  for (; host != words.end() && host->starts_with('-'); ++host)
+    if ((*host == "-o" || *host == "-l" || *host == "-p" || *host == "-i") &&
+        host + 1 != words.end())
+      ++host;
+  if (words.end() - host < 2) return usage_error("rsh", "where, and what? gpl rsh NODE COMMAND...");
+  return end_alike("rsh", gang::be_rsh(*host, joined({host + 1, words.end()}, " ")), 255);
+}
+
+int play_node(Call& call) {
+  return call.options.rest.empty()
+             ? exit_usage
+             : end_alike("node", gang::be_node(call.options.rest), exit_failed);
+}
+
+}  // namespace
+
+std::optional<int> run_for_launcher(std::string_view called, std::vector<std::string> words) {
+  called.remove_prefix(called.rfind('/') + 1);
+  if (called == "gpl-rsh") {
+    Call call{{{}, std::move(words)}, 0, client::Voice(false), nullptr, {}};
+    return remote_shell(call);
+  }
+  if (called == "gpl-python") {  // that of the launcher
+    const Result<std::string> line = posix::read_file_at(
+        AT_FDCWD, "/proc/" + std::to_string(::getppid()) + "/cmdline", std::size_t{1} << 24U);
+    words.insert(words.begin(),
+                 line.ok() ? line.value().substr(0, line.value().find('\0')) : "python3");
+  } else if (called != "gpl-rank" || words.empty()) {
+    return std::nullopt;
+  }
+  return end_alike("rank", gang::be_rank(std::move(words)), exit_failed);
+}
+
+const Command rsh_command = {.name = "rsh",
+                             .summary = "within a job of --nodes: run a command on another node",
+                             .run = remote_shell,
+                             .help = rsh_help_head,
+                             .takes = Takes::specifier,
+                             .place = OptionPlace::before_words};
+
+const Command node_command = {.name = "__node", .summary = "", .run = play_node};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,22 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gpl/core/result.h"
+
+/// What this program is within the attempts of a gang. Each takes the process over, and gives a
+/// status as waitpid(2) does.
+namespace gpl::gang {
+
+/// The first process on each node: meets the others, and runs the command.
+Result<int> be_node(std::vector<std::string> command);
+/// Runs a line of the shell on a node.
+Result<int> be_rsh(const std::string& host, const std::string& command);
+/// Stands between a launcher and one rank, whose output and end it tells its node.
+Result<int> be_rank(std::vector<std::string> command);
+
+/// Of the launchers that are built in: their names, and those of their programs.
+std::vector<std::string> launcher_names();
+
+}  // namespace gpl::gang

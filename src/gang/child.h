@@ -1,0 +1,43 @@
+#pragma once
+
+#include <array>
+#include <functional>
+#include <memory>
+
+#include "gpl/posix/loop.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/wire/gang_message.h"
+
+namespace gpl::gang {
+
+/// A process whose output and end are told as words: Wrote and Over. It waits while much of what it
+/// wrote is not taken. What it leaves running may write on. Its owner reaps it.
+class Child {
+ public:
+  /// One that cannot be started says why, and ends as it would in a shell. `tell` is called from
+  /// the loop or from `reaped`, and does not drop this.
+  Child(posix::Loop& loop, const posix::Command& command, std::function<void(wire::GangWord)> tell);
+
+  /// Passes over other processes.
+  void reaped(pid_t pid, int wait_status);
+  /// Took, Signal.
+  void obey(const wire::GangWord& word);
+  bool is_gone() const { return pid_ == 0 && !pipes_[0].valid() && !pipes_[1].valid(); }
+
+ private:
+  posix::SpawnFailure start(posix::Loop& loop, const posix::Command& command);
+  bool read(std::size_t stream);
+  void pace();
+
+  std::function<void(wire::GangWord)> tell_;
+  pid_t pid_ = -1;  ///< 0: it has ended
+  std::array<posix::Fd, 2> pipes_;
+  std::array<posix::Watch, 2> watches_;
+  std::uint64_t untaken_ = 0;
+  posix::Timer failure_;
+};
+
+/// With this process's variables and folder.
+posix::Command command_here(std::vector<std::string> words);
+
+}  // namespace gpl::gang

@@ -1,0 +1,156 @@
+#include "gang/conductor.h"
+
+#include <sys/wait.h>
+
+#include <cstdio>
+#include <cstring>
+
+#include "gpl/core/one_of.h"
+#include "gpl/core/text.h"
+
+namespace gpl::gang {
+namespace {
+
+/// The last line that says something; rather one that names an error than a warning after that.
+std::string telling_line(std::string_view text) {
+  constexpr std::size_t most_lines = 5;
+  constexpr std::size_t longest = 300;
+  const std::vector<std::string_view> lines = split(trimmed(text), '\n');
+  std::string_view found = lines.empty() ? "" : lines.back();
+  for (std::size_t i = lines.size() - std::min(lines.size(), most_lines); i < lines.size(); ++i)
+    if (lines[i].find("Error: ") != text.npos) found = lines[i];
+  if (std::none_of(found.begin(), found.end(), is_alphanumeric)) return "";
+  return ", " + std::string(trimmed(found).substr(0, longest));
+}
+
+}  // namespace
+
+Conductor::Conductor(posix::Loop& loop, const wire::GangPlan& plan, Links& links)
+    : loop_(loop),
+      plan_(plan),
+      links_(links),
+      deadline_(loop.after(plan.gang.start_timeout, [this] { give_up(who_is_missing()); })) {}
+
+void Conductor::tell_all(const wire::GangWord& word) {
+  for (std::uint32_t node = 0; node < plan_.peers.size(); ++node)
+    links_.send({word, node, 0, round_});
+}
+
+void Conductor::take(const wire::GangMessage& message) {
+  using namespace wire::in_gang;
+  if (message.round != round_) return;
+  const std::uint32_t node = message.from;
+  if (std::holds_alternative<Idle>(message.word)) idle_.insert(node);
+  if (is_decided_) return;
+  std::visit(Overloaded{[&](const Here&) {
+                          if (here_.insert(node).second && here_.size() == plan_.peers.size())
+                            offer_port();
+                        },
+                        [&](const Reached& reached) { take_site(node, reached.from); },
+                        [&](const Began& began) {
+                          running_[began.rank] = node;
+                          // Its launcher tries again.
+                          if (failure_ && failure_->over.rank == began.rank) failure_.reset();
+                        },
+                        [&](const Over& over) { take_end(node, over); },
+                        [&](const Stop&) { interrupt(); }, [](const auto&) {}},
+             message.word);
+}
+
+void Conductor::lose(std::uint32_t node) {
+  if (idle_.insert(node).second && !is_decided_ && !failure_) {
+    is_decided_ = true;
+    words_ = "node " + std::to_string(node) + " (" + plan_.peers[node] + ") went away";
+  }
+}
+
+void Conductor::offer_port() {
+  const Result<std::uint16_t> port = links_.hold_port();
+  if (!port.ok()) return give_up(port.error().message);
+  const std::vector<std::string> addresses = links_.own_addresses();
+  master_ = {addresses[addresses_tried_ % addresses.size()], port.value()};
+  ++round_;
+  sites_.clear();
+  idle_.clear();
+  tell_all(wire::in_gang::TryPort{master_.host, master_.port});
+}
+
+void Conductor::take_site(std::uint32_t node, const std::optional<wire::NodeSite>& site) {
+  if (!site) {
+    if (!again_.pending()) ++addresses_tried_;
+    again_ = loop_.after(milliseconds(200), [this] { offer_port(); });
+    return;
+  }
+  sites_[node] = *site;
+  if (sites_.size() < plan_.peers.size()) return;
+  deadline_.cancel();
+  links_.free_port();
+  wire::in_gang::Go go{{}, master_.port, plan_.is_restarted || has_restarted_};
+  for (const auto& [number, each] : sites_) go.sites.push_back(each);
+  tell_all(go);
+}
+
+void Conductor::take_end(std::uint32_t node, const wire::in_gang::Over& over) {
+  if (over.rank) has_any_ended_ |= running_.erase(*over.rank) > 0;
+  if (over.wait_status == 0) return;
+  if (node == 0 && !has_restarted_ &&
+      over.last_words.find("ddress already in use") != std::string::npos &&
+      links_.is_taken(master_.port)) {
+    std::fprintf(stderr, "gpl: port %d of %s was taken meanwhile: all begin again, with another\n",
+                 master_.port, plan_.peers[0].c_str());
+    has_restarted_ = true;
+    failure_.reset();
+    deadline_ = loop_.after(plan_.gang.start_timeout, [this] { give_up(who_is_missing()); });
+    return offer_port();
+  }
+  if (!failure_) failure_ = {node, over};
+  if (!over.is_fatal) return;
+  is_decided_ = true;
+  tell_all(wire::in_gang::Stop{wait_status()});
+}
+
+void Conductor::interrupt() {
+  again_.cancel();
+  if (std::exchange(is_decided_, true) || failure_ || !has_any_ended_ || running_.empty()) return;
+  constexpr std::size_t most_named = 8;
+  std::vector<std::string> names;
+  for (const auto& [rank, node] : running_)
+    if (names.size() < most_named)
+      names.push_back("rank " + std::to_string(rank) + " (" + plan_.peers[node] + ")");
+  if (running_.size() > most_named) names.emplace_back("more");
+  words_ = in_words(names) + " still ran; the others had ended";
+}
+
+void Conductor::give_up(std::string why) {
+  again_.cancel();
+  is_decided_ = true;
+  words_ = std::move(why);
+  for (std::uint32_t node = 0; node < plan_.peers.size(); ++node) idle_.insert(node);
+  tell_all(wire::in_gang::Stop{W_EXITCODE(125, 0)});
+}
+
+std::string Conductor::who_is_missing() const {
+  std::vector<std::string> names;
+  for (std::uint32_t node = 1; node < plan_.peers.size(); ++node)
+    if (round_ == 0 ? !here_.contains(node) : !sites_.contains(node))
+      names.push_back(plan_.peers[node]);
+  return "nothing has begun: " + in_words(names) + " did not " +
+         (round_ == 0 ? "come" : "reach " + net::to_text(master_)) + " within " +
+         format_duration(plan_.gang.start_timeout) +
+         " (--start-timeout): files still travel, or TCP ports 20000-29999 of " + plan_.peers[0] +
+         " are closed";
+}
+
+std::string Conductor::last_word() const {
+  if (!failure_) return words_;
+  const auto& [status, rank, is_fatal, last_words] = failure_->over;
+  return (rank ? "rank " + std::to_string(*rank) : "the launcher") + " (" +
+         plan_.peers[failure_->node] + ") ended first: " +
+         (WIFSIGNALED(status) ? "signal " + std::to_string(WTERMSIG(status)) + " (" +
+                                    ::strsignal(WTERMSIG(status)) + ")"
+                              : "exit " + std::to_string(WEXITSTATUS(status))) +
+         telling_line(last_words) + "; the others were stopped: gpl logs " +
+         std::to_string(plan_.job.value) + (rank ? " --rank " + std::to_string(*rank) : "");
+}
+
+}  // namespace gpl::gang

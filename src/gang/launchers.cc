@@ -1,0 +1,329 @@
+#include "gang/launchers.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <set>
+
+#include "gpl/core/text.h"
+#include "gpl/gang/roles.h"
+#include "gpl/net/address.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::gang {
+namespace {
+
+using Runs = Launcher::Runs;
+using Settings = std::vector<EnvironmentVariable>;
+using Values = std::map<std::string, std::string>;
+
+struct LauncherRow {
+  std::vector<std::string> names;  ///< its own, and those of its programs
+  Launcher launcher;
+  bool wraps_program = false;  ///< it has no setting that puts gpl-rank in front of each rank
+};
+
+/// The copy has another path on each node: MPI is told /proc/self/cwd.
+std::vector<LauncherRow> launcher_rows() {
+  return {
+      {{"plain"}, {}},
+      {{"torchrun", "torch.distributed.run", "torch.distributed.launch"},
+       {Runs::each_node,
+        {},
+        {{"PET_NNODES", "{nodes}"},
+         {"PET_NODE_RANK", "{node}"},
+         {"PET_NPROC_PER_NODE", "{ranks_per_node}"},
+         {"PET_MASTER_ADDR", "{address}"},
+         {"PET_MASTER_PORT", "{port}"},
+         {"PET_RDZV_BACKEND", "static"},
+         {"PET_MONITOR_INTERVAL", "0.1"},
+         {"TORCH_DISABLE_SHARE_RDZV_TCP_STORE", "{restarted}"},
+         {"PYTHON_EXEC", "{python_wrapper}"}},
+        "RANK"}},
+      {{"openmpi", "mpirun", "mpiexec", "orterun", "prterun", "mpirun.openmpi", "mpiexec.openmpi"},
+       {Runs::first_node,
+        {"--wdir", "/proc/self/cwd"},
+        {{"OMPI_MCA_plm_rsh_agent", "gpl-rsh"},
+         {"PRTE_MCA_plm_ssh_agent", "gpl-rsh"},
+         {"OMPI_MCA_orte_default_hostfile", "{hostfile}"},
+         {"PRTE_MCA_prte_default_hostfile", "{hostfile}"},
+         {"OMPI_MCA_orte_fork_agent", "{wrapper}"},
+         {"PRTE_MCA_odls_base_exec_agent", "{wrapper}"},
+         {"OMPI_MCA_oob_tcp_if_include", "{network}"},
+         {"PRTE_MCA_prte_if_include", "{network}"},
+         {"OMPI_MCA_btl_tcp_if_include", "{network}"},
+         // Other jobs have processors of the same machines.
+         {"OMPI_MCA_hwloc_base_binding_policy", "none"},
+         {"PRTE_MCA_hwloc_default_binding_policy", "none"},
+         {"OMPI_ALLOW_RUN_AS_ROOT", "1"},
+         {"OMPI_ALLOW_RUN_AS_ROOT_CONFIRM", "1"}},
+        "OMPI_COMM_WORLD_RANK"}},
+      {{"mpich", "mpiexec.hydra", "mpirun.mpich", "mpiexec.mpich"},
+       {Runs::first_node,
+        {"-launcher", "ssh", "-launcher-exec", "gpl-rsh", "-localhost", "{address}", "-wdir",
+         "/proc/self/cwd"},
+        // Each node has devices and paths of its own.
+        {{"HYDRA_HOST_FILE", "{machinefile}"},
+         {"HYDRA_ENV", "none"},
+         {"FI_TCP_IFACE", "{interface}"}},
+        "PMI_RANK"},
+       true},
+  };
+}
+
+/// Of one name the first counts.
+Settings settings_of(const wire::GangPlan& plan, const Launcher& launcher) {
+  Settings all = launcher.env;
+  all.insert(all.end(), {{"MASTER_ADDR", "{address}"},
+                         {"MASTER_PORT", "{port}"},
+                         {"GPL_NODE_RANK", "{node}"},
+                         {"GPL_NUM_NODES", "{nodes}"},
+                         {"GPL_NODES", "{hosts}"},
+                         {"GPL_HOSTFILE", "{hostfile}"},
+                         {"GLOO_SOCKET_IFNAME", "{interface}"},
+                         {"NCCL_SOCKET_IFNAME", "{interface}"},
+                         {rank_name_variable, launcher.rank_variable}});
+  // UCX would try docker0; but it knows best where there is InfiniBand.
+  if (::access("/dev/infiniband", F_OK) != 0) all.push_back({"UCX_NET_DEVICES", "{interface}"});
+  if (plan.needs_jax) all.push_back({"JAX_COORDINATOR_ADDRESS", "{endpoint}"});
+  if (launcher.runs != Runs::each_rank) return all;
+  all.insert(all.end(), {{"RANK", "{rank}"},
+                         {"WORLD_SIZE", "{ranks}"},
+                         {"LOCAL_RANK", "{local_rank}"},
+                         {"LOCAL_WORLD_SIZE", "{ranks_per_node}"},
+                         {"NODE_RANK", "{node}"}});
+  // JAX finds its cluster as it does under Open MPI.
+  if (plan.needs_jax)
+    all.insert(all.end(), {{"OMPI_MCA_orte_hnp_uri", "0.0;tcp://{endpoint}"},
+                           {"OMPI_COMM_WORLD_SIZE", "{ranks}"},
+                           {"OMPI_COMM_WORLD_RANK", "{rank}"},
+                           {"OMPI_COMM_WORLD_LOCAL_RANK", "{local_rank}"},
+                           {"JAX_LOCAL_DEVICE_IDS", "{devices}"}});
+  return all;
+}
+
+std::string path_of(const std::string& program, posix::Command around) {
+  around.argv = {program};
+  const posix::Program found = posix::find_program(around);
+  return found.failure.errno_value == 0 ? found.path : "";
+}
+
+/// Debian's mpirun is a link to either kind.
+LauncherRow row_of(const std::string& program, const posix::Command& around) {
+  namespace fs = std::filesystem;
+  std::error_code none;
+  for (const fs::path& path : {fs::canonical(path_of(program, around), none), fs::path(program)})
+    for (const LauncherRow& row : launcher_rows())
+      if (std::count(row.names.begin(), row.names.end(), path.filename().string()) > 0) return row;
+  return launcher_rows().front();
+}
+
+/// The module of `python -m MODULE`.
+const std::string& program_in(const std::vector<std::string>& words) {
+  for (std::size_t i = 1; i + 1 < words.size() && words[i].starts_with('-'); ++i)
+    if (words[i] == "-m" && words[0].find("python") != std::string::npos) return words[i + 1];
+  return words[0];
+}
+
+/// The first word that can be run, and is no value of an option of Hydra's.
+void wrap_program(posix::Command& command) {
+  std::vector<std::string>& words = command.argv;
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    if (words[i] == "-env" || words[i] == "-genv") {
+      i += i + 1 < words.size() && words[i + 1].find('=') != std::string::npos ? 1U : 2U;
+    } else if (words[i] == "-f" || words[i].starts_with("-launcher") ||
+               words[i].starts_with("-bootstrap")) {
+      ++i;
+    } else if (!path_of(words[i], command).empty()) {
+      words.insert(words.begin() + static_cast<std::ptrdiff_t>(i), "gpl-rank");
+      return;
+    }
+  }
+}
+
+std::string filled(std::string text, const Values& values) {
+  for (const auto& [name, value] : values)
+    for (std::size_t at = 0; (at = text.find("{" + name + "}", at)) != text.npos;
+         at += value.size())
+      text.replace(at, name.size() + 2, value);
+  return text;
+}
+
+void set_variable(posix::Command& command, const std::string& name, const std::string& value) {
+  std::erase_if(command.environment,
+                [&](const std::string& each) { return each.starts_with(name + "="); });
+  command.environment.push_back(name + "=" + value);
+}
+
+void put_in_front(posix::Command& command, const std::string& name, const std::string& first,
+                  char between) {
+  const std::string rest(posix::value_in(command.environment, name).value_or(""));
+  if (rest != "*") set_variable(command, name, rest.empty() ? first : first + between + rest);
+}
+
+/// What the job has set itself stays.
+posix::Command with_settings(posix::Command command, const Settings& settings,
+                             const Values& values) {
+  for (const auto& [name, form] : settings)
+    if (const std::string value = filled(form, values);
+        !value.empty() && !posix::value_in(command.environment, name))
+      set_variable(command, name, value);
+  return command;
+}
+
+/// Their addresses; but a launcher would take two workers of one machine for one.
+std::vector<std::string> hosts_of(const wire::in_gang::Go& go) {
+  std::vector<std::string> hosts;
+  for (const wire::NodeSite& site : go.sites)
+    hosts.push_back(std::count(hosts.begin(), hosts.end(), site.address) == 0
+                        ? site.address
+                        : "gpl-node" + std::to_string(hosts.size()));
+  return hosts;
+}
+
+/// Open MPI has one setting for all nodes.
+std::string network_of(const wire::in_gang::Go& go) {
+  std::set<std::string> interfaces;
+  std::set<std::string> subnets;
+  for (const wire::NodeSite& site : go.sites) {
+    interfaces.insert(site.interface);
+    subnets.insert(site.subnet);
+  }
+  return interfaces.size() == 1 ? *interfaces.begin()
+                                : joined({subnets.begin(), subnets.end()}, ",");
+}
+
+Values values_of(const wire::GangPlan& plan, const wire::in_gang::Go& go, std::uint32_t per_node,
+                 const std::string& folder) {
+  return {{"nodes", std::to_string(go.sites.size())},
+          {"node", std::to_string(plan.node)},
+          {"ranks", std::to_string(go.sites.size() * per_node)},
+          {"ranks_per_node", std::to_string(per_node)},
+          {"address", go.sites[0].address},
+          {"port", std::to_string(go.port)},
+          {"endpoint", net::to_text({go.sites[0].address, go.port})},
+          {"hosts", joined(hosts_of(go), ",")},
+          {"hostfile", folder + "/hostfile"},
+          {"machinefile", folder + "/machinefile"},
+          {"interface", go.sites[plan.node].interface},
+          {"network", network_of(go)},
+          {"restarted", go.is_restarted ? "1" : ""}};
+}
+
+void add_values_of_rank(const wire::GangPlan& plan, std::uint32_t local, std::uint32_t per_node,
+                        Values& values) {
+  std::vector<std::string> devices;
+  for (std::uint32_t gpu = local * plan.gpus / per_node; gpu * per_node < (local + 1) * plan.gpus;
+       ++gpu)
+    devices.push_back(std::to_string(gpu));
+  values["devices"] = joined(devices, ",");
+  values["local_rank"] = std::to_string(local);
+  values["rank"] = std::to_string(plan.node * per_node + local);
+}
+
+Status put_file(const std::string& folder, const std::string& name, const std::string& text) {
+  if (Status made = posix::make_folders(folder, 0700); !made.ok()) return made;
+  const Result<posix::Fd> opened = posix::open_folder(folder);
+  return opened.ok() ? posix::replace_file_at(opened.value().get(), name, text) : opened.error();
+}
+
+Status furnish(const std::string& folder, const std::vector<std::string>& hosts,
+               std::uint32_t per_node) {
+  for (const auto& [name, between] :
+       {std::pair("hostfile", " slots="), std::pair("machinefile", ":")}) {
+    const std::string slots = between + std::to_string(per_node) + "\n";
+    if (Status put = put_file(folder, name, joined(hosts, slots) + slots); !put.ok()) return put;
+  }
+  const std::string program = "/proc/" + std::to_string(::getpid()) + "/exe";
+  for (const char* name : {"/gpl", "/gpl-rsh", "/gpl-rank", "/gpl-python"})
+    if (::symlink(program.c_str(), (folder + name).c_str()) != 0 && errno != EEXIST)
+      return posix::io_error("cannot make " + folder + name);
+  return success();
+}
+
+/// A script that calls the launcher finds these in its place, which add its words.
+Status put_stand_ins(const std::string& folder, const LauncherRow& row,
+                     const std::vector<std::string>& words, posix::Command& command) {
+  for (const LauncherRow& any : launcher_rows())
+    for (const std::string& name : any.names) {
+      if (path_of(name, command).empty() || row_of(name, command).names != row.names) continue;
+      const std::string script =
+          "#!/bin/sh\nown=${0%/*}:\nPATH=${PATH%%\"$own\"*}${PATH#*\"$own\"}\nexec " + name + " " +
+          joined(words, " ") + " \"$@\"\n";
+      if (Status put = put_file(folder, name, script); !put.ok()) return put;
+      ::chmod((std::filesystem::path(folder) / name).c_str(), 0700);
+    }
+  put_in_front(command, "PATH", folder, ':');
+  return success();
+}
+
+std::uint32_t ranks_per_node(const wire::GangPlan& plan, Runs runs) {
+  if (plan.gang.ranks_per_node > 0 || runs == Runs::each_rank)
+    return std::max(plan.gang.ranks_per_node, 1U);
+  return plan.gpus > 0 ? plan.gpus : runs == Runs::first_node ? plan.cpus : 1;
+}
+
+}  // namespace
+
+std::vector<std::string> launcher_names() {
+  std::vector<std::string> names;
+  for (const LauncherRow& row : launcher_rows())
+    names.insert(names.end(), row.names.begin(), row.names.end());
+  return names;
+}
+
+Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go,
+                         const posix::Command& command, const std::string& folder) {
+  const Gang& gang = plan.gang;
+  const LauncherRow of_program = row_of(program_in(command.argv), command);
+  const LauncherRow row = gang.own                ? LauncherRow{{}, *gang.own}
+                          : gang.launcher.empty() ? of_program
+                                                  : row_of(gang.launcher, command);
+  // What a script does with its launcher's output and failure is its own matter.
+  const bool is_direct = gang.own || row.names == of_program.names;
+  const Runs runs = row.launcher.runs;
+  const std::uint32_t per_node = ranks_per_node(plan, runs);
+  NodeWork work{{}, command, hosts_of(go)};
+  if (Status furnished = furnish(folder, work.hosts, per_node); !furnished.ok())
+    return furnished.error();
+  for (const auto* words : {&command.argv, &command.environment})
+    for (const std::string& word : *words)
+      for (const char* option : {"--max-restarts", "--max_restarts", "PET_MAX_RESTARTS="})
+        work.restarts_ranks |= word.starts_with(option);
+  Values values = values_of(plan, go, per_node, folder);
+  values["wrapper"] = is_direct ? "gpl-rank" : "";
+  values["python_wrapper"] = is_direct ? "gpl-python" : "";
+  posix::Command& base = work.shell;
+  put_in_front(base, "PATH", folder, ':');
+  for (const char* name : {"no_proxy", "NO_PROXY"}) put_in_front(base, name, values["hosts"], ',');
+  if (posix::value_in(base.environment, "OMP_NUM_THREADS") == std::to_string(plan.cpus))
+    set_variable(base, "OMP_NUM_THREADS", std::to_string(std::max(plan.cpus / per_node, 1U)));
+  const Settings settings = settings_of(plan, row.launcher);
+  const std::uint32_t count = runs == Runs::each_rank                     ? per_node
+                              : runs == Runs::each_node || plan.node == 0 ? 1
+                                                                          : 0;
+  for (std::uint32_t local = 0; local < count; ++local) {
+    add_values_of_rank(plan, local, per_node, values);
+    posix::Command own = with_settings(base, settings, values);
+    std::vector<std::string> words = row.launcher.args;
+    for (std::string& word : words) word = filled(word, values);
+    if (is_direct && row.wraps_program) wrap_program(own);
+    if (is_direct) own.argv.insert(own.argv.begin() + 1, words.begin(), words.end());
+    if (!is_direct && !words.empty())
+      if (Status put = put_stand_ins(folder + "/bin", row, words, own); !put.ok())
+        return put.error();
+    work.processes.push_back({std::move(own), runs == Runs::each_rank
+                                                  ? std::optional(plan.node * per_node + local)
+                                                  : std::nullopt});
+  }
+  add_values_of_rank(plan, 0, per_node, values);
+  base = with_settings(base, settings, values);
+  base.argv = {"/bin/sh", "-c"};
+  return work;
+}
+
+}  // namespace gpl::gang

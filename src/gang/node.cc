@@ -1,0 +1,317 @@
+// The first process of a gang's attempt on each of its machines.
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+#include <cstdlib>
+
+#include "gang/child.h"
+#include "gang/conductor.h"
+#include "gang/launchers.h"
+#include "gang/tagged_lines.h"
+#include "gpl/core/one_of.h"
+#include "gpl/core/text.h"
+#include "gpl/gang/roles.h"
+#include "gpl/posix/descendants.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/signals.h"
+#include "gpl/wire/codec.h"
+
+namespace gpl::gang {
+namespace {
+
+using namespace wire::in_gang;
+
+constexpr Duration ranks_grace = seconds(10);
+constexpr Duration verdict_within = seconds(2);
+
+/// All nodes end together, and alike: as the rank did that failed first.
+class Node {
+ public:
+  Node(posix::Loop& loop, wire::GangPlan plan, auth::Key key, posix::Command command)
+      : loop_(loop),
+        plan_(std::move(plan)),
+        command_(std::move(command)),
+        folder_(std::string(posix::value_in(command_.environment, "TMPDIR").value_or("/tmp")) +
+                "/gang" + std::to_string(::getpid())),
+        links_(loop, plan_, std::move(key),
+               {[this](const wire::GangMessage& message) { take(message); },
+                [this](std::uint32_t node) { lose(node); }}) {}
+
+  Result<int> live() {
+    const Result<posix::Signals> signals =
+        posix::Signals::create(loop_, {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2},
+                               [this](int number) { catch_signal(number); });
+    if (!signals.ok()) return signals.error();
+    if (Status made = posix::make_folders(folder_, 0700); !made.ok()) return made.error();
+    const Result<net::Listener> door = net::Listener::listen_unix(
+        loop_, folder_ + "/socket", 0600,
+        {[this](posix::Fd socket, const auto&) { admit(std::move(socket)); }, {}});
+    if (!door.ok()) return door.error();
+    command_.environment.push_back(node_socket_variable + ("=" + folder_) + "/socket");
+    if (plan_.node == 0) conductor_.emplace(loop_, plan_, links_);
+    if (Status opened = links_.open(); !opened.ok()) return opened.error();
+    const posix::Timer deadline =
+        loop_.after(plan_.gang.start_timeout, [this] { miss_first_node(); });
+    loop_.run();
+    if (const std::string word = conductor_ ? conductor_->last_word() : ""; !word.empty())
+      std::fprintf(stderr, "gpl: %s\n", word.c_str());
+    return status_ == 0 && conductor_ ? conductor_->wait_status() : status_;
+  }
+
+ private:
+  /// A gpl rsh, or what stands in front of a rank.
+  struct Caller {
+    net::Connection connection;
+    std::optional<std::uint32_t> node = {};  ///< where its command runs
+    std::optional<std::uint32_t> rank = {};
+    std::optional<TaggedLines> lines = {};
+  };
+
+  void report(wire::GangWord word) { links_.send({std::move(word), 0, 0, round_}); }
+  /// No other node has it.
+  std::uint64_t next_call() { return (std::uint64_t{plan_.node} << 32U) + ++calls_; }
+
+  void miss_first_node() {
+    if (conductor_ || links_.has(0) || round_ > 0) return;
+    std::fprintf(stderr,
+                 "gpl: nothing has begun: %s did not find %s within %s (--start-timeout): files "
+                 "still travel, or TCP ports 20000-29999 of %s are closed\n",
+                 plan_.peers[plan_.node].c_str(), plan_.peers[0].c_str(),
+                 format_duration(plan_.gang.start_timeout).c_str(), plan_.host.c_str());
+    status_ = W_EXITCODE(125, 0);
+    loop_.stop();
+  }
+
+  void take(const wire::GangMessage& message) {
+    if (message.call != 0) return relay(message);
+    if (conductor_) conductor_->take(message);
+    std::visit(Overloaded{[&](const TryPort& port) { try_port(port, message.round); },
+                          [&](const Go& go) { begin(go); },
+                          [&](const Stop& order) {
+                            if (message.from == 0) stop(order.wait_status, true);
+                          },
+                          [&](const Signal& signal) {
+                            for (const std::uint64_t call : commands_)
+                              children_.at(call).obey(signal);
+                          },
+                          [](const auto&) {}},
+               message.word);
+    look();
+  }
+
+  void lose(std::uint32_t node) {
+    if (conductor_) conductor_->lose(node);
+    is_alone_ = is_alone_ || node == 0;
+    for (auto& [call, caller] : callers_)
+      if (caller.node && (caller.node == node || node == 0))
+        caller.connection.close_after_writing();
+    look();
+  }
+
+  void try_port(const TryPort& port, std::uint32_t round) {
+    if (stops_) return;
+    round_ = round;
+    posix::signal_all(posix::descendants(false), SIGKILL);
+    children_.clear();
+    callers_.clear();
+    commands_.clear();
+    work_.reset();
+    timer_.cancel();
+    is_idle_ = false;
+    status_ = 0;
+    if (conductor_) return report(Reached{site_of(port.host)});
+    links_.try_port({port.host, port.port},
+                    [this](Reached reached) { report(std::move(reached)); });
+  }
+
+  void begin(const Go& go) {
+    if (stops_ || go.sites.size() != plan_.peers.size()) return;
+    Result<NodeWork> work = work_of(plan_, go, command_, folder_);
+    if (!work.ok()) return end_command({W_EXITCODE(125, 0), {}, true, work.error().message});
+    work_ = std::move(work).value();
+    for (const NodeWork::Process& process : work_->processes) {
+      const std::uint64_t call = next_call();
+      const std::optional<std::uint32_t> rank = process.rank;
+      if (rank) report(Began{*rank});
+      commands_.insert(call);
+      TaggedLines lines(rank ? std::to_string(*rank) : "node" + std::to_string(plan_.node));
+      children_.try_emplace(
+          call, loop_, process.command,
+          [this, call, rank, lines](const wire::GangWord& word) mutable {
+            if (const auto* wrote = std::get_if<Wrote>(&word)) {
+              // How a launcher takes its own SIGTERM would bury what the ranks have said.
+              if (rank || !stops_ || !has_seen_ranks_) lines.add(*wrote);
+              return children_.at(call).obey(Took{wrote->bytes.size()});
+            }
+            commands_.erase(call);
+            end_command({std::get<Over>(word).wait_status, rank, true, lines.finish()});
+          });
+    }
+  }
+
+  void end_command(const Over& over) {
+    report(over);
+    if (over.wait_status != 0 && status_ == 0) {
+      status_ = over.wait_status;
+      timer_ = loop_.after(verdict_within, [this] { stop(status_, true); });
+    }
+    look();
+  }
+
+  /// What is left after the grace is killed by the guard.
+  void stop(int status, bool signals) {
+    if (std::exchange(stops_, true)) return;
+    status_ = status;
+    if (signals) posix::signal_all(posix::descendants(false), SIGTERM);
+    timer_ = loop_.after(ranks_grace, [this] { loop_.stop(); });
+    look();
+  }
+
+  void look() {
+    const auto is_rank = [](const auto& each) { return each.second.rank.has_value(); };
+    if (!commands_.empty() || (!work_ && !stops_ && !is_alone_)) return;
+    if (status_ != 0 && (!stops_ || std::any_of(callers_.begin(), callers_.end(), is_rank))) return;
+    if (!std::exchange(is_idle_, true)) report(Idle{});
+    if (is_alone_ || (conductor_ && conductor_->are_all_idle())) loop_.stop();
+  }
+
+  void catch_signal(int number) {
+    if (number == SIGCHLD) {
+      int status = 0;
+      for (pid_t pid = 0; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;)
+        for (auto& [call, child] : children_) child.reaped(pid, status);
+      std::erase_if(children_, [](const auto& each) { return each.second.is_gone(); });
+    } else if (number == SIGTERM) {  // the guard's, to every process
+      conductor_ ? conductor_->interrupt() : report(Stop{});
+      is_alone_ = true;
+      stop(SIGTERM, false);
+      look();
+    } else {
+      for (std::uint32_t node = 0; node < plan_.peers.size(); ++node)
+        links_.send({Signal{number}, node});
+    }
+  }
+
+  void admit(posix::Fd socket) {
+    const std::uint64_t call = next_call();
+    Result<net::Connection> made = net::Connection::adopt(
+        loop_, std::move(socket), word_limits,
+        told_words(
+            [this, call](wire::GangMessage message) { serve(call, std::move(message.word)); },
+            [this, call] { dismiss(call); }));
+    if (made.ok()) callers_.emplace(call, Caller{std::move(made).value()});
+  }
+
+  void dismiss(std::uint64_t call) {
+    Caller caller = std::move(callers_.extract(call).mapped());
+    if (caller.lines) caller.lines->finish();
+    if (caller.node) {
+      links_.send({Signal{SIGHUP}, *caller.node, 0, 0, call});
+      links_.send({Took{UINT64_MAX}, *caller.node, 0, 0, call});
+    }
+    look();
+  }
+
+  void serve(std::uint64_t call, wire::GangWord word) {
+    Caller& caller = callers_.at(call);
+    if (auto* run = std::get_if<Run>(&word); run && work_) route(caller, *run);
+    if (caller.node) return links_.send({std::move(word), *caller.node, 0, 0, call});
+    if (const auto* began = std::get_if<Began>(&word)) {
+      caller.rank = began->rank;
+      has_seen_ranks_ = true;
+      caller.lines.emplace(std::to_string(began->rank));
+      report(*began);
+    } else if (const auto* wrote = std::get_if<Wrote>(&word); wrote && caller.lines) {
+      caller.lines->add(*wrote);
+      caller.connection.send(wire::encode(wire::GangMessage{Took{wrote->bytes.size()}}));
+    } else if (const auto* over = std::get_if<Over>(&word); over && caller.lines) {
+      report(Over{over->wait_status, caller.rank, !work_ || !work_->restarts_ranks,
+                  caller.lines->finish()});
+      caller.connection.close();
+    }
+  }
+
+  void route(Caller& caller, Run& run) {
+    const std::string& top = command_.working_folder;
+    run.folder = run.folder.starts_with(top + "/") ? run.folder.substr(top.size()) : "";
+    for (std::uint32_t node = 0; node < plan_.peers.size() && !caller.node; ++node)
+      if (run.host == work_->hosts[node] || run.host == plan_.peers[node] ||
+          run.host == std::to_string(node))
+        caller.node = node;
+    if (caller.node) {
+      if (caller.node != plan_.node && !links_.has(conductor_ ? *caller.node : 0))
+        caller.connection.close();
+      return;
+    }
+    const std::string why = "gpl: rsh: " + in_quotes(run.host) +
+                            " is no node of this job, which has " + in_words(work_->hosts) + "\n";
+    caller.connection.send(wire::encode(wire::GangMessage{Wrote{true, why}}));
+    caller.connection.send(wire::encode(wire::GangMessage{Over{W_EXITCODE(255, 0)}}));
+  }
+
+  /// Between a gpl rsh and its command, of which one is here.
+  void relay(const wire::GangMessage& message) {
+    const std::uint64_t call = message.call;
+    const auto answer = [this, call, to = message.from](wire::GangWord word) {
+      links_.send({std::move(word), to, 0, 0, call});
+    };
+    const auto* wrote = std::get_if<Wrote>(&message.word);
+    if (const auto* run = std::get_if<Run>(&message.word)) {
+      if (!work_ || stops_) return answer(Over{W_EXITCODE(255, 0)});
+      posix::Command command = work_->shell;
+      command.argv.push_back(run->command);
+      if (::access((command.working_folder + run->folder).c_str(), X_OK) == 0)
+        command.working_folder += run->folder;
+      children_.try_emplace(call, loop_, command, answer);
+    } else if (wrote == nullptr && !std::holds_alternative<Over>(message.word)) {
+      if (children_.contains(call)) children_.at(call).obey(message.word);
+    } else if (callers_.contains(call)) {
+      callers_.at(call).connection.send(wire::encode(message));
+    } else if (wrote != nullptr) {
+      answer(Took{wrote->bytes.size()});
+    }
+  }
+
+  posix::Loop& loop_;
+  wire::GangPlan plan_;
+  posix::Command command_;
+  std::string folder_;
+  Links links_;
+  std::optional<Conductor> conductor_;
+  std::optional<NodeWork> work_;
+  std::map<std::uint64_t, Child> children_;
+  std::set<std::uint64_t> commands_;  ///< of these: the job's own, while they run
+  std::map<std::uint64_t, Caller> callers_;
+  std::uint32_t calls_ = 0;
+  std::uint32_t round_ = 0;
+  int status_ = 0;
+  bool stops_ = false;
+  bool has_seen_ranks_ = false;  ///< of a launcher
+  bool is_idle_ = false;
+  bool is_alone_ = false;  ///< it waits for no other node
+  posix::Timer timer_;
+};
+
+}  // namespace
+
+Result<int> be_node(std::vector<std::string> command) {
+  const char* digits = std::getenv(wire::gang_plan_variable);
+  Result<wire::GangPlan> plan = wire::decode<wire::GangPlan>(bytes_in_hex(digits ? digits : ""));
+  if (!plan.ok()) return plan.error();
+  Result<auth::Key> key = auth::Key::parse(plan.value().key);
+  if (!key.ok()) return key.error();
+  const auto loop = posix::Loop::create();
+  if (!loop.ok()) return loop.error();
+  ::unsetenv(wire::gang_plan_variable);
+  ::signal(SIGPIPE, SIG_IGN);
+  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  Node node(*loop.value(), std::move(plan).value(), std::move(key).value(),
+            command_here(std::move(command)));
+  posix::set_process_title("gpl-node");
+  return node.live();
+}
+
+}  // namespace gpl::gang
