@@ -11,12 +11,13 @@ private copy of the files. Nothing begins before all have theirs, and have reach
 20000 to 29999 must be open there. After *--start-timeout* the job fails with 125, and says who was missing. A time
 limit counts that wait. If the port is taken before the job has it, all begin once more with another.
 
-Output comes in whole lines behind *[*_RANK_*]*, a launcher's own behind *[node*_N_*]*. *--output-dir* makes a file of
+Output comes in whole lines (of up to 60,000 bytes)
+behind *[*_RANK_*]*, a launcher's own behind *[node*_N_*]*. *--output-dir* makes a file of
 each; *gpl logs --rank* shows one. When a rank fails (but for torchrun --max-restarts) or a launcher,
 all processes get SIGTERM, and SIGKILL after 10 s. The job ends
 as the rank did that failed first, whatever the launcher returns, and a line names it. *--retries* and *--on-loss* are
 about the whole gang. Ctrl-C cancels it; SIGUSR1 and SIGUSR2 go to the command on every node. _JOB_._N_ is node _N_ to
-*gpl exec* and *gpl get*.
+*gpl get*, and to *gpl exec*, whose command does not have the variables below.
 
 All get MASTER_ADDR, MASTER_PORT, GPL_NODE_RANK, GPL_NUM_NODES, GPL_NODES (addresses, with commas), GPL_HOSTFILE,
 GLOO_SOCKET_IFNAME, NCCL_SOCKET_IFNAME and, without InfiniBand, UCX_NET_DEVICES;
@@ -25,7 +26,7 @@ the nodes are added to no_proxy. What *--env* sets stays.
 # LAUNCHERS
 
 One is known by the command's program. For a script that calls it, *--launcher* names it; then output and failure of
-ranks are left to the launcher and the script.
+ranks are left to the launcher and the script. So it is behind env, time, nice, timeout, stdbuf, numactl and uv.
 
 *plain*
 	Any other program: run once on each node, or *--ranks-per-node* times, with RANK, WORLD_SIZE, LOCAL_RANK,
@@ -36,7 +37,7 @@ ranks are left to the launcher and the script.
 
 *openmpi*, *mpich*
 	mpirun and mpiexec, whichever of the two they are. Run on node 0, with a slot for each GPU, or else for each of
-	*--cpus*; *gpl-rsh*(1) is their ssh. Name programs by relative paths: the copy has another path on each node.
+	*--cpus*, or one; *gpl-rsh*(1) is their ssh. Name programs by relative paths: the copy has another path on each node.
 	Variables that a script sets reach other nodes by -x or -genv. MPICH must be at the same path on all.
 
 # A LAUNCHER OF ONE'S OWN

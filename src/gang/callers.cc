@@ -83,7 +83,11 @@ Result<int> be_rsh(const std::string& host, const std::string& command) {
 
 Result<int> be_rank(std::vector<std::string> words) {
   using namespace wire::in_gang;
-  const posix::Command command = command_here(std::move(words));
+  posix::Command command = command_here(std::move(words));
+  // Open MPI looks into the current folder too.
+  if (posix::find_program(command).failure.errno_value == ENOENT &&
+      ::access(command.argv[0].c_str(), X_OK) == 0)
+    command.argv[0].insert(0, "./");
   const auto value_of = [&](std::string_view name) {
     return posix::value_in(command.environment, name).value_or("");
   };
@@ -106,9 +110,10 @@ Result<int> be_rank(std::vector<std::string> words) {
   posix::set_process_title("gpl-rank");
   call.say(Began{*rank});
   child.emplace(call.loop(), command, [&](wire::GangWord word) {
-    // One that its launcher has stopped has not failed.
-    if (auto* over = std::get_if<Over>(&word))
-      status = std::exchange(over->wait_status, is_stopped ? 0 : +over->wait_status);
+    if (auto* over = std::get_if<Over>(&word)) {
+      status = over->wait_status;
+      over->was_stopped = is_stopped;
+    }
     call.say(std::move(word));
   });
   call.loop().run();

@@ -2,6 +2,7 @@
 
 #include <sys/wait.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstring>
 
@@ -50,18 +51,24 @@ void Conductor::take(const wire::GangMessage& message) {
                         [&](const Began& began) {
                           running_[began.rank] = node;
                           // Its launcher tries again.
-                          if (failure_ && failure_->over.rank == began.rank) failure_.reset();
+                          std::erase_if(failures_, [&](const Failure& each) {
+                            return each.over.rank == began.rank;
+                          });
                         },
                         [&](const Over& over) { take_end(node, over); },
                         [&](const Stop&) { interrupt(); }, [](const auto&) {}},
              message.word);
 }
 
+/// Mostly the cluster knows why, and ends the others sooner.
 void Conductor::lose(std::uint32_t node) {
-  if (idle_.insert(node).second && !is_decided_ && !failure_) {
-    is_decided_ = true;
-    words_ = "node " + std::to_string(node) + " (" + plan_.peers[node] + ") went away";
-  }
+  const bool was_idle = !idle_.insert(node).second;
+  if (is_decided_ || (was_idle && are_all_idle())) return;
+  again_.cancel();
+  is_decided_ = true;
+  has_lost_ = true;
+  words_ = "node " + std::to_string(node) + " (" + plan_.peers[node] + ") went away";
+  deadline_ = loop_.after(seconds(5), [this] { give_up(words_); });
 }
 
 void Conductor::offer_port() {
@@ -95,15 +102,18 @@ void Conductor::take_end(std::uint32_t node, const wire::in_gang::Over& over) {
   if (over.wait_status == 0) return;
   if (node == 0 && !has_restarted_ &&
       over.last_words.find("ddress already in use") != std::string::npos &&
-      links_.is_taken(master_.port)) {
+      is_taken_by_stranger(master_.port)) {
     std::fprintf(stderr, "gpl: port %d of %s was taken meanwhile: all begin again, with another\n",
                  master_.port, plan_.peers[0].c_str());
     has_restarted_ = true;
-    failure_.reset();
+    has_any_ended_ = false;
+    failures_.clear();
     deadline_ = loop_.after(plan_.gang.start_timeout, [this] { give_up(who_is_missing()); });
     return offer_port();
   }
-  if (!failure_) failure_ = {node, over};
+  failures_.push_back({node, over});
+  std::stable_partition(failures_.begin(), failures_.end(),
+                        [](const Failure& each) { return !each.over.was_stopped; });
   if (!over.is_fatal) return;
   is_decided_ = true;
   tell_all(wire::in_gang::Stop{wait_status()});
@@ -111,7 +121,9 @@ void Conductor::take_end(std::uint32_t node, const wire::in_gang::Over& over) {
 
 void Conductor::interrupt() {
   again_.cancel();
-  if (std::exchange(is_decided_, true) || failure_ || !has_any_ended_ || running_.empty()) return;
+  if (std::exchange(is_decided_, true)) return;
+  failures_.clear();
+  if (!has_any_ended_ || running_.empty()) return;
   constexpr std::size_t most_named = 8;
   std::vector<std::string> names;
   for (const auto& [rank, node] : running_)
@@ -141,11 +153,17 @@ std::string Conductor::who_is_missing() const {
          " are closed";
 }
 
+int Conductor::wait_status() const {
+  return !failures_.empty() ? failures_.front().over.wait_status
+         : has_lost_        ? W_EXITCODE(125, 0)
+                            : 0;
+}
+
 std::string Conductor::last_word() const {
-  if (!failure_) return words_;
-  const auto& [status, rank, is_fatal, last_words] = failure_->over;
+  if (failures_.empty()) return words_;
+  const auto& [status, rank, is_fatal, last_words, was_stopped] = failures_.front().over;
   return (rank ? "rank " + std::to_string(*rank) : "the launcher") + " (" +
-         plan_.peers[failure_->node] + ") ended first: " +
+         plan_.peers[failures_.front().node] + ") ended first: " +
          (WIFSIGNALED(status) ? "signal " + std::to_string(WTERMSIG(status)) + " (" +
                                     ::strsignal(WTERMSIG(status)) + ")"
                               : "exit " + std::to_string(WEXITSTATUS(status))) +

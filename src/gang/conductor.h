@@ -21,7 +21,7 @@ class Conductor {
   /// For a person; "": there is nothing to say.
   std::string last_word() const;
   /// Of who has failed first, or 0.
-  int wait_status() const { return failure_ ? failure_->over.wait_status : 0; }
+  int wait_status() const;
 
  private:
   struct Failure {
@@ -48,7 +48,8 @@ class Conductor {
   bool has_any_ended_ = false;
   bool has_restarted_ = false;
   bool is_decided_ = false;
-  std::optional<Failure> failure_;
+  bool has_lost_ = false;
+  std::vector<Failure> failures_;  ///< the cause comes first
   std::string words_;
   posix::Timer deadline_;
   posix::Timer again_;

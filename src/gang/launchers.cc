@@ -129,6 +129,35 @@ const std::string& program_in(const std::vector<std::string>& words) {
   return words[0];
 }
 
+/// Behind a program that runs another: `env A=1 mpirun`, `uv run torchrun`.
+LauncherRow row_behind(const posix::Command& command, const LauncherRow& otherwise) {
+  const std::set<std::string> runners = {"env",    "time",    "nice", "timeout",
+                                         "stdbuf", "numactl", "uv"};
+  if (!runners.contains(std::filesystem::path(command.argv[0]).filename())) return otherwise;
+  for (const std::string& word : command.argv)
+    if (LauncherRow row = row_of(word, command); row.names != otherwise.names) return row;
+  return otherwise;
+}
+
+/// The row's last two words are for each of MPI's programs. A user's relative folder becomes the
+/// launcher's, which gpl rsh follows.
+void take_folder(posix::Command& command, std::vector<std::string>& of_row) {
+  if (of_row.size() < 2 || of_row.back() != "/proc/self/cwd") return;
+  std::vector<std::string>& words = command.argv;
+  const auto is_option = [](const std::string& word) {
+    return word == "-wdir" || word == "--wdir";
+  };
+  const auto own = std::find_if(words.begin(), words.end(), is_option);
+  if (words.end() - own > 1) {
+    if (own[1].starts_with('/') || std::count(words.begin(), words.end(), ":") > 0)
+      return of_row.resize(of_row.size() - 2);
+    command.working_folder += "/" + own[1];
+    words.erase(own, own + 2);
+  }
+  for (auto at = words.begin(); (at = std::find(at, words.end(), ":")) != words.end();)
+    at = words.insert(at + 1, of_row.end() - 2, of_row.end());
+}
+
 /// The first word that can be run, and is no value of an option of Hydra's.
 void wrap_program(posix::Command& command) {
   std::vector<std::string>& words = command.argv;
@@ -140,7 +169,7 @@ void wrap_program(posix::Command& command) {
       ++i;
     } else if (!path_of(words[i], command).empty()) {
       words.insert(words.begin() + static_cast<std::ptrdiff_t>(i), "gpl-rank");
-      return;
+      while (i < words.size() && words[i] != ":") ++i;
     }
   }
 }
@@ -281,7 +310,7 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   const Gang& gang = plan.gang;
   const LauncherRow of_program = row_of(program_in(command.argv), command);
   const LauncherRow row = gang.own                ? LauncherRow{{}, *gang.own}
-                          : gang.launcher.empty() ? of_program
+                          : gang.launcher.empty() ? row_behind(command, of_program)
                                                   : row_of(gang.launcher, command);
   // What a script does with its launcher's output and failure is its own matter.
   const bool is_direct = gang.own || row.names == of_program.names;
@@ -293,7 +322,7 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   for (const auto* words : {&command.argv, &command.environment})
     for (const std::string& word : *words)
       for (const char* option : {"--max-restarts", "--max_restarts", "PET_MAX_RESTARTS="})
-        work.restarts_ranks |= word.starts_with(option);
+        work.restarts_ranks |= word.starts_with(option) && !word.ends_with("=0");
   Values values = values_of(plan, go, per_node, folder);
   values["wrapper"] = is_direct ? "gpl-rank" : "";
   values["python_wrapper"] = is_direct ? "gpl-python" : "";
@@ -311,7 +340,9 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
     posix::Command own = with_settings(base, settings, values);
     std::vector<std::string> words = row.launcher.args;
     for (std::string& word : words) word = filled(word, values);
+    if (is_direct) take_folder(own, words);
     if (is_direct && row.wraps_program) wrap_program(own);
+
     if (is_direct) own.argv.insert(own.argv.begin() + 1, words.begin(), words.end());
     if (!is_direct && !words.empty())
       if (Status put = put_stand_ins(folder + "/bin", row, words, own); !put.ok())

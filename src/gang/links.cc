@@ -1,14 +1,18 @@
 #include "gang/links.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <ifaddrs.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 
 #include <algorithm>
 #include <bit>
+#include <filesystem>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/descendants.h"
+#include "gpl/posix/file.h"
 #include "gpl/wire/codec.h"
 
 namespace gpl::gang {
@@ -189,8 +193,27 @@ void Links::free_port() {
   listener_.reset();
 }
 
-bool Links::is_taken(std::uint16_t port) {
-  return !listen(port, {[](const posix::Fd&, const auto&) {}, {}}).ok();
+bool is_taken_by_stranger(std::uint16_t port) {
+  std::set<std::string> sockets;
+  for (const char* table : {"/proc/net/tcp", "/proc/net/tcp6"}) {
+    const Result<std::string> text = posix::read_file_at(AT_FDCWD, table, std::size_t{1} << 26U);
+    if (!text.ok()) continue;
+    for (const std::string_view line : split(text.value(), '\n')) {
+      std::vector<std::string_view> fields = split(line, ' ');
+      std::erase(fields, "");
+      constexpr std::size_t local = 1, state = 3, inode = 9;
+      if (fields.size() > inode && fields[state] == "0A" &&
+          number_in<std::uint16_t>(split(fields[local], ':').back(), 16) == port)
+        sockets.insert("socket:[" + std::string(fields[inode]) + "]");
+    }
+  }
+  namespace fs = std::filesystem;
+  std::error_code gone;
+  for (const pid_t own : posix::descendants(false))
+    for (fs::directory_iterator each("/proc/" + std::to_string(own) + "/fd", gone);
+         each != fs::directory_iterator(); each.increment(gone))
+      sockets.erase(fs::read_symlink(*each, gone));
+  return !sockets.empty();
 }
 
 void Links::try_port(const net::PeerAddress& address,

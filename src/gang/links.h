@@ -22,6 +22,9 @@ net::Connection::Told told_words(std::function<void(wire::GangMessage)> message,
 /// Of an address of this machine. `by_ipv4`: that of the same interface, if it has one.
 wire::NodeSite site_of(const std::string& address, bool by_ipv4 = false);
 
+/// Whether a process that is no descendant of this one listens there.
+bool is_taken_by_stranger(std::uint16_t port);
+
 /// The nodes of a gang as a star around node 0. That listens on one of a few ports which follow
 /// from the gang's key, so that nobody has to be told.
 class Links {
@@ -45,7 +48,6 @@ class Links {
   /// A free one, on which it answers until `free_port`.
   Result<std::uint16_t> hold_port();
   void free_port();
-  bool is_taken(std::uint16_t port);
 
   // Of the others.
   void try_port(const net::PeerAddress& address, std::function<void(wire::in_gang::Reached)> done);

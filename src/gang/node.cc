@@ -1,4 +1,5 @@
 // The first process of a gang's attempt on each of its machines.
+#include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include "gpl/core/text.h"
 #include "gpl/gang/roles.h"
 #include "gpl/posix/descendants.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signals.h"
 #include "gpl/wire/codec.h"
@@ -35,7 +37,7 @@ class Node {
         plan_(std::move(plan)),
         command_(std::move(command)),
         folder_(std::string(posix::value_in(command_.environment, "TMPDIR").value_or("/tmp")) +
-                "/gang" + std::to_string(::getpid())),
+                "/gangXXXXXX"),
         links_(loop, plan_, std::move(key),
                {[this](const wire::GangMessage& message) { take(message); },
                 [this](std::uint32_t node) { lose(node); }}) {}
@@ -45,7 +47,7 @@ class Node {
         posix::Signals::create(loop_, {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2},
                                [this](int number) { catch_signal(number); });
     if (!signals.ok()) return signals.error();
-    if (Status made = posix::make_folders(folder_, 0700); !made.ok()) return made.error();
+    if (::mkdtemp(folder_.data()) == nullptr) return posix::io_error("cannot make " + folder_);
     const Result<net::Listener> door = net::Listener::listen_unix(
         loop_, folder_ + "/socket", 0600,
         {[this](posix::Fd socket, const auto&) { admit(std::move(socket)); }, {}});
@@ -56,6 +58,8 @@ class Node {
     const posix::Timer deadline =
         loop_.after(plan_.gang.start_timeout, [this] { miss_first_node(); });
     loop_.run();
+    see_the_rest_out();
+    (void)posix::remove_tree_at(AT_FDCWD, folder_);  // mostly with the attempt's, too
     if (const std::string word = conductor_ ? conductor_->last_word() : ""; !word.empty())
       std::fprintf(stderr, "gpl: %s\n", word.c_str());
     return status_ == 0 && conductor_ ? conductor_->wait_status() : status_;
@@ -73,6 +77,23 @@ class Node {
   void report(wire::GangWord word) { links_.send({std::move(word), 0, 0, round_}); }
   /// No other node has it.
   std::uint64_t next_call() { return (std::uint64_t{plan_.node} << 32U) + ++calls_; }
+
+  /// What the commands have left running has as long as it has under a guard, and may write on.
+  void see_the_rest_out() {
+    const auto wait_until = [this](Moment until) {
+      siginfo_t any{};
+      while (loop_.now() < until &&
+             (!children_.empty() || ::waitid(P_ALL, 0, &any, WEXITED | WNOHANG | WNOWAIT) == 0)) {
+        loop_.run_one(milliseconds(20));
+        std::erase_if(children_, [](const auto& each) { return each.second.is_gone(); });
+      }
+    };
+    has_left_ = true;
+    if (!stops_) wait_until(loop_.now() + milliseconds(700));
+    if (!stops_) posix::signal_all(posix::descendants(false), SIGTERM);
+    wait_until(stops_ ? kill_at_ : loop_.now() + milliseconds(300));
+    posix::signal_all(posix::descendants(false), SIGKILL);
+  }
 
   void miss_first_node() {
     if (conductor_ || links_.has(0) || round_ > 0) return;
@@ -103,8 +124,9 @@ class Node {
   }
 
   void lose(std::uint32_t node) {
-    if (conductor_) conductor_->lose(node);
+    if (conductor_ && !has_left_) conductor_->lose(node);
     is_alone_ = is_alone_ || node == 0;
+    if (is_alone_ && !work_) stop(W_EXITCODE(125, 0), false);
     for (auto& [call, caller] : callers_)
       if (caller.node && (caller.node == node || node == 0))
         caller.connection.close_after_writing();
@@ -161,18 +183,18 @@ class Node {
     look();
   }
 
-  /// What is left after the grace is killed by the guard.
   void stop(int status, bool signals) {
     if (std::exchange(stops_, true)) return;
     status_ = status;
     if (signals) posix::signal_all(posix::descendants(false), SIGTERM);
-    timer_ = loop_.after(ranks_grace, [this] { loop_.stop(); });
+    kill_at_ = loop_.now() + ranks_grace;
+    timer_ = loop_.at(kill_at_, [this] { loop_.stop(); });
     look();
   }
 
   void look() {
     const auto is_rank = [](const auto& each) { return each.second.rank.has_value(); };
-    if (!commands_.empty() || (!work_ && !stops_ && !is_alone_)) return;
+    if (has_left_ || !commands_.empty() || (!work_ && !stops_ && !is_alone_)) return;
     if (status_ != 0 && (!stops_ || std::any_of(callers_.begin(), callers_.end(), is_rank))) return;
     if (!std::exchange(is_idle_, true)) report(Idle{});
     if (is_alone_ || (conductor_ && conductor_->are_all_idle())) loop_.stop();
@@ -207,7 +229,7 @@ class Node {
 
   void dismiss(std::uint64_t call) {
     Caller caller = std::move(callers_.extract(call).mapped());
-    if (caller.lines) caller.lines->finish();
+    if (caller.lines) report(Over{SIGKILL, caller.rank, false, caller.lines->finish(), true});
     if (caller.node) {
       links_.send({Signal{SIGHUP}, *caller.node, 0, 0, call});
       links_.send({Took{UINT64_MAX}, *caller.node, 0, 0, call});
@@ -228,8 +250,10 @@ class Node {
       caller.lines->add(*wrote);
       caller.connection.send(wire::encode(wire::GangMessage{Took{wrote->bytes.size()}}));
     } else if (const auto* over = std::get_if<Over>(&word); over && caller.lines) {
-      report(Over{over->wait_status, caller.rank, !work_ || !work_->restarts_ranks,
-                  caller.lines->finish()});
+      report(Over{over->wait_status, caller.rank,
+                  !over->was_stopped && work_ && !work_->restarts_ranks, caller.lines->finish(),
+                  over->was_stopped});
+      caller.lines.reset();
       caller.connection.close();
     }
   }
@@ -291,6 +315,8 @@ class Node {
   bool stops_ = false;
   bool has_seen_ranks_ = false;  ///< of a launcher
   bool is_idle_ = false;
+  bool has_left_ = false;
+  Moment kill_at_;
   bool is_alone_ = false;  ///< it waits for no other node
   posix::Timer timer_;
 };

@@ -18,7 +18,7 @@ void TaggedLines::add(const wire::in_gang::Wrote& wrote) {
   if (bar != text.npos && bar > 0 && bar + 1 < text.size() && text.find('\n') == text.npos &&
       bar_due_ <= posix::awake_clock()) {
     text[bar] = '\n';
-    text.erase(0, text.rfind('\r') + 1);
+
     bar_due_ = posix::awake_clock() + seconds(2);
   }
   std::string lines;

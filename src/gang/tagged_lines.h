@@ -12,6 +12,9 @@ class TaggedLines {
  public:
   explicit TaggedLines(const std::string& tag) : tag_("[" + tag + "] ") {}
 
+  TaggedLines(const TaggedLines&) = default;
+  ~TaggedLines() { finish(); }
+
   void add(const wire::in_gang::Wrote& wrote);
   /// Writes what is no whole line. Gives the end of its stderr, or else of its stdout.
   std::string finish();

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
-"""functions.py: gpulayer through a worker on this machine, beside Dask distributed and ProcessPoolExecutor, in turn:
-one warm call, 10,000 small ones by map, 1 GB of arguments. Medians of three rounds. GPL_BINARY names another binary.
+"""functions.py [ROUNDS]: gpulayer through a worker on this machine, beside Dask distributed and ProcessPoolExecutor, in turn:
+one warm call, 10,000 small ones by map, 1 GB of arguments. Medians of ROUNDS (3), of minutes each.
+GPL_BINARY names another binary.
 """
 import collections
 import concurrent.futures
@@ -22,7 +23,7 @@ def timed(action):
 def compare(ways):
     """Of each, its submit and its map."""
     figures = collections.defaultdict(list)
-    for _ in range(3):
+    for _ in range(int(sys.argv[1]) if sys.argv[1:] else 3):
         for name, (submit, each) in ways.items():
             figures["warm call, ms", name] += [1000 * timed(lambda: submit(operator.neg, n).result()) for n in range(200)]
             figures["map of 10,000, calls/s", name].append(10_000 / timed(lambda: list(each(operator.neg, range(10_000)))))
@@ -30,7 +31,7 @@ def compare(ways):
                 data = os.urandom(1_000_000_000)
                 figures["1 GB, s", name].append(timed(lambda: submit(len, data).result()))
     for (what, name), values in sorted(figures.items()):
-        print(f"{what:24} {name:32} {statistics.median(values):10.2f}")
+        print(f"{what:24} {name:32} {statistics.median(values):10.2f}", flush=True)
 
 
 def main():

@@ -125,6 +125,27 @@ TEST_CASE("a lost node is the cause, though another has failed for it sooner") {
   }
 }
 
+TEST_CASE("a gang that a peer has refused waits for busy ones, which are kept for it") {
+  for (const auto refusal : {TasksEnd::Refusal::cannot, TasksEnd::Refusal::not_now}) {
+    Scene scene({machine(1), machine(1), machine(1)});
+    const JobId busy = scene.run_on_cpus(1, PeerId{3});
+    const JobId job = scene.submit(gang_of(2));
+    scene.pass();
+    command::Report report =
+        report_of(first_attempt(scene.state, scene.state.placed_of(job).front()), FailedToStart{},
+                  scene.now());
+    report.ends.front().refusal = refusal;
+    scene.apply(report);
+    end_next(scene, job, Cancelled{});
+    scene.now_ms += 1000;
+    scene.submit(array_of(5, for_cpus(1)));
+    scene.pass();
+    scene.end(busy);
+    scene.pass();
+    CHECK(scene.where(job) == Names{"lab2", "lab3"});
+  }
+}
+
 TEST_CASE("gangs are starved neither by singles nor by each other") {
   const char* asked = std::getenv("GPL_TEST_GANG_SEEDS");
   for (std::uint64_t seed = asked != nullptr ? std::stoull(asked) : 100; seed > 0; --seed) {

@@ -121,6 +121,11 @@ def test_mpi(gpl, kind, names):
         assert lines_of(first, "--nodes", "3", "--", f"mpiexec.{kind}", "-n", "2", "printenv", "GPL_NODE_RANK") == ["[0] 0", "[1] 1"]
         script = f"mpirun.{kind} sh -c 'test -e sum && echo $GPL_NODE_RANK' | sort | xargs"
         assert lines_of(first, "--nodes", "3", "--launcher", kind, "--", "sh", "-c", script) == ["[node0] 0 1 2"]
+        assert lines_of(first, "--nodes", "2", "--", "env", "A=1", f"mpirun.{kind}", "echo", "a") == ["[node0] a"] * 2
+        assert lines_of(first, "--nodes", "2", "--", f"mpirun.{kind}", *"-n 1 echo a : -n 1 echo b".split()) == ["[0] a", "[1] b"]
+        first.bash("mkdir sub; cp /bin/ls sub/here")
+        assert lines_of(first, "--nodes", "2", "--cpus", "2", "--", f"mpirun.{kind}", "-wdir", "sub",
+                        "here" if kind == "openmpi" else "ls") == [f"[{n}] here" for n in range(4)]
 
 
 @pytest.mark.parametrize("way", [[], ["--mca", "plm_rsh_no_tree_spawn", "1"], ["--mca", "routed_radix", "1"]], ids=["", "no tree", "chain"])
@@ -190,6 +195,16 @@ def test_a_rank_that_hangs_and_a_file_for_each(lab):
     assert {path.name: path.read_text() for path in (lab[0].work / "logs").iterdir()} == {f"{n}.out": f"a{n}\n" for n in range(3)}
 
 
+def test_what_a_script_has_started_has_its_grace_and_no_failure_is_passed_over(lab):
+    first = lab[0]
+    saves = "sh -c 'trap \"sleep 1.5; printf saved; exit\" TERM; sleep 30 & wait'; true"
+    assert first("run", "--nodes", "1", "--time-limit", "1s", "--", "sh", "-c", saves).stdout == b"[0] saved\n"
+    (first.work / "l.toml").write_text('rank_variable = "GPL_NODE_RANK"')
+    for script, code in (("gpl-rank sh -c 'sleep 0.2; kill -9 $PPID'", 137), ("gpl-rank false; gpl-rank true", 0),
+                         ("case $GPL_NODE_RANK in 0) gpl-rank false; sleep 1; gpl-rank true;; 1) sleep 0.5; gpl-rank ls /none; esac", 2)):
+        assert first("run", "--nodes", "2", "--launcher", "l.toml", "--", "sh", "-c", script + "; true", "--max-restarts=1").returncode == code
+
+
 def begun(machine, *words):
     running = machine.start("run", "--nodes", "3", *words, "sh", "-c", "echo; exec sleep 60", text=True)
     for _ in range(3):
@@ -242,6 +257,9 @@ if rank == 0:
     first.host.start("python3", "-c", f"import socket; s = socket.create_server(('', {port})); open('{first.base}/taken', 'w'); s.accept()")
     said = running.communicate(timeout=30)[1]
     is_golden("port_taken", running.returncode, said)
+    (first.work / "r.py").write_text("import os, socket, time\ns = socket.create_server(('', int(os.environ['MASTER_PORT'])))\ntime.sleep(30)")
+    by_itself = first("run", "--nodes", "1", "--ranks-per-node", "2", "--", "python3", "r.py")
+    assert by_itself.returncode == 1 and b"begin again" not in by_itself.stderr
     assert lines_of(first, "--nodes", "2", "--retries", "1", "--launcher", "torchrun", "--",
                     "printenv", "TORCH_DISABLE_SHARE_RDZV_TCP_STORE") == ["[node0] 1", "[node1] 1"]
 

@@ -57,6 +57,7 @@ struct Over {
   std::optional<std::uint32_t> rank = {};  ///< nothing: a launcher
   bool is_fatal = false;                   ///< else its launcher may begin it again
   std::string last_words = {};
+  bool was_stopped = false;  ///< by its launcher, most likely: any other failure is the cause
 };
 /// From node 0: end all, and then so. To it: this node is being ended.
 struct Stop {

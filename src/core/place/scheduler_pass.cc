@@ -256,15 +256,15 @@ PassAtWork::Look PassAtWork::look_at(const QueuePlace& place) {
 PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish) {
   ++looked_;
   std::vector<std::size_t> rooms;
-  for (const bool for_good : {true, false}) {
-    if (rooms.size() >= gang.nodes) break;
-    rooms.clear();
-    search_.best(wish, job.submitter.peer, [&](std::size_t room) {
-      if (!refuses(job, room, for_good) && lets(wish, room, job)) rooms.push_back(room);
-      return rooms.size() == gang.nodes + gang.more_nodes;
-    });
+  const bool for_good = has_enough_others(job, wish);
+  search_.best(wish, job.submitter.peer, [&](std::size_t room) {
+    if (!refuses(job, room, for_good) && lets(wish, room, job)) rooms.push_back(room);
+    return rooms.size() == gang.nodes + gang.more_nodes;
+  });
+  if (rooms.size() < gang.nodes) {
+    await_refusers(job);
+    return Look::stuck;
   }
-  if (rooms.size() < gang.nodes) return awaits_refusers(job) ? Look::done : Look::stuck;
   gangs_.push_back({job.id, {}, now_});
   for (const std::size_t room : rooms) {
     const Allocation& allocation = *wish.seen[room].allocation;
@@ -280,15 +280,19 @@ bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) 
   });
 }
 
-/// Whether some will take it later; it comes back then.
-bool PassAtWork::awaits_refusers(const JobRecord& job) {
-  bool awaits = false;
-  for (const RefusedBy& each : job.refused_by) {
-    if (!each.until || is_due(*each.until, now_)) continue;
-    come_back(each.until);
-    awaits = true;
+/// Of those that have not refused it: now, or once they are free.
+bool PassAtWork::has_enough_others(const JobRecord& job, const Wish& wish) {
+  std::uint32_t missing = job.refused_by.empty() ? 0 : least_peers(job.description->shape);
+  for (std::size_t room = 0; missing > 0 && room < search_.rooms().size(); ++room) {
+    const Fit fit = search_.judge_in(wish.asked, search_.rooms()[room]);
+    if (!refuses(job, room, true) && (fit.fits() || fit.will_fit())) --missing;
   }
-  return awaits;
+  return missing == 0;
+}
+
+void PassAtWork::await_refusers(const JobRecord& job) {
+  for (const RefusedBy& each : job.refused_by)
+    if (each.until && !is_due(*each.until, now_)) come_back(each.until);
 }
 
 /// Short tasks are placed many at a time, and fewer where they would not go round.
@@ -312,12 +316,8 @@ std::optional<std::size_t> PassAtWork::find_room(Wish& wish, const JobRecord& jo
   };
   std::optional<std::size_t> room = find(true);
   if (room || job.refused_by.empty()) return room;
-  awaits_refusers(job);
-  for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
-    const Fit fit = search_.judge_in(wish.asked, search_.rooms()[number]);
-    if (!refuses(job, number, true) && (fit.fits() || fit.will_fit())) return std::nullopt;
-  }
-  return find(false);
+  await_refusers(job);
+  return has_enough_others(job, wish) ? std::nullopt : find(false);
 }
 
 void PassAtWork::come_back(std::optional<Instant> at) {
@@ -350,7 +350,8 @@ Reservation* PassAtWork::reservation_of(PeerId peer) {
 
 std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
                                             const std::optional<KeptPeer>& before) {
-  const JobDescription& job = *state_->find_job(place.job)->description;
+  const JobRecord& record = *state_->find_job(place.job);
+  const JobDescription& job = *record.description;
   Wish& wish = search_.wish_for(job.requirement);
   if (!reservations_.empty() || wish.never_alone) return std::nullopt;
   constexpr Instant latest{std::numeric_limits<std::int64_t>::max()};
@@ -361,6 +362,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
   for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
     Room& room = search_.rooms()[number];
     const Fit fit = search_.judge_in(wish.asked, room);
+    if (refuses(record, number, true)) continue;
     if (!fit.will_fit() && !(is_gang(job) && fit.fits())) continue;
     const PeerView& view = room.view();
     const std::uint64_t memory_taken =
@@ -388,7 +390,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
                                    kept.free_by);
     return kept;
   }
-  wish.never_alone = kept.peers.empty();
+  wish.never_alone = kept.peers.empty() && record.refused_by.empty();
   return std::nullopt;
 }
 

@@ -182,7 +182,8 @@ class PassAtWork {
   bool may_look() const;
   Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
   bool refuses(const JobRecord& job, std::size_t room, bool for_good) const;
-  bool awaits_refusers(const JobRecord& job);
+  bool has_enough_others(const JobRecord& job, const Wish& wish);
+  void await_refusers(const JobRecord& job);
   bool lets(Wish& wish, std::size_t room, const JobRecord& job);
   std::uint64_t batch_of(const JobRecord& job, const Wish& wish) const;
   std::optional<std::size_t> find_room(Wish& wish, const JobRecord& job);

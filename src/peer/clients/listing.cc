@@ -146,8 +146,13 @@ void tell_gang(const ClusterState& state, const JobRecord& job, wire::JobSummary
     const PlacedTasks& placed = *state.find_placed(id);
     summary.where.at(placed.tasks.front().first.value) = place_words(state, placed);
   }
+  const std::size_t each = std::get<Gang>(job.description->shape).ranks_per_node;
   for (std::size_t node = 0; node < summary.where.size(); ++node)
-    summary.where[node] += " (node " + std::to_string(node) + ")";
+    summary.where[node] += " (node " + std::to_string(node) +
+                           (each < 2 ? ""
+                                     : ", ranks " + std::to_string(node * each) + "-" +
+                                           std::to_string((node + 1) * each - 1)) +
+                           ")";
 }
 
 /// The first words, for a line: a list of many jobs has to fit an answer.

@@ -144,6 +144,14 @@ void ResultsAnswer::find_workers() {
 void ResultsAnswer::found(const Notes& notes) {
   for (const auto& [peer, known] : notes)
     if (known.ran) workers_.insert(peer);
+  const ClusterState* state = parts().consensus->state();
+  // Of a gang that has ended well, one node's are not taken for all.
+  if (const JobRecord* job = state != nullptr ? state->find_job(asked_.job) : nullptr;
+      job != nullptr && job->gang && job->failed_count == 0)
+    for (const PeerId peer : state->peers())
+      if (peer != parts().identity.peer &&
+          std::count(job->gang->peers.begin(), job->gang->peers.end(), parts().names.of(peer)) > 0)
+        workers_.insert(peer);
   const bool is_known = !workers_.empty() || !parts().attempts->of(asked_.job).empty();
   const std::string away = is_known ? "" : session().who_may_have_run(asked_.job, notes);
   if (away.empty()) return gather();
