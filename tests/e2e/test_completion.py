@@ -66,7 +66,7 @@ def test_bash_offers_the_options_of_run(place):
 
 
 def test_bash_offers_no_option_of_a_later_version(place):
-    assert offered_by_bash(place, "gpl", "run", "--nod") == set()
+    assert offered_by_bash(place, "gpl", "worker", "--sys") == set()
 
 
 def test_bash_offers_job_files_and_folders_to_run(place):
@@ -132,8 +132,8 @@ def test_fish_takes_the_script(gpl):
 
 @pytest.mark.parametrize("line, offered", [
     ("gpl ", COMMANDS),
-    ("gpl run --st", {"--stdin", "--stage"}),
-    ("gpl run --nod", set()),
+    ("gpl run --st", {"--stdin", "--stage", "--start-timeout"}),
+    ("gpl worker --sys", set()),
     ("gpl peers ", {"drain", "resume", "forget", "recover"}),
     ("gpl run --stage no", {"notes.txt"}),
     ("gpl get last --into ", {"folder/"}),

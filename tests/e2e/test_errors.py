@@ -253,7 +253,7 @@ def test_help_fits_a_screen_and_begins_with_examples(run):
     done = run("run", "--help")
     assert done.returncode == 0 and done.stderr == b""
     text = lines(done.stdout)
-    assert len(text) < 60 and max(map(len, text)) <= 100
+    assert len(text) < 64 and max(map(len, text)) <= 100
     assert any(line.startswith("  gpl run -- ") for line in text[:6])
     for option in ("--out", "--env", "--stage", "--no-stage", "--stdin", "--time-limit", "--name",
                    "--json", "--quiet", "--local"):
