@@ -3,6 +3,7 @@ import itertools
 import json
 import os
 import pickle
+import re
 import signal
 import subprocess
 import sys
@@ -321,7 +322,8 @@ def test_a_pytorch_job_needs_a_torch_that_drives_the_gpu_and_a_plain_one_does_no
     refused = laptop("call", "--environment", "none", *torch, text=True)
     assert (refused.returncode, refused.stderr) == (125, (CASES / "functions" / "no_cuda_torch.txt").read_text())
     refused = laptop("call", "--environment", "none", "--gpu", "cuda", "--integration", "jax", "f.py:f", text=True)
-    assert (refused.returncode, refused.stderr) == (125, (CASES / "functions" / "no_jax.txt").read_text())
+    said = re.sub("installed in .*", "installed", refused.stderr)  # which, where the machine has several Pythons
+    assert (refused.returncode, said) == (125, (CASES / "functions" / "no_jax.txt").read_text())
     assert laptop("call", "--environment", "none", "--gpu", "cuda", "os:getenv", "GPL_GPUS").stdout == b'"cuda:0"\n'
     assert laptop("call", *torch).stdout == b'"2.4.0+cu121"\n'
 
