@@ -45,6 +45,8 @@ def main():
             concurrent.futures.ProcessPoolExecutor() as pool, \
             distributed.Client(threads_per_worker=1, dashboard_address=None, local_directory=base) as dask:
         os.environ.update(cluster.nodes[0].place.env)
+        os.chdir(cluster.nodes[0].place.work)
+        del sys.modules["__main__"].__file__  # the others take no folder along either
         ours = gpulayer.Executor()
         compare({"gpulayer": (ours.submit, ours.map), "ProcessPoolExecutor": (pool.submit, pool.map),
                  "ProcessPoolExecutor, batches": (pool.submit, lambda *call: pool.map(*call, chunksize=79)),
