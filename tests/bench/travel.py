@@ -94,7 +94,7 @@ def copy(base, gpl):
             node = Node(gpl, folder / f"{kind}-{way}", "lab")
             node.place.write_config(f'mdns = false\nlisten = "127.0.0.1:0"\noverlay = {str(way == "overlay").lower()}\n')
             node.start()
-            took = [timed(lambda: node("run", "--stage", ".", "--", "true", cwd=base / kind, check=True)) for _ in range(4)]
+            took = [timed(lambda: node("run", "--stage", ".", "--", "true", cwd=base / kind, stderr=None, check=True)) for _ in range(4)]
             node.end()
             print(f"  a whole run, {kind}, {way}: {statistics.median(took[1:]):.3f} s")
     sh(f"umount {base}/xfs")

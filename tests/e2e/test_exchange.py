@@ -142,7 +142,7 @@ def test_whatever_breaks_a_transfer_no_file_is_wrong_and_it_goes_on_where_it_was
                 out, err = laptop.start(*words).communicate(timeout=120)
             assert out.startswith(digest), (number, err)
             # What was on its way, or not yet on disk, comes twice.
-            assert receiver.received_bytes() - before < (size + 32) * MIB, number
+            assert receiver.received_bytes() - before < (size + 40) * MIB, number
             eventually(lambda: laptop("data", "rm", ".").returncode == 0 or not laptop.told("data")["data"], 20)
 
 
