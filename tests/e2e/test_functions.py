@@ -343,7 +343,8 @@ def test_all_pairs_of_python_versions(pair):
             def f(thing): return Thing(thing.path / sys.prefix)
             """, f"""
             assert f.remote(Thing(pathlib.Path())) == Thing(pathlib.Path("{environment}"))
-            assert type(error_of(f.remote, 1)) is AttributeError
+            error = error_of(f.remote, 1)
+            assert type(error) is AttributeError, ("{environment}", error, error.__cause__)
             version = there(lambda: sys.version_info[:2]).remote()
             if sys.prefix == "/usr":  # which has cloudpickle
                 unwritten = eval("lambda: 5")
