@@ -34,8 +34,12 @@ void Lender::start() {
         return std::pair(std::move(offer), stamp);
       },
       [this, asked = configuration_.environments.size()](std::pair<PeerOffer, std::int64_t> found) {
-        // One that was added meanwhile is looked for at the next look.
-        stamp_ = asked == configuration_.environments.size() ? found.second : -1;
+        // It lacks one that was added meanwhile, and would take that back.
+        if (asked != configuration_.environments.size()) {
+          probing_ = false;
+          return start();
+        }
+        stamp_ = found.second;
         probed_as(std::move(found.first));
       },
       Pool::Length::lengthy);
