@@ -118,7 +118,7 @@ _work/_
 _staged_
 	written when the copy is whole; a peer makes both in _.staged-EPOCH.NUMBER.TASK_, from where the keeper takes them
 
-_stdout_, _stderr_, _skipped_
+_stdout_, _stderr_, _skipped_, _times_
 	what it wrote: all of a peer's attempt, and of others what could not be delivered
 
 _files/_
@@ -538,7 +538,7 @@ A job has up to four places, which are often one:
 . a _second holder_ of tree and secrets (_peer/trees/job_trees_): a peer that the home asks before the submit is
   acknowledged: the one where it begins, else the leader first. Without one that can, the submit goes on.
 . the _worker_, where an attempt runs. Its peer brings what of the tree it lacks (_peer/trees/tree_pull_) from whoever has it
-  (FILES), and asks for the secrets. What the attempt made stays there until it is fetched.
+  (FILES), and asks for the secrets. What the attempt made stays there until it is forgotten.
 . _entry_, the peer that a client talks to. What is elsewhere it relays (_peer/links/far_sessions_): the
   output from home, or from the worker where home is away; signals, input, commands of *gpl exec* and results from the
   worker. A peer that is asked by another answers for itself alone, so no question goes further than one peer.
@@ -575,6 +575,20 @@ what goes): so placing and explaining know of them. A job's Python is in its req
 (_core/place/environment_fit_). _client/run/callers_python_ chooses it and asks whether it has to travel,
 _python_files_ makes a tree of it that has no path of its machine, and _peer/work/job_pythons_ finds or unpacks it.
 
+# HABITS
+
+A *checkpoint* is a tree: the job's, with one folder as it is now (_peer/work/checkpoints_). A second peer fetches it, then
+the log names it, and the next try is staged from it as any job from its tree. An attempt's end is reported only after its
+last one (_core/state/worker_). *gpl get* finds it, and the files of what still runs, by _peer/output/loose_files_.
+
+A *terminal* is a process within the attempt (_attempt/terminal_), so keys and screen are plain input and output, and are
+resumed as those; its near end is _client/run/local_terminal_. The order and time of *output* are marks in the file _times_
+(_attempt/kept_output_, which reads by _attempt/write_order_),
+by which _peer/output/output_feed_ cuts its pieces; _client/run/log_lines_ makes lines of them.
+
+The job's _.git_ is made by _artifact/select/git_copy_; the line on what stayed behind by _client/run/left_behind_. Workers
+of *other users* are _peer/work/neighbours_.
+
 # FUNCTIONS
 
 To the log and the scheduler a call is a job, and a map an array. _client/run/function_calls_ makes that job, reads the
@@ -582,6 +596,9 @@ answers from its stdout, which is kept and resumed like any, and submits again w
 to. The package (_python/gpulayer_) speaks no protocol of the cluster: it keeps a *gpl python --serve*. On a worker
 _attempt/keeper/interpreters_ is a Runner that hands a task to an interpreter that is there. An integration is a row in
 _core/job/environment_ and a module of the package.
+
+Large arguments are a tree, since many tasks may read them. A result has one reader, and no earlier version to share content
+with: it goes as output does, in pieces of 256 KiB that are sent once and resumed after a lost link, not through the store.
 
 # GANGS
 

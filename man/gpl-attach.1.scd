@@ -14,9 +14,9 @@ Prints all output of the job from its start, streams what it writes, waits for i
 names to the current folder, and exits with its code: what *gpl run* does, of a job that was submitted, or whose
 client is gone. Several may attach to one job.
 
-Signals go to the job: SIGINT, SIGTERM, SIGQUIT, SIGUSR1 and SIGUSR2 to its process group, a second SIGINT cancels it.
-A job that waits is cancelled by SIGINT or SIGTERM. SIGHUP ends *gpl attach*, and the job goes on. The standard input
-of a job with *--stdin* stays with the *gpl run* that began it.
+Looking harms nothing: SIGINT (Ctrl-C), SIGTERM, SIGQUIT, SIGHUP and a reader that is gone end *gpl attach*, and the job
+goes on; its results stay for *gpl get*. SIGUSR1 and SIGUSR2 go to the job. The standard input of a job with *--stdin*
+stays with the *gpl run* that began it. A job with *--tty* gets all keys, Ctrl-C too: Ctrl-\\ leaves it.
 
 _JOB_ is a number, or *last*: your newest one.
 

@@ -6,7 +6,7 @@ gpl-explain - say why a job waits
 
 # SYNOPSIS
 
-*gpl explain* [_OPTIONS_] _JOB_
+*gpl explain* [_OPTIONS_] _JOB_...
 
 # DESCRIPTION
 

@@ -6,20 +6,20 @@ gpl-get - bring back files that a run made
 
 # SYNOPSIS
 
-*gpl get* [_OPTIONS_] _JOB_ [_PATTERN_...]
+*gpl get* [_OPTIONS_] _JOB_... [_PATTERN_...]
 
 # DESCRIPTION
 
 Copies the files that a run made, and that its *--out* did not bring, to the current folder, under the
 paths that they had in the job's folder.
 
-Where a peer runs on this machine the files are the peer's, of jobs that *gpl run* and *gpl submit* gave it, and
-are brought on when the peer is restarted meanwhile. The peer then keeps them no longer. A job must have ended:
-of *all*, those that have not are passed over. _JOB_ is a number of *gpl status*, a list (*1-3,8*), *last* (your
-newest job) or *all*.
+They can be fetched as often as one likes, until *gpl-forget*(1), and at least until the date that *gpl status* names.
+Of a job that runs it brings what that has made so far; a line says so when a file changed on the way. Where the job's
+machine is gone, it brings its latest checkpoint (*gpl-run*(1)).
 
-Else, and with *--local*, they are those of runs in the *gpl* process itself, which *gpl history* lists. They stay
-kept, and can be fetched again; *last* is the newest run that has files.
+_JOB_ is a number of *gpl status*, a list (*1-3,8*), *last* (your newest job) or *all*; or *L3*, a local run of
+*gpl history*. Without a cluster, and with *--local*, every word is of local runs, and *last* the newest that has files.
+The first word that is no _JOB_ begins the patterns: a file named *12* is *./12*.
 
 Of one job the files go to the current folder; of several, each job's go below a folder with its number. Of an array
 _JOB_._TASK_ takes the files of one task (*14.17*). Where several tasks have made a file of one name, one comes, and a
@@ -28,7 +28,8 @@ line names the others.
 _PATTERN_ chooses files, as *--out* of *gpl-run*(1) does; without one all are taken.
 
 A file that was changed here after the submit is not replaced: the job's comes beside it as _NAME.gpl-JOB_, a line
-says so, and the exit code is 1. The same file fetched before counts as unchanged. Each file is replaced in one step, and nothing is
+says so, and the exit code is 1. The same file fetched before counts as unchanged, and so does one that was
+brought while the job ran. Each file is replaced in one step, and nothing is
 ever written outside of the target folder.
 
 # OPTIONS

@@ -11,7 +11,7 @@ gpl-history - list the runs whose files are kept
 # DESCRIPTION
 
 Lists this user's runs on this machine that made files which were not brought back, the oldest first: the
-job's number, when it ended, how, how many files it has and their size, and its name or command. A run
+job's number (*L3*, for local: no job of a cluster is called so), when it ended, how, how many files it has and their size, and its name or command. A run
 that is going on, and one that left nothing, is not listed.
 
 How is "exited 3", "signalled 9", "timed out", "cancelled", "failed to start" or "lost". "lost" is a run

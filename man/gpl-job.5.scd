@@ -31,6 +31,9 @@ Paths and patterns are relative to the folder that *gpl run* is started in, not 
 *stdin* = true|false
 	As *--stdin*.
 
+*tty* = true|false
+	As *--tty*.
+
 *time_limit* = "_DUR_"
 	As *--time-limit*.
 
@@ -39,6 +42,15 @@ Paths and patterns are relative to the folder that *gpl run* is started in, not 
 
 *stage* = [_PATH_, ...]
 	As *--stage*.
+
+*checkpoint* = "_DIR_"
+	As *--checkpoint*.
+
+*checkpoint_every* = "_DUR_"
+	As *--checkpoint-every*.
+
+*no_git* = true|false
+	As *--no-git*.
 
 *no_stage* = true|false
 	As *--no-stage*.

@@ -11,7 +11,7 @@ gpl-leave - take this machine's peer out of its cluster for good
 # DESCRIPTION
 
 The peer of this machine leaves its cluster and its process ends. What it keeps is removed from the state folder: the
-queue, what is known of its jobs, their output, and the files that were not fetched. The cluster's key, the
+queue, what is known of its jobs, their output, and the files that they made. The cluster's key, the
 configuration and the runs of *gpl run --local* stay; of a cluster that never had another machine, the key goes too. The
 other peers go on with the queue; of the last one, the next *gpl worker* founds a new cluster.
 

@@ -6,7 +6,7 @@ gpl-logs - print what a job has written
 
 # SYNOPSIS
 
-*gpl logs* [*-f*] [_OPTIONS_] _JOB_
+*gpl logs* [*-f*] [_OPTIONS_] _JOB_...
 
 # DESCRIPTION
 
@@ -14,19 +14,37 @@ Prints the job's standard output to standard output and its standard error to st
 start. Of a job with several attempts each one's output follows the other's; what an attempt with _--on-loss retry_
 repeats after one that was lost is printed once.
 
+Both streams come in the order of their writing. Neighbouring lines of the two may change places in a flood, where the job
+opens _/dev/stderr_ anew, and among the ranks of *--nodes*.
+
+With *--tail*, *--since*, *--timestamps* or several jobs it is read as lines: one that a progress bar has written over
+comes once, as it was in the end. Of several jobs each line has its job's number in front.
+
 Output is kept until the job is forgotten. What nobody follows is capped at 1 GiB a job: then its head and its tail
-are kept, and a line tells where how much is left out. While *gpl run*, *gpl attach* or *gpl logs -f* follows it,
+are kept, and a line tells where how much is left out. The same at a full disk. The last 64 KiB of each stream are not
+among it, unless the disk takes nothing at all for a minute after the job's end, or its file system has no holes.
+While *gpl run* or *gpl attach* follows it,
 nothing is ever left out: at the cap the job waits, as on any pipe.
 
 Of an array all tasks are printed, one after the other, each line after its task's number: *[17] done*. _JOB_._TASK_ is
 one of them, printed as it is.
 
-_JOB_ is a number, or *last*: your newest one.
+_JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*.
 
 # OPTIONS
 
 *--follow*
-	Goes on with what it writes, until it has ended. Also *-f*.
+	Goes on with what it writes, until it has ended. Also *-f*. Of a job that waits it says what for. Ctrl-C leaves
+	(exit 130), and the job goes on.
+
+*--tail* _N_
+	Only the last _N_ lines. Also *-n*.
+
+*--since* _WHEN_
+	Only lines that were ended since then: *10m* ago, or *'2026-03-01 14:00'* by the time here.
+
+*--timestamps*
+	Puts before each line when it was ended, by the clock of the job's machine. Also *-t*.
 
 *--stdout*
 	Prints only what it wrote to its standard output.

@@ -232,7 +232,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	what became of that is not known. Then the peer first waits for all that was proposed earlier, so that a refusal is
 	true of both.
 
-*6 follow* (job, tasks?, from..., live, attached)
+*6 follow* (job, tasks?, from..., live, attached, last bytes?)
+	_Last bytes_: of a stream without a position no more than so much of what it has.
 	The output of a job, attempt after attempt, from these positions on, or from the start of a stream that has none; of an
 	array that of its tasks, or of these, as they write. Answered with output, at last with task ended (unless it is an
 	array) and job ended. Not _live_: what there
@@ -285,7 +286,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	To the command of that question. Not answered. Signal 0: the asker has lost interest in that question, which may also
 	be a follow, a follow attempt or a wait for: a command is ended, and nothing more is told.
 
-*20 ask results* (job, task?, attached)
+*20 ask results* (job, task?, attached, so far)
+	_So far_: at once, with what attempts that run have made.
 	What the job made and is kept. Answered with results once it has ended and that is known. A peer that ran it
 	and cannot be reached is waited for for 5 seconds, or a minute for who is _attached_.
 
@@ -354,6 +356,15 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	Whether the asked peer has a Python environment with these packages there. With "": whether any peer has one there,
 	which it offers from then on. Answered with environment found.
 
+*40 modify job* (job, change)
+	Answered with done.
+
+*41 withdraw job* (request)
+	Answered with done once that submit has made no job, or a cancelled one.
+
+*42 forget job* (job, everything)
+	What it made goes, on all peers. Answered with done.
+
 # WHAT A PEER ANSWERS
 
 *0 hello* (oldest protocol, newest protocol, version) _(+)_
@@ -374,7 +385,7 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *5 submitted* (job)
 	It is durable.
 
-*6 output* (at, data, skipped bytes)
+*6 output* (at, data, skipped bytes, written at)
 	The bytes of one stream from that position on. _Skipped_ bytes before it were dropped while nobody followed. Empty data
 	is for a stream that ends in what was dropped.
 
@@ -387,7 +398,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *9 job list* (jobs..., last)
 	Not _last_: another one follows.
 
-*10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active, ended..., unprotected) _(+)_
+*10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active, ended..., unprotected,
+submitted lately, ended lately, more ended) _(+)_
 	The short id and the leader's name ("" when there is none); how many voters, and how many machines it can lose
 	without losing anything; jobs that run first, then the queue, and how many more are active; the most recent ends.
 	_Peers_ are peer summaries, the others job summaries. _Unprotected_: there are two peers, and the second does not keep
@@ -402,10 +414,10 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *13 exec ended* (outcome)
 	All that the command wrote has been told before.
 
-*14 results* (files..., kept until?)
-	Ordered by task, then path. Kept at least so long.
+*14 results* (files..., kept until?, lacking)
+	_Lacking_: why these may not be all. Ordered by task, then path. Kept at least so long.
 
-*15 file piece* (data, last)
+*15 file piece* (data, last, changed ns, inode)
 	Of a link: its target. _Last_: the file ends with it.
 
 *16 health* (rows...)
@@ -420,7 +432,7 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *19 chunks are* (bundle)
 	As in put chunks. Whoever asked checks them by their id.
 
-*20 job notes* (kept files, kept bytes, kept until?, left out bytes, client gone, started at?, has output, ran) _(+)_
+*20 job notes* (kept files, kept bytes, kept until?, left out bytes, client gone, started at?, has output, ran, unsaved) _(+)_
 	What that peer knows of a job and what is not in the cluster's state. _Has output_: of it, be it a copy. _Ran_: there.
 
 *21 again* (why)
@@ -545,6 +557,9 @@ one tells of them as lost, or of their exits where these were on disk.
 
 *16 take copy* (attempt, tree)
 	It has ended, what it made was taken out of _work_, and the rest is as it was staged: a copy for another one.
+
+*17 limit* (attempt, time?)
+	Its time limit from now on.
 
 # WHAT A KEEPER TELLS ITS PEER
 
@@ -711,6 +726,15 @@ command has the time at which it was made.
 *14 set epoch* (epoch, at)
 	The cluster was taken over.
 
+*15 modify* (job, change, at)
+	Of a job that has not ended.
+
+*16 withdraw* (request, at)
+	Cancels the job of that request, or refuses its submit later.
+
+*17 checkpoint* (attempt, tree, was, holders..., at)
+	The task's next try begins with this tree. Refused unless the attempt is under way and the tree until now is _was_.
+
 # FUNCTIONS
 
 Numbers are of 8 bytes, the lowest first. The _calls_ of a job spec are records behind a table of where each begins, and
@@ -779,11 +803,19 @@ are fingerprints, so nobody probes for one or defends it, and questions carry no
 	_First_ is not after _last_.
 
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on..., max failures?, has lines,
-priority, after..., held, allow pending)
+priority, after..., held, allow pending, checkpoint?)
 	On loss: wait, retry, fail. _Has lines_: the tree has a line for each task, in _.gpl/lines_. The tree is the id of one that was committed, or "". See gpl-job(5) and gpl-run(1).
 
-*job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin, secrets..., time limit?, calls?)
+*job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin, secrets..., time limit?, calls?,
+terminal?, data...)
 	Staging: copy, none. _Secrets_ are names. _Folder_ is the submitter's, where it runs without staging.
+
+*checkpoint wish* (folder, every)
+
+*terminal size* (rows, columns)
+
+*job change* (priority?, time limit?, name?)
+	A time limit of 0 is none.
 
 *environment variable* (name, value)
 
@@ -843,7 +875,7 @@ environment, on, labels..., python?, data...)
 
 *job summary* (id, name, submitter, submitter name, command..., state, submitted at, started at?, ended at?, tasks,
 waiting, running, succeeded, failed, outcome?, where..., why, position, kept files, kept bytes, kept until?, left out
-bytes, client gone, description?, failed tasks...) _(+)_
+bytes, client gone, description?, failed tasks..., cancelled, checkpoint, is own) _(+)_
 	States: the words queued, held, blocked, starting, running, ended. The position in the queue is from 1, and 0 for what
 	is not queued. _Left out_ is output that was not kept. The description with _details_ alone.
 
@@ -888,7 +920,7 @@ loads..., closed, reported at?, unreachable since?, data...)
 *finding* (level, subject, text)
 	Levels: ok, warn, fail.
 
-*peer offer* (name, host, accelerators..., environments..., problems..., labels..., feature level, closed, data...)
+*peer offer* (name, host, accelerators..., environments..., problems..., labels..., feature level, closed, data..., others?)
 
 *host facts* (name, os, arch, kernel, cpus, memory, libc)
 
@@ -903,7 +935,7 @@ driver, pci, mig mode?, partitions..., usable, problems...)
 
 *probe problem* (source, exit?, message)
 
-*attempt order* (attempt, job, allocation, description)
+*attempt order* (attempt, job, allocation, description, try number)
 	All that it takes to run it.
 
 *allocation* (cpus, memory, devices..., environment)

@@ -2,7 +2,7 @@ gpl-rerun(1)
 
 # NAME
 
-gpl-rerun - submit jobs again as they were
+gpl-rerun - submit jobs again
 
 # SYNOPSIS
 
@@ -10,17 +10,32 @@ gpl-rerun - submit jobs again as they were
 
 # DESCRIPTION
 
-Makes a new job of each: the same command, the same options, on the files that the old one had been given, whatever
-has become of the folder meanwhile. Prints the new numbers, a line each. *--after* is not taken over. The old job
-stays as it is; it need not have ended.
+Makes a new job of each: the same command, the same options. Prints the new numbers, a line each. *--after* is not
+taken over, nor a checkpoint. The old job stays as it is; it need not have ended.
 
-A job that had secrets cannot be run again: they are gone with it. Only who submitted a job, and the owner of the
-peer, can.
+In the folder where you submitted it, the new job gets the files, the *--data*, its Python environment and its secrets as
+they are now: mend the script, and run again what failed. The lines of *--each-line* are those of then. Anywhere else,
+for another's job and for a function it gets the files that the old one had. A line says which.
+
+Secrets are gone with a job: one that had some cannot be run again as it was. Only who submitted a job, and the owner of
+the peer, can run it again.
 
 _JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*: all of yours that the cluster remembers.
 _JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*).
 
 # OPTIONS
+
+*--as-it-was*
+	With the files that it had, whatever has become of the folder.
+
+*--stage* _PATH_
+	Takes this along too. Like the next two, only for jobs that get the files as they are now.
+
+*--data* _PATH_[=_NAME_]
+	These data too. With _JOB_:_DIR_ it goes on from a checkpoint.
+
+*--time-limit* _DUR_
+	In place of the one that they had.
 
 *--everyone*
 	*last* and *all* mean everyone's jobs, not yours alone.
@@ -49,6 +64,7 @@ _JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*
 
 ```
 gpl rerun 12
+gpl rerun $(gpl status -q --failed --since 1h)
 gpl wait $(gpl rerun last)
 ```
 

@@ -40,6 +40,11 @@ and ends with it.
 	Passes standard input on. Without it the job reads end of file at once. When this *gpl run* is gone, as with its
 	machine, the job reads end of file 5 minutes later.
 
+*--tty*
+	Also *-t*. Gives the job a terminal, on whichever machine, with the size, TERM, COLORTERM and LANG of this one: for a
+	shell, a debugger, an editor. All keys go to it, Ctrl-C too, but Ctrl-\\: that leaves it, and *gpl attach* takes it up
+	anywhere. A link that is lost pauses it. All that it writes is standard output. Not for arrays or *--nodes*.
+
 *--time-limit* _DUR_
 	Ends the job with SIGTERM when it has run for so long, and with SIGKILL 10 seconds after that; exit
 	124. _DUR_ is 90s, 10m, 1h30m, 2d, 500ms (units d h m s ms, largest first) or HH:MM:SS. A bare
@@ -48,7 +53,7 @@ and ends with it.
 
 *--retries* _N_
 	Starts the job again, up to _N_ times, when it ended otherwise than with exit code 0; not when it was
-	cancelled. Each attempt has a fresh copy of the files and a *GPL_ATTEMPT* of its own. It waits
+	cancelled. Each attempt has a fresh copy of the files but for its *--checkpoint*. It waits
 	before that: 100 ms, and longer each time, up to a minute. Needs a peer.
 
 *--retry-on* _CODES_
@@ -64,7 +69,7 @@ and ends with it.
 	Jobs with a higher one go first; among equals the older one. Default: 0; may be negative. Needs a peer.
 
 *--after* _JOB_[:_HOW_]
-	Does not start before that job has ended: *ok*, the default: with exit code 0; *any*: however; *fail*:
+	Does not start before that job (a number, or *last*) has ended: *ok*, the default: with exit code 0; *any*: however; *fail*:
 	otherwise than with 0. When it ended in another way, this job ends as one that cannot be started, with
 	125. May be repeated: all of them. Needs a peer.
 
@@ -111,6 +116,15 @@ and ends with it.
 	lead to is taken. _JOB_:_PATH_ takes what another job made:
 	its number, or *last*, and the path in its folder. May be repeated. It stays on the peers for the next run, which
 	goes first to where it is: *gpl-data*(1).
+
+*--checkpoint* _DIR_
+	A folder of the job that outlives its try and its machine. Needs a peer. See CHECKPOINTS.
+
+*--checkpoint-every* _DUR_
+	How often it is saved while the job runs; 5m.
+
+*--no-git*
+	Tells the job nothing of this folder's repository.
 
 *--no-stage*
 	Runs the command in the current folder itself. Nothing is copied, nothing needs to be brought back,
@@ -208,12 +222,15 @@ cluster never runs here unasked. *--local* asks for it.
 The job is submitted to that peer, and *gpl run* stays with it: output, exit code, signals and results are the same as
 without, wherever the job runs. What differs:
 
-- The job waits for its turn. A wait of more than a second is told on a terminal, with what it waits for.
+- The job waits for its turn. A wait of more than a second is told on a terminal, with what it waits for; elsewhere
+  once, after ten.
 - Its files are safe with the peer before it starts, and it is not *gpl*'s child: it survives the client, the peer's
   crash and the peer's restart. While the peer is away *gpl run* waits, says so, and goes on without a byte lost; one
   that was asked over the network goes on with any other that it has heard of.
-- SIGHUP, a lost connection, and SIGKILL to *gpl run* leave it alone: it goes on, *gpl status* says that its client
-  is gone, and *gpl attach* takes it up. Ctrl-C interrupts it, twice cancels it; while it waits, once is enough.
+- Ctrl-\\ (exit 131), SIGHUP, a lost connection, and SIGKILL to *gpl run* leave it alone: it goes on, *gpl status* says that its client
+  is gone, and *gpl attach* takes it up. Ctrl-C interrupts it, twice cancels it; while it waits, once is enough,
+  as with *--retries*. When the cluster does not answer within four seconds, a process (_gpl-cancel_) stays behind and
+  tells it as soon as it does, for a day. A job that it had not taken is withdrawn; one that it had may begin meanwhile.
 - What it made and was not brought back is kept with the peer, for *gpl get* from anywhere.
 - PATH and LANG of the job are those of the process of the peer that runs it, but for the caller's Python (PYTHON).
 - A job without *--cpus* has one processor.
@@ -305,7 +322,9 @@ What is taken:
 - In both, _.gplignore_ files come on top, in the same format (*gitignore*(5)). What a _.gplignore_
   says of a path holds, also against git's rules: it leaves out tracked files too, and its *!* patterns
   bring back what a _.gitignore_ left out.
-- Empty folders are taken. _.git_ is not.
+- Empty folders are taken. _.git_ is not: see GIT.
+- When a job fails and its last output names a path that is here and was not taken, a line says so, with the rule;
+  in that folder also *gpl wait*, *logs* and *status* _JOB_ do.
 
 *--stage* _PATH_ takes a path whatever the rules say; *--stage .* takes all. The path must lie in the
 current folder. A link that *--stage* names and that leads out of the folder is replaced by a copy of
@@ -321,6 +340,33 @@ folders. What *--stage* names does not count: *--stage .* insists.
 
 A file keeps its mode (the permission bits) and modification time. One that changes while it is copied is
 taken as it is, with a line that says so.
+
+# GIT
+
+In the copy of a work tree, *git rev-parse*, *describe*, *status*, *log -1*, *diff* and *remote* answer as they did here
+at the submit. GPL_GIT_COMMIT is HEAD, and GPL_GIT_DIRTY 1 where a tracked file was changed, else 0.
+
+For that the job gets a small _.git_ of its own, of which nothing is a result. It has the names of all tracked files; the
+commits back to the nearest tag and to the upstream branch, without their files; the committed content of changed files up
+to 16 MiB; and the remotes without passwords or tokens. What needs more (*log -p*, *checkout*) fails, and git does not
+notice what the job changes in files that were clean: *--stage .git* takes the whole repository. From a folder below the
+top, git's work tree is a stand-in: *status* names paths from the top, and it has only the changed tracked files, also
+those outside of the folder. Below a _.gplignore_, the content of those and of deleted files stays here, and *diff* fails.
+Submodules get their own. Filters that the repository itself names are not run: a file that needs one may count as changed.
+
+# CHECKPOINTS
+
+With *--checkpoint* _DIR_ that folder is copied to a second machine every five minutes, and when a try ends unless it is
+lost. The copy before stays until the new one is whole on both; only what has changed travels. The next try (*--retries*,
+*--on-loss retry*) finds it in its place on whichever machine, *gpl get* brings it, and *gpl status* _JOB_ says when it was
+saved and where. A new job begins with it by *--data* _JOB_:_DIR_.
+
+A copy is of one moment: it is taken again when a file changed meanwhile, and waits for files that are open for writing;
+one of up to 256 MiB that is so, or grows, for 20 seconds is taken for a log, as it is. Where no second machine takes it,
+the first copy and that of a try's end count all the same, on one machine; *gpl status* _JOB_ says why others were not saved.
+What a job leaves when it is killed is taken as it is:
+write under another name and rename. An empty _DIR_ replaces nothing. Each task of an array, of 1000 at most, has its own;
+so has each node of *--nodes*, or else gets that of node 0.
 
 # RESULTS
 
@@ -354,7 +400,8 @@ The job does not get the caller's environment, but:
 - HOME, USER and SHELL from _/etc/passwd_, or, for a user who is not in it, from the environment;
 - TMPDIR: an empty folder of its own, mode 0700, removed at the end;
 - PYTHONUNBUFFERED=1;
-- GPL_JOB_ID (the number of the job), GPL_TASK_ID (0, or of an array the task's number), GPL_ATTEMPT (1), GPL_PEER (this machine's name)
+- GPL_JOB_ID (the number of the job), GPL_TASK_ID (0, or of an array the task's number), GPL_ATTEMPT (the
+  task's tries, from 1; lost ones too), GPL_PEER (this machine's name)
   and GPL_GPUS (empty);
 - CUDA_VISIBLE_DEVICES and ROCR_VISIBLE_DEVICES, empty: a job that asked for no GPU sees none. To use
   one today, set them: *--env CUDA_VISIBLE_DEVICES=0*;

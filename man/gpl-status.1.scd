@@ -12,8 +12,7 @@ gpl-status - show the cluster, its peers and its jobs
 
 Without _JOB_: the cluster on one screen. The first line tells its name, which peer leads it, how many vote, and
 whether it is protected: so many machines may be lost, and nothing that was acknowledged is. Then a table of its peers
-and a table of its jobs: those that run, the queue in its order, those that are held or blocked, and the most recent
-ends. It asks the peer that *gpl-run*(1) would ask, which tells what it knows itself: the same as any other.
+and a table of its jobs: those that have not ended and the most recent ends, the newest last. It asks the peer that *gpl-run*(1) would ask, which tells what it knows itself: the same as any other.
 
 ```
 cluster 7f3a · leader lab1 · 1 voter of 2 peers · protected against the loss
@@ -22,9 +21,9 @@ PEER  STATE  CPUS  MEMORY      DEVICES
 lab1  up 3h  8/32  31/125 GiB  cuda 2/3 held, 1 unusable
 lab2  up 3h  0/8   0/31 GiB    -
 JOB  STATE         FOR  WHERE        BY   COMMAND
+11   ended 3       1m   lab1         ana  make  2 files kept until 2026-12-07
 12   running       3m   lab1 cuda:1  ana  python train.py
 13   queued (1st)  40s  -            bob  ./render.sh  waits for 1 cuda
-11   ended 3       1m   lab1         ana  make  2 files kept until 2026-12-07
 ```
 
 *unprotected* is said where a loss would lose something: of two peers the second does not keep up, or is away; or of
@@ -43,7 +42,9 @@ it waits for, or why it is lost; that its client is gone, where *gpl run* was le
 BY is the user; of a job that another peer took with that peer: _root@lab2_; of one that was submitted over
 the network _key_ and the first digits of the client's own, gpl-protocol(7).
 
-On a terminal a command is cut where the line would be too long. A number, a name or a reason never is.
+On a terminal a command is cut where the line would be too long. A number, a name or a reason never is. Below 70 columns MEMORY
+and BY are left out. Where not all jobs fit its height, those that run come first, then the front of the queue, and a
+last line counts the others.
 
 With _JOB_: all that is known of each, a line a thing. _JOB_ is a number, whosever the job is; a list (*1-3,8*);
 *last*, your newest one; or *all*, all of yours.
@@ -53,14 +54,31 @@ With _JOB_: all that is known of each, a line a thing. _JOB_ is a number, whosev
 *--all*
 	Lists all of your jobs in one table, those that ended long ago too.
 
+*--failed*
+	Those of your jobs, or of those named, that have failed or have a task that has. One that was cancelled or ended by
+	Ctrl-C has not. With *--quiet*, of an array its failed tasks.
+
+*--running*
+	Those that run or are starting.
+
+*--queued*
+	Those that are queued, held or blocked. Of these three options any may hold; the next two must.
+
+*--name* _GLOB_
+	Those whose name matches.
+
+*--since* _DUR_
+	Those that had not ended so long ago; or by a date, as of *gpl-logs*(1).
+
 *--everyone*
-	With *--all*, *last* or *all*: everyone's jobs.
+	With any of these, *last* or *all*: everyone's jobs.
 
 *--json*
 	Prints one object.
 
 *--quiet*
 	Prints just numbers of jobs, a line each: without *--all* and _JOB_, of those that have not ended.
+	With *--failed* and its like it is one word that all commands take, *3-5,9,14.17*, or nothing.
 
 *--peers* _HOST_[:_PORT_],...
 	Asks these peers, as *--peers* of *gpl-run*(1) does.
@@ -120,7 +138,7 @@ Of a job:
 *exit_status*
 	what *gpl run* exited with, or would have
 
-*tasks*, *waiting*, *under_way*, *succeeded*, *failed*
+*tasks*, *waiting*, *under_way*, *succeeded*, *failed*, *cancelled*
 	how many tasks it has, and how these are
 
 *client_gone*
@@ -133,7 +151,7 @@ Of a job:
 	of its output, which were not kept: see *gpl-logs*(1). Told with _JOB_ only
 
 With _JOB_ also: *asked* as of *gpl run --explain*, *folder*, *no_stage*, *stage*, *out*, *stdin*, *env* (the
-names), *secrets* (the names), *time_limit_ms*, *retries*, *on_loss*, *priority* and *after*, a list of {"job",
+names), *secrets* (the names), *time_limit_ms*, *checkpoint*, *retries*, *on_loss*, *priority* and *after*, a list of {"job",
 "how"}.
 
 Of a peer: *peer*, its name; *id*, 16 hex digits; *state*; *part* in deciding: leader, voter, learner (it has

@@ -87,6 +87,15 @@ As of *gpl-run*(1), where each is described:
 *--data* _PATH_[=_NAME_]
 	Takes data along, or another job's result.
 
+*--checkpoint* _DIR_
+	A folder of the job that outlives its try and its machine. Needs a peer. See *gpl-run*(1).
+
+*--checkpoint-every* _DUR_
+	How often it is saved while the job runs; 5m.
+
+*--no-git*
+	Tells the job nothing of this folder's repository.
+
 *--no-stage*
 	Runs in this folder itself.
 

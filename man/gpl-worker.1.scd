@@ -7,6 +7,7 @@ gpl-worker - lend this machine to jobs
 # SYNOPSIS
 
 *gpl worker* [_OPTIONS_]++
+*gpl worker stop*++
 *gpl coordinator* [_OPTIONS_]
 
 # DESCRIPTION
@@ -56,7 +57,15 @@ there is neither a peer nor a job that has begun.
 When the keeper is killed the guards end their jobs, which are told as lost. Keeper and guard killed at the same
 moment is not covered: the processes of that job may go on.
 
+# OTHER USERS
+
+Several users may each run a worker on one machine; the later one says so when it starts. Devices, processors and memory
+are counted once for all: a job waits for what another user's jobs hold, and *gpl explain* names that user. There is no
+common queue: one user's long queue can keep another waiting until it is empty. Runs without a worker, and jobs whose worker is stopped, hold their devices only.
+
 # SIGNALS
+
+*gpl worker stop* sends the worker SIGTERM, and waits for its end; exit 1 when none runs.
 
 SIGTERM, SIGINT, SIGHUP
 	The peer ends, and leaves its jobs to the keeper. To let them end first: *gpl peers drain*.

@@ -55,6 +55,9 @@ the same cluster: a job runs on whichever fits, and every command works on any. 
 *status*
 	Shows the cluster, its peers and its jobs, or all of one job. See *gpl-status*(1).
 
+*top*
+	The same, live. See *gpl-top*(1).
+
 *explain*
 	Says why a job waits. See *gpl-explain*(1).
 
@@ -76,6 +79,9 @@ the same cluster: a job runs on whichever fits, and every command works on any. 
 *release*
 	Lets them be started again. See *gpl-release*(1).
 
+*modify*
+	Changes their priority, time limit or name. See *gpl-modify*(1).
+
 *exec*
 	Runs a command inside a job that runs. See *gpl-exec*(1).
 
@@ -83,10 +89,13 @@ the same cluster: a job runs on whichever fits, and every command works on any. 
 	Within a job of *--nodes*: runs a command on another node. See *gpl-rsh*(1).
 
 *rerun*
-	Submits jobs again as they were. See *gpl-rerun*(1).
+	Submits jobs again, with the files as they are now. See *gpl-rerun*(1).
 
 *get*
 	Brings back files that a run made and that nobody had asked for. See *gpl-get*(1).
+
+*forget*
+	Frees them. See *gpl-forget*(1).
 
 *history*
 	Lists the runs whose files are kept. See *gpl-history*(1).
@@ -166,6 +175,9 @@ the command's own
 *130*
 	the job was cancelled, as by a second SIGINT (Ctrl-C)
 
+*131*
+	Ctrl-\\ has left the job, which goes on
+
 *141*
 	the reader of the job's output was gone, and the job was stopped
 
@@ -184,7 +196,7 @@ fails for another reason (a full disk, say), the job goes on, the rest of its ou
 
 What *gpl* has to say for itself goes to standard error, in lines that begin with "gpl: ". On a clean
 run there are none, but for the line about files that the command made and that were not brought
-back. *--quiet* drops these lines, those about errors that keep *gpl* from trying aside.
+back. *--quiet* (*-q*) drops these lines, those about errors that keep *gpl* from trying aside.
 
 The job's standard input is empty unless *--stdin* passes it on: a loop that reads lines from its
 standard input loses none to a *gpl run* inside of it.
@@ -197,7 +209,10 @@ it alone: *gpl-run*(1), THROUGH A PEER.
 SIGINT
 	The job's process group gets it. A second one kills the job: exit 130.
 
-SIGTERM, SIGQUIT, SIGUSR1, SIGUSR2
+SIGQUIT
+	Ctrl-\\ leaves the job running: exit 131. Without a peer a line says that it cannot be left.
+
+SIGTERM, SIGUSR1, SIGUSR2
 	The job's process group gets it.
 
 SIGHUP
@@ -270,6 +285,7 @@ _.gplignore_
 
 *gpl-run*(1), *gpl-submit*(1), *gpl-status*(1), *gpl-explain*(1), *gpl-wait*(1), *gpl-logs*(1), *gpl-attach*(1),
 *gpl-cancel*(1), *gpl-hold*(1), *gpl-release*(1), *gpl-exec*(1), *gpl-rerun*(1), *gpl-get*(1), *gpl-history*(1),
+*gpl-top*(1), *gpl-modify*(1), *gpl-forget*(1),
 *gpl-data*(1), *gpl-devices*(1), *gpl-worker*(1), *gpl-coordinator*(1), *gpl-peers*(1), *gpl-leave*(1), *gpl-key*(1), *gpl-doctor*(1),
 *gpl-call*(1), *gpl-map*(1), *gpl-python*(1), *gpulayer*(3), *gpl-rsh*(1), *gpl-launcher*(5),
 *gpl-match*(1), *gpl-completion*(1), *gpl-wal*(1), *gpl.toml*(5), *gpl-job*(5), *gpl-wal*(5), *gpl-architecture*(7),

@@ -80,7 +80,9 @@ Result<int> stay_with(client::Session& session, FunctionCalls& calls, const int&
   for (int by = 0;;) {
     bool leaves = false;
     {
+      posix::Timer patience;
       const auto stop = [&](int number) {
+        patience = session.loop().after(seconds(3), [&] { leaves = true; });
         leaves = std::exchange(by, number) != 0;
         calls.cancel();
       };
@@ -93,6 +95,7 @@ Result<int> stay_with(client::Session& session, FunctionCalls& calls, const int&
       });
       if (!waited.ok()) return waited.error();
     }
+    if (leaves && !calls.is_due()) calls.withdraw();
     if (by != 0) return by;
     const Result<bool> is_over = calls.go_on();
     if (!is_over.ok()) return is_over.error();

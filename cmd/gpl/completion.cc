@@ -198,7 +198,7 @@ void add_kept_jobs(Candidates& to) {
   const auto runs = runs_here.value().kept();
   if (!runs.ok()) return;
   for (const client::KeptRun& run : runs.value())
-    to.add(std::to_string(run.job.value), summary(run.name, run.command));
+    to.add(client::local_name(run.job), summary(run.name, run.command));
 }
 
 void add_peers(Candidates& to) {
@@ -261,6 +261,9 @@ void add_words(Candidates& to, Takes takes, Words before) {
       return before.empty() ? to.add_all({"drain", "resume", "forget", "recover"}) : add_peers(to);
     case Takes::function:
       return to.ask_shell("files");
+    case Takes::stop_word:
+      if (before.empty()) to.add_all({"stop"});
+      return;
     case Takes::data_word:
       if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin"});
       return;

@@ -121,7 +121,7 @@ Result<std::string> dry_run_text(client::Session* session, client::SubmissionReq
     return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
                        as_json);
   }
-  Result<artifact::Selection> selection = client::select_with_python(request, voice);
+  Result<artifact::Selection> selection = client::select_for_job(request, voice);
   if (!selection.ok()) return selection.error();
   for (const client::DataWish& wish : request.data)
     if (Status added = client::add_data(selection.value(), wish.path, wish.name); !added.ok())

@@ -7,7 +7,7 @@ namespace {
 
 constexpr OptionRow explain_rows[] = {
     {"everyone", Kind::flag, "", "Options:", "last means the newest job of anyone"},
-    {"json", Kind::flag, "", "Options:", "print one object"},
+    {"json", Kind::flag, "", "Options:", "print one object for each job"},
     peers_row,
 };
 
@@ -17,20 +17,28 @@ constexpr const char* explain_help_head =
   gpl explain 12
   gpl explain last --json | jq -r .verdict
 
-Usage: gpl explain [OPTIONS] JOB
+Usage: gpl explain [OPTIONS] JOB...
 
 JOB is a number or last. gpl run --explain says it of a job that is not submitted.
 )";
 
-int explain(Call& call) {
-  const wire::JobSummary& job = call.jobs.front().job;
+int explain_one(Call& call, const wire::JobSummary& job) {
   Result<wire::Explained> explained =
       call.session->ask_for<wire::Explained>(wire::AskExplanation{job.id, {}});
   if (!explained.ok()) return complain_of_answer(explained.error(), *call.session);
   const Explanation& explanation = explained.value().explanation;
-  if (!call.options.has("json")) return print(client::explanation_words(explanation));
+  if (!call.options.has("json"))
+    return print((call.jobs.size() > 1 ? name_of_job(job.id) + ": " : "") +
+                 client::explanation_words(explanation));
   const Requirement requirement = job.description ? job.description->requirement : Requirement();
   return print(explanation_json(explanation, requirement));
+}
+
+int explain(Call& call) {
+  int worst = 0;
+  for (const client::ChosenJob& chosen : call.jobs)
+    worst = std::max(worst, explain_one(call, chosen.job));
+  return worst;
 }
 
 }  // namespace
@@ -41,6 +49,6 @@ const Command explain_command = {.name = "explain",
                                  .options = explain_rows,
                                  .help = explain_help_head,
                                  .takes = Takes::job,
-                                 .needs = Needs::job};
+                                 .needs = Needs::jobs};
 
 }  // namespace gpl::cmd

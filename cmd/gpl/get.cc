@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <limits>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@
 #include "gpl/core/time.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "jobs_and_runs.h"
 #include "json.h"
 
 namespace gpl::cmd {
@@ -36,21 +38,23 @@ constexpr OptionRow get_rows[] = {
 };
 
 constexpr const char* get_help_head =
-    R"(Bring back files that a run made and that --out did not name.
+    R"(Bring back files that a job made, or has made so far; as often as you like, until gpl forget.
 
   gpl get last
   gpl get 12 'ckpt/*' --into results
   gpl get 14.17                     of one task of an array
 
-Usage: gpl get [OPTIONS] JOB [PATTERN...]
+Usage: gpl get [OPTIONS] JOB... [PATTERN...]
 
-JOB is a number, 1-3,8, last or all: gpl status and gpl history list them. Of several, each one's
-files go below a folder with its number.
+JOB is a number, 1-3,8, last or all (gpl status), or L3, a local run (gpl history). Of several,
+each one's files go below a folder with its number. A file named like a job: ./12
 )";
 
 /// A job of a peer, or a run that no cluster knew.
 struct KeptJob {
   JobId job;
+  std::string name;  ///< "12", "14.17", "L3"
+  bool runs = false;
   std::vector<std::string> command;
   Instant taken_at;  ///< its files, from here
   std::vector<artifact::Entry> files;
@@ -62,8 +66,9 @@ struct KeptJob {
 };
 
 /// "job 12 (make): out.bin 3 KB", to stderr.
-void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files) {
-  std::string line = name_of_job(job.job) + " (" + printable(shell_words(job.command)) + "): ";
+void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files,
+             const std::string& target) {
+  std::string line = "job " + job.name + " (" + printable(shell_words(job.command)) + "): ";
   for (std::size_t i = 0; i < files.size(); ++i) {
     if (i == 10) {
       line += ", and " + std::to_string(files.size() - i) + " more";
@@ -72,14 +77,14 @@ void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files) {
     if (i > 0) line += ", ";
     line += printable(files[i].path) + " " + format_file_size(files[i].size_bytes);
   }
-  complain(line);
+  complain(line + (target == "." ? "" : ", in " + target) + (job.runs ? "; it still runs" : ""));
 }
 
 /// What is wanted of one job after the other, brought to where it is wanted.
 class Getting {
  public:
-  explicit Getting(const ParsedOptions& options)
-      : options_(options), patterns_(options.rest.begin() + 1, options.rest.end()) {}
+  Getting(const ParsedOptions& options, std::vector<std::string> patterns)
+      : options_(options), patterns_(std::move(patterns)) {}
 
   bool quiet() const { return options_.has("quiet"); }
   void fail(const Error& error) {
@@ -91,13 +96,15 @@ class Getting {
   void get(const KeptJob& job, bool several) {
     std::string target = options_.last("into");
     if (target.empty()) target = ".";
-    if (several) target += "/" + std::to_string(job.job.value);
+    if (several) target += "/" + job.name;
+    last_ = job.name;
+    some_runs_ = some_runs_ || job.runs;
     std::vector<artifact::Entry> wanted;
     for (const artifact::Entry& file : job.files)
       if (patterns_.empty() || client::matches_any(patterns_, file.path)) wanted.push_back(file);
     std::vector<artifact::Entry> done;
     if (!wanted.empty()) done = bring(job, wanted, target);
-    if (!quiet() && !done.empty()) say_got(job, done);
+    if (!quiet() && !done.empty()) say_got(job, done, target);
     written_ += done.size();
     jobs_.push_back({{"job", job.job}, {"files", list_of(done, file_json)}});
   }
@@ -105,7 +112,11 @@ class Getting {
   /// What was written, as --json wants it. Returns the exit code.
   int finish() const {
     if (written_ == 0 && !failed_) {
-      complain("get: the job kept no file that matches");
+      complain(
+          "get: " + (jobs_.size() == 1 ? "job " + last_ : "each job") +
+          (some_runs_
+               ? " has not ended, and has made no file that matches so far"
+               : " kept no file that matches: it made none, or --out or gpl forget took them"));
       return 1;
     }
     if (options_.has("json"))
@@ -116,12 +127,13 @@ class Getting {
  private:
   std::vector<artifact::Entry> bring(const KeptJob& job, const std::vector<artifact::Entry>& wanted,
                                      const std::string& target) {
+    artifact::Sparing sparing = client::sparing_of(
+        job.job,
+        options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : job.taken_at);
+    sparing.is_provisional = job.runs;
     const Status made = posix::make_folders(target, 0777);
     Result<artifact::Delivered> delivered =
-        made.ok() ? job.bring(wanted, target,
-                              options_.has("force") ? artifact::Sparing()
-                                                    : client::sparing_of(job.job, job.taken_at))
-                  : Result<artifact::Delivered>(made.error());
+        made.ok() ? job.bring(wanted, target, sparing) : Result<artifact::Delivered>(made.error());
     if (!delivered.ok()) {
       fail(delivered.error());
       return {};
@@ -138,88 +150,44 @@ class Getting {
   Json jobs_ = Json::array();
   std::size_t written_ = 0;
   bool failed_ = false;
+  bool some_runs_ = false;
+  std::string last_;  ///< job
 };
-
-// The jobs meant that have ended. One that was named and runs is an error.
-Result<std::vector<client::ChosenJob>> choose(client::Session& session, const std::string& selector,
-                                              bool everyone) {
-  client::JobScope scope;
-  scope.everyone = everyone;
-  Result<std::vector<client::ChosenJob>> chosen = client::choose_jobs(session, {selector}, scope);
-  if (!chosen.ok()) return std::move(chosen).error();
-  std::vector<client::ChosenJob> ended;
-  for (client::ChosenJob& job : chosen.value()) {
-    if (job.job.state == "ended") {
-      ended.push_back(std::move(job));
-    } else if (selector != "all") {
-      const std::string number = std::to_string(job.job.id.value);
-      return Error{Code::busy, name_of_job(job.job.id) + " has not ended: gpl wait " + number +
-                                   " waits for it"};
-    }
-  }
-  return ended;
-}
 
 void get_job(client::Session& session, const client::ChosenJob& chosen, bool several,
              Getting& getting) {
   const auto& [job, tasks] = chosen;
-  Result<client::JobFiles> files = client::JobFiles::ask(session, job.id, false, tasks);
+  Result<client::JobFiles> files =
+      client::JobFiles::ask(session, {job.id, std::nullopt, false, true}, tasks);
   if (!files.ok()) return getting.fail(files.error());
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
   const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
-    Result<artifact::Delivered> delivered = files.value().bring(wanted, target, shows, sparing);
-    const Status forgotten = files.value().forget_brought();
-    return forgotten.ok() ? std::move(delivered) : forgotten.error();
+    return files.value().bring(wanted, target, shows, sparing);
   };
-  getting.get({job.id, job.command, job.submitted_at, files.value().entries(), bring}, several);
-}
-
-Result<std::vector<client::KeptRun>> select_runs(const JobSelector& selector,
-                                                 const probe::Folders& folders) {
-  Result<client::RunFolders> runs_here = client::RunFolders::open(folders.state);
-  if (!runs_here.ok()) return std::move(runs_here).error();
-  const client::Voice voice(false);
-  Result<std::vector<client::KeptRun>> runs = runs_here.value().kept(&voice);
-  if (!runs.ok()) return runs;
-  if (runs.value().empty()) return Error{Code::not_found, "no run has files to bring back"};
-  const JobId newest = runs.value().back().job;
-  std::erase_if(runs.value(),
-                [&](const client::KeptRun& run) { return !selector.takes(run.job, newest); });
-  if (runs.value().empty()) {
-    return Error{Code::not_found,
-                 "no such job has files to bring back; gpl history lists those that have"};
-  }
-  return runs;
+  getting.get({job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
+               files.value().entries(), bring},
+              several);
+  for (const std::string& doubt : files.value().take_doubts()) complain(doubt);
 }
 
 int get(Call& call) {
-  const ParsedOptions& options = call.options;
-  if (options.rest.empty())
-    return usage_error("get", "which job? gpl get last, or a number of gpl history");
-  const std::string& word = options.rest.front();
-  Result<JobSelector> selector = parse_job_selector(word);
-  if (!selector.ok()) return complain_for("get", selector.error(), 1);
-  Result<probe::Folders> folders = own_folders();
-  if (!folders.ok()) return complain_for("get", folders.error(), 1);
-  Result<std::unique_ptr<client::Session>> session =
-      client::find_cluster(cluster_choice(options), folders.value(), call.voice);
-  if (!session.ok()) return complain_for("get", session.error(), 1);
-  Getting getting(options);
-  if (session.value() != nullptr) {
-    const auto jobs = choose(*session.value(), word, options.has("everyone"));
-    if (!jobs.ok()) return complain_for("get", jobs.error(), 1);
-    for (const client::ChosenJob& job : jobs.value())
-      get_job(*session.value(), job, jobs.value().size() > 1, getting);
-    return getting.finish();
-  }
-  const Result<std::vector<client::KeptRun>> runs = select_runs(selector.value(), folders.value());
-  if (!runs.ok()) return complain_for("get", runs.error(), 1);
-  for (const client::KeptRun& run : runs.value()) {
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.empty())
+    return usage_error("get", "which job? gpl get last, or a number of gpl status or gpl history");
+  const auto patterns = std::find_if_not(words.begin() + 1, words.end(), names_jobs_or_runs);
+  const Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.begin(), patterns});
+  if (!meant.ok()) return complain_for("get", meant.error(), 1);
+  const auto& [jobs, runs, folders] = meant.value();
+  const bool several = jobs.size() + runs.size() > 1;
+  Getting getting(call.options, {patterns, words.end()});
+  for (const client::ChosenJob& job : jobs) get_job(*call.session, job, several, getting);
+  for (const client::KeptRun& run : runs) {
     const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
       return artifact::deliver(run.files_path, wanted, target, artifact::Handover::copy, sparing);
     };
-    getting.get({run.job, run.command, Instant{run.started_ms}, run.files, bring},
-                runs.value().size() > 1);
+    getting.get({run.job, client::local_name(run.job), run.outcome.empty(), run.command,
+                 Instant{run.started_ms}, run.files, bring},
+                several);
   }
   return getting.finish();
 }

@@ -14,7 +14,7 @@ constexpr OptionRow history_rows[] = {
 };
 
 constexpr const char* history_help_head =
-    R"(List the runs on this machine whose files are kept for gpl get.
+    R"(List the local runs (L1, L2: no cluster knows them) whose files are kept for gpl get.
 
   gpl history
   gpl history --json | jq '.jobs[].files'
@@ -36,7 +36,7 @@ std::string as_table(const std::vector<client::KeptRun>& runs) {
   for (const client::KeptRun& run : runs) {
     const std::string ended = run.ended_ms == 0 ? "-" : client::local_time(Instant{run.ended_ms});
     table.rows.push_back(
-        {{std::to_string(run.job.value), ended, run.outcome, std::to_string(run.files.size()),
+        {{client::local_name(run.job), ended, run.outcome, std::to_string(run.files.size()),
           format_file_size(total_bytes(run.files)),
           printable(run.name.empty() ? shell_words(run.command) : run.name)}});
   }
@@ -67,14 +67,14 @@ int list_history(Call& call) {
     return print(to_text({{"schema", 1}, {"jobs", list_of(runs.value(), run_json)}}));
   if (!options.has("quiet")) return print(as_table(runs.value()));
   std::string numbers;
-  for (const client::KeptRun& run : runs.value()) numbers += std::to_string(run.job.value) + "\n";
+  for (const client::KeptRun& run : runs.value()) numbers += client::local_name(run.job) + "\n";
   return print(numbers);
 }
 
 }  // namespace
 
 const Command history_command = {.name = "history",
-                                 .summary = "list the runs whose files are kept",
+                                 .summary = "list the local runs whose files are kept",
                                  .run = list_history,
                                  .options = history_rows,
                                  .help = history_help_head};

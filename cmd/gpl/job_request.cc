@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <filesystem>
 #include <iterator>
 #include <set>
 #include <string_view>
@@ -14,6 +15,7 @@
 
 #include "gang_request.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/client/local_terminal.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -32,6 +34,7 @@ constexpr OptionRow run_options_rows[] = {
     {"secret", Kind::list, "K",
      "The job:", "set K as it is here; in no listing, and kept only while the job is"},
     {"stdin", Kind::flag, "", "The job:", "pass standard input on (else it reads end of file)"},
+    {"tty", Kind::flag, "", "The job:", "give it a terminal, for bash, python, vim (-t)", 't'},
     {"time-limit", Kind::value, "DUR",
      "The job:", "SIGTERM after 90s, 10m, 1h30m or HH:MM:SS, SIGKILL 10 s later; exit 124"},
     {"retries", Kind::value, "N", "The job:", "start it again up to N times when it fails"},
@@ -59,6 +62,11 @@ constexpr OptionRow run_options_rows[] = {
     {"stage", Kind::list, "PATH", "Files:", "take PATH along whatever the ignore rules say"},
     {"data", Kind::list, "PATH[=NAME]",
      "Files:", "take PATH, or JOB:PATH of a job's results, along as NAME"},
+    {"checkpoint", Kind::value, "DIR",
+     "Files:", "copy DIR to a second machine; the next try finds it"},
+    {"checkpoint-every", Kind::value, "DUR",
+     "Files:", "while it runs (default: 5m), and when a try ends"},
+    {"no-git", Kind::flag, "", "Files:", "tell it nothing of this folder's repository"},
     {"no-stage", Kind::flag, "", "Files:", "run in this folder itself, not in a private copy"},
     {"gpus", Kind::value, "N",
      "What it needs:", "N GPUs of one kind, whole (1 with any --gpu-...)"},
@@ -92,12 +100,12 @@ constexpr OptionRow run_options_rows[] = {
 constexpr std::size_t most_line_file_bytes = std::size_t{256} << 20U;
 
 constexpr bool is_only_of_run(const OptionRow& row) {
-  return row.name == "stdin" || row.name == "local" || row.name == "explain" ||
+  return row.name == "stdin" || row.name == "tty" || row.name == "local" || row.name == "explain" ||
          row.name == "dry-run" || row.name == "output-dir";
 }
 
 constexpr auto submit_options_rows = [] {
-  std::array<OptionRow, std::size(run_options_rows) - 5> made{};
+  std::array<OptionRow, std::size(run_options_rows) - 6> made{};
   std::size_t count = 0;
   for (const OptionRow& row : run_options_rows) {
     if (is_only_of_run(row)) continue;
@@ -109,8 +117,9 @@ constexpr auto submit_options_rows = [] {
 }();
 
 constexpr bool is_for_functions(const OptionRow& row) {
-  return row.group != "Many tasks:" && row.name != "stdin" && row.name != "json" &&
-         row.name != "dry-run" && row.name != "explain";
+  return row.group != "Many tasks:" && row.name != "stdin" && row.name != "tty" &&
+         !row.name.starts_with("checkpoint") && row.name != "json" && row.name != "dry-run" &&
+         row.name != "explain";
 }
 
 constexpr auto function_rows_with(const OptionRow& own) {
@@ -219,10 +228,11 @@ Result<std::int32_t> parse_priority(std::string_view text) {
 Result<Dependency> parse_after(std::string_view text) {
   const std::size_t colon = text.find(':');
   const std::optional<std::uint64_t> job = number_in<std::uint64_t>(text.substr(0, colon));
-  if (!job || *job == 0) return wrong(text, "names no job: write 12, 12:ok, 12:any or 12:fail");
+  if (job.value_or(0) == 0 && text.substr(0, colon) != "last")
+    return wrong(text, "names no job: write 12, 12:ok, 12:any or 12:fail");
   for (const After how : {After::ok, After::any, After::fail})
     if (colon == text.npos || text.substr(colon + 1) == enumerator_name(how))
-      return Dependency{JobId{*job}, how};
+      return Dependency{JobId{job.value_or(0)}, how};
   return wrong(text, "ends in none of :ok, :any and :fail");
 }
 
@@ -231,6 +241,13 @@ Result<std::string> parse_secret(std::string_view text) {
     return wrong(text, "is no variable's name; its value is taken from the environment here");
   }
   return std::string(text);
+}
+
+/// "ckpt" of "./ckpt/".
+std::string plain_path(const std::string& text) {
+  std::string path = std::filesystem::path(text).lexically_normal();
+  if (path.size() > 1 && path.ends_with('/')) path.pop_back();
+  return path;
 }
 
 // K takes the caller's value, and nothing when the caller has none: docker's and srun's habit.
@@ -302,14 +319,25 @@ Result<JobRequest> read_options(const ParsedOptions& options, std::string& fault
   JobDescription& job = asked.job;
   job.spec.command = options.rest;
   job.spec.name = options.last("name");
+  if (options.has("tty")) {
+    job.spec.terminal = client::terminal_size(STDIN_FILENO);
+    for (const char* name : {"TERM=xterm", "TERM", "COLORTERM", "LANG"})
+      add_variable(job.spec, name);
+  }
   for (const std::string& given : options.all("env")) add_variable(job.spec, given);
   job.spec.stage = options.all("stage");
   job.spec.outputs = options.all("out");
   if (options.has("no-stage")) job.spec.staging = StagingMode::none;
-  job.spec.pass_stdin = options.has("stdin");
+  job.spec.pass_stdin = options.has("stdin") || options.has("tty");
+  if (options.has("checkpoint"))
+    job.checkpoint.emplace().folder = plain_path(options.last("checkpoint"));
+  if (options.has("checkpoint-every") && !job.checkpoint)
+    return Error{Code::invalid, "--checkpoint-every: of what? Add --checkpoint DIR"};
   job.allow_pending = options.has("allow-pending");
   const bool read =
       each("time-limit", parse_duration, [&](auto limit) { job.spec.time_limit = limit; }) &&
+      each("checkpoint-every", parse_duration,
+           [&](auto every) { job.checkpoint->every = every; }) &&
       each("retries", parse_retries, [&](auto number) { job.retries = number; }) &&
       each("retry-on", parse_codes, [&](auto codes) { job.retry_on = std::move(codes); }) &&
       each("max-failures", parse_max_failures, [&](auto most) { job.max_failures = most; }) &&
@@ -481,7 +509,7 @@ Result<JobRequest> read_job_request(const std::string& command, std::span<const 
 std::string needing_cluster(const JobRequest& asked) {
   if (asked.job.retries > 0) return "--retries";
   for (const char* option : {"nodes", "array", "each-line", "max-failures", "on-loss", "priority",
-                             "after", "allow-pending"})
+                             "after", "allow-pending", "checkpoint"})
     if (asked.options.has(option)) return std::string("--") + option;
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });
@@ -523,6 +551,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.lines = asked.lines;
   request.source = here;
   request.cache_folder = folders.state + "/stat-cache";
+  if (!asked.options.has("no-git")) request.git_folder = folders.state + "/git";
   return request;
 }
 

@@ -103,6 +103,7 @@ void add_description(const JobDescription& job, Json& json) {
       list_of(spec.env, [](const EnvironmentVariable& variable) { return variable.name; });
   json["secrets"] = spec.secrets;
   json["time_limit_ms"] = or_null(spec.time_limit);
+  json["checkpoint"] = or_null(job.checkpoint ? job.checkpoint->folder : std::string());
   json["retries"] = job.retries;
   json["on_loss"] = enumerator_name(job.on_loss);
   json["priority"] = job.priority;
@@ -131,6 +132,7 @@ Json job_json(const wire::JobSummary& job) {
       {"under_way", job.running},
       {"succeeded", job.succeeded},
       {"failed", job.failed},
+      {"cancelled", job.cancelled},
       {"client_gone", job.client_gone},
       {"kept_files", job.kept_files},
       {"kept_bytes", job.kept_bytes},

@@ -34,7 +34,8 @@ Usage: gpl key show|new|set|derive client|observer
 show prints this machine's key; new makes one, as the first gpl worker does; set reads one, a
 line, from standard input. derive prints a key that lets its holder do less: a client submits
 jobs and looks after its own, an observer only looks.
-A key is a secret: who has the cluster's can run anything on its machines.
+A key is a secret, a client's too: a job runs as the user who started the worker, and can read
+and change all that this user can, the cluster's own key included.
 )";
 
 constexpr std::size_t most_line_bytes = 4096;

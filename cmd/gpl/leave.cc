@@ -21,8 +21,8 @@ constexpr const char* leave_help_head =
 Usage: gpl leave [OPTIONS]
 
 What the peer keeps is removed: the queue and what is known of its jobs, their output and the
-files that were not fetched. While jobs have not ended it is refused, but for --end-jobs.
-To stop the peer and keep all that, send its process SIGTERM.
+files that they made. While jobs have not ended it is refused, but for --end-jobs.
+To stop the peer and keep all that: gpl worker stop.
 )";
 
 constexpr useconds_t look_every_us = 50'000;

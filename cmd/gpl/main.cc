@@ -18,27 +18,46 @@ constexpr const char* usage_head =
 
   gpl run -- python train.py              run it in a private copy of this folder
   gpl run --out 'out/*.png' -- ./render   bring these results back
-  gpl get last                            bring back what the last run made
   gpl worker --detach                     lend this machine: jobs queue, and outlive terminals
 
 Commands:
 )";
 constexpr const char* usage_tail =
-    R"(
-gpl COMMAND --help tells more, as do gpl(1) and gpl-architecture(7).
+    R"(gpl COMMAND --help tells more, as do gpl(1) and gpl-architecture(7).
 )";
 
 constexpr const Command* command_table[] = {
-    &run_command,      &submit_command,  &call_command,       &map_command,    &status_command,
-    &explain_command,  &wait_command,    &logs_command,       &attach_command, &cancel_command,
-    &hold_command,     &release_command, &exec_command,       &rsh_command,    &rerun_command,
-    &get_command,      &history_command, &data_command,       &worker_command, &coordinator_command,
-    &peers_command,    &leave_command,   &key_command,        &doctor_command, &devices_command,
-    &match_command,    &python_command,  &completion_command, &wal_command,    &keeper_command,
-    &complete_command, &node_command,
+    &run_command,     &submit_command,   &call_command,        &map_command,
+    &status_command,  &top_command,      &explain_command,     &wait_command,
+    &logs_command,    &attach_command,   &cancel_command,      &hold_command,
+    &release_command, &modify_command,   &exec_command,        &rsh_command,
+    &rerun_command,   &get_command,      &forget_command,      &history_command,
+    &data_command,    &worker_command,   &coordinator_command, &peers_command,
+    &leave_command,   &key_command,      &doctor_command,      &devices_command,
+    &match_command,   &python_command,   &completion_command,  &wal_command,
+    &keeper_command,  &complete_command, &node_command,        &terminal_command,
 };
-/// Commands that later versions have are known by name.
-constexpr const char* later_commands[] = {"modify", "top"};
+/// What people say who come from docker, Slurm, kubectl or a shell.
+constexpr std::pair<const char*, const char*> other_words[] = {
+    {"stop kill abort scancel qdel terminate", "cancel"},
+    {"ps ls list jobs queue squeue sacct qstat show info", "status"},
+    {"rm remove delete clean prune gc", "forget"},
+    {"tail cat output", "logs"},
+    {"fetch pull download cp results", "get"},
+    {"sbatch qsub batch", "submit"},
+    {"srun launch", "run"},
+    {"shell ssh salloc", "run -t -- bash"},
+    {"retry restart requeue resubmit", "rerun"},
+    {"update edit rename scontrol", "modify"},
+    {"nodes sinfo hosts machines", "peers"},
+    {"gpus", "devices"},
+    {"watch htop", "top"},
+    {"why", "explain"},
+    {"pause", "hold"},
+    {"start serve init", "worker --detach"},
+    {"join", "worker --join"},
+    {"version", "--version"},
+};
 
 bool is_for_people(const Command& command) { return *command.summary != '\0'; }
 
@@ -63,10 +82,12 @@ std::string usage() {
 }
 
 int unknown_command(const std::string& name) {
-  std::vector<std::string> names(std::begin(later_commands), std::end(later_commands));
+  std::vector<std::string> names = {"help"};
   for (const Command* command : command_table)
     if (is_for_people(*command)) names.emplace_back(command->name);
-  const auto near = nearest(name, names);
+  std::optional<std::string> near = nearest(name, names);
+  for (const auto& [words, ours] : other_words)
+    if (std::ranges::count(split(words, ' '), name) > 0) near = ours;
   complain("unknown command '" + name + "'" +
            (near ? "; did you mean '" + *near + "'?" : "; gpl --help lists them"));
   return 2;
@@ -84,12 +105,12 @@ int complain_of_jobs(const Command& command, const Call& call, const Error& erro
   return complain_of(error, call.session->connected() ? command.no_job : command.no_peer);
 }
 
-/// Which jobs the words name: with the descriptions for who looks at one.
+/// Which jobs the words name: with the descriptions for who looks at them.
 client::JobScope scope_of(const Command& command, const ParsedOptions& options) {
   client::JobScope scope;
   scope.everyone = options.has("everyone");
   scope.active = command.needs == Needs::active_jobs;
-  scope.details = command.needs == Needs::job;
+  scope.details = command.needs == Needs::job || command.needs == Needs::jobs;
   return scope;
 }
 
@@ -158,11 +179,6 @@ int dispatch(const std::vector<std::string>& words, unsigned closed_stdio) {
   if (name == "--help" || name == "-h" || name == "help") return print(usage());
   for (const Command* command : command_table)
     if (name == command->name) return run(*command, {words.begin() + 1, words.end()}, closed_stdio);
-  if (std::find(std::begin(later_commands), std::end(later_commands), name) !=
-      std::end(later_commands)) {
-    complain("'" + name + "' comes with a later version of gpl");
-    return exit_usage;
-  }
   return unknown_command(name);
 }
 

@@ -17,9 +17,15 @@ bool is_later(const OptionRow& row) { return row.kind == Kind::later_flag; }
 Error unknown_option(std::span<const OptionRow> table, const std::string& word) {
   const std::string given = word.substr(0, word.find('='));
   std::vector<std::string> known;
-  for (const OptionRow& row : with_help(table)) known.push_back("--" + std::string(row.name));
+  for (const OptionRow& row : with_help(table))
+    if (!is_later(row)) known.push_back("--" + std::string(row.name));
   std::string message = "unknown option " + given;
-  if (const std::optional<std::string> near = nearest(given, known)) {
+  std::optional<std::string> near = nearest(given, known);
+  for (const std::string& option : known)
+    if (!near && ((given.size() > 4 && option.starts_with(given)) ||
+                  (option == "--tty" && (given == "-it" || given == "-i"))))
+      near = option;
+  if (near) {
     message += "; did you mean " + *near + "?";
   }
   return Error{Code::invalid, std::move(message)};
@@ -31,6 +37,27 @@ bool is_named(const OptionRow& row, const std::vector<std::string>& words) {
       return std::string_view(word).substr(2, word.find('=') - 2) == row.name;
     return row.letter != 0 && word.starts_with('-') && word.find(row.letter) != word.npos;
   });
+}
+
+/// CLI11 would take the next option for the value that was forgotten.
+Status check_values(std::span<const OptionRow> table, const std::vector<std::string>& words,
+                    OptionPlace place) {
+  const std::vector<OptionRow> rows = with_help(table);
+  const auto row_of = [&](const std::string& word) {
+    return std::find_if(rows.begin(), rows.end(), [&](const OptionRow& row) {
+      return (word.starts_with("--") || word.size() == 2) && is_named(row, {word});
+    });
+  };
+  for (std::size_t i = 0; i + 1 < words.size(); ++i) {
+    const auto row = row_of(words[i]);
+    if (row == rows.end() && place == OptionPlace::before_words) break;
+    if (row == rows.end() || !takes_value(*row) || words[i].find('=') != std::string::npos)
+      continue;
+    if (row_of(words[++i]) != rows.end())
+      return Error{Code::invalid,
+                   words[i - 1] + " needs a value, and " + words[i] + " is the next option"};
+  }
+  return success();
 }
 
 /// CLI11 is told of the options that are there: of all of them would take it half a millisecond.
@@ -62,6 +89,8 @@ void add_options(CLI::App& app, std::span<const OptionRow> table,
 
 std::vector<OptionRow> with_help(std::span<const OptionRow> table) {
   std::vector<OptionRow> rows(table.begin(), table.end());
+  for (OptionRow& row : rows)
+    if (row.name == "quiet") row.letter = 'q';
   const auto last = std::find_if(rows.rbegin(), rows.rend(), [](const OptionRow& row) {
     return !is_later(row) && row.group != "Where:";
   });
@@ -92,6 +121,7 @@ Result<ParsedOptions> parse_options(std::span<const OptionRow> table,
   }
   const auto dashes = std::find(words.begin(), words.end(), "--");
   const std::vector<std::string> own(words.begin(), dashes);
+  if (Status given = check_values(table, own, place); !given.ok()) return given.error();
   add_options(app, table, own, parsed);
   try {
     app.parse(std::vector<std::string>(own.rbegin(), own.rend()));  // as CLI11 wants them
@@ -130,9 +160,12 @@ std::string describe_options(std::span<const OptionRow> options) {
   }
   std::string text;
   std::string_view group;
+  constexpr std::size_t many = 40;  // their groups stand close, to fit a screen
   for (const OptionRow& row : table) {
     if (is_later(row)) continue;
-    if (row.group != group) text += "\n" + std::string(group = row.group) + "\n";
+    if (row.group != group)
+      text += (group.empty() || table.size() < many ? "\n" : "") + std::string(group = row.group) +
+              "\n";
     std::string left = left_of(row);
     left.resize(width, ' ');
     text += "  " + left + "  " + std::string(row.help) + "\n";

@@ -1,6 +1,5 @@
 #include "output.h"
 
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "gpl/client/local_terminal.h"
 #include "gpl/core/text.h"
 
 namespace gpl::cmd {
@@ -43,9 +43,7 @@ int usage_error(const std::string& command, const std::string& what) {
 
 std::optional<std::size_t> terminal_width() {
   if (::isatty(STDOUT_FILENO) == 0) return std::nullopt;
-  winsize size = {};
-  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return 80;
-  return size.ws_col;
+  return client::terminal_size(STDOUT_FILENO).columns;
 }
 
 bool takes_colour() {

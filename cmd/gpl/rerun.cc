@@ -1,11 +1,19 @@
 #include "commands.h"
+#include "gpl/attempt/task_lines.h"
+#include "gpl/client/callers_python.h"
 #include "gpl/client/submission.h"
+#include "job_request.h"
 #include "json.h"
 
 namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow rerun_rows[] = {
+    {"as-it-was", Kind::flag, "", "Options:", "with the files and the Python that they had then"},
+    {"stage", Kind::list, "PATH", "Options:", "take PATH along too"},
+    {"data", Kind::list, "PATH[=NAME]",
+     "Options:", "these data too; JOB:DIR goes on from a checkpoint"},
+    {"time-limit", Kind::value, "DUR", "Options:", "in place of the one that they had"},
     everyone_row,
     {"json", Kind::flag, "", "Options:", "print one object"},
     {"quiet", Kind::flag, "", "Options:", "say nothing but the new numbers and errors"},
@@ -13,42 +21,156 @@ constexpr OptionRow rerun_rows[] = {
 };
 
 constexpr const char* rerun_help_head =
-    R"(Submit jobs again as they were, on the files that they had, and print the new numbers.
+    R"(Submit jobs again, and print the new numbers.
 
-  gpl rerun 12
   gpl rerun 14.17                   one task of an array
-  gpl wait $(gpl rerun last)
+  gpl rerun $(gpl status -q --failed --since 1h)
 
 Usage: gpl rerun [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all. A job that had secrets cannot be run again: they are
-gone with it.
+JOB is a number, 1-3,8, last or all. In the folder where a job was submitted it gets the files,
+and secrets, as they are now; elsewhere the files that it had.
 )";
 
-int rerun(Call& call) {
-  std::vector<RequestId> ids;
-  while (ids.size() < call.jobs.size()) {
-    Result<RequestId> id = client::draw_request_id();
-    if (!id.ok()) return complain_of(id.error(), 125);
-    ids.push_back(id.value());
+Result<std::string> lines_of(client::Session& session, JobId job) {
+  for (std::string lines;;) {
+    const auto piece = session.ask_for<wire::FilePiece>(wire::FetchFile{
+        job, {}, std::string(attempt::lines_path), lines.size(), wire::piece_limit_bytes});
+    if (!piece.ok()) return piece.error();
+    lines += piece.value().data;
+    if (piece.value().last || piece.value().data.empty()) return lines;
   }
-  std::size_t next = 0;
-  std::string numbers;
+}
+
+/// What was typed for it, as far as its description tells: without all that was found then.
+Result<JobRequest> request_again(client::Session& session, const client::ChosenJob& chosen) {
+  JobRequest asked;
+  JobDescription& job = asked.job = *chosen.job.description;
+  if (const auto& tasks = chosen.tasks) {
+    auto* array = std::get_if<Array>(&job.shape);
+    if (array == nullptr || !array->tasks.contains(tasks->first) ||
+        !array->tasks.contains(tasks->last))
+      return Error{Code::not_found, "it has no such tasks"};
+    array->tasks = *tasks;
+  }
+  job.after.clear();
+  job.tree.clear();
+  if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
+        return each.name.starts_with("GPL_GIT_");
+      }) == 0)
+    asked.options.values["no-git"];
+  Requirement& needs = job.requirement;
+  needs.data.clear();
+  if (needs.python) needs.environment = needs.python->environment.root;
+  if (needs.environment.empty()) needs.environment = "none";
+  needs.python = {};
+  for (const std::string& text : std::exchange(job.spec.data, {})) {
+    Result<client::DataWish> wish = client::parse_data(text);
+    if (!wish.ok()) return wish.error();
+    asked.data.push_back(std::move(wish).value());
+  }
+  Result<std::string> lines = job.has_lines ? lines_of(session, chosen.job.id) : std::string();
+  if (!lines.ok()) return lines.error();
+  asked.lines = std::move(lines).value();
+  return asked;
+}
+
+void amend(JobRequest& asked, const JobRequest& more) {
+  JobSpec& spec = asked.job.spec;
+  spec.stage.insert(spec.stage.end(), more.job.spec.stage.begin(), more.job.spec.stage.end());
+  if (more.job.spec.time_limit) spec.time_limit = more.job.spec.time_limit;
+  for (const client::DataWish& wish : more.data) {
+    std::erase_if(asked.data, [&](const client::DataWish& old) { return old.name == wish.name; });
+    asked.data.push_back(wish);
+  }
+}
+
+Result<JobId> rerun_as_now(client::Session& session, const client::ChosenJob& chosen,
+                           const Surroundings& around, const JobRequest& more,
+                           const client::Voice& voice) {
+  Result<JobRequest> asked = request_again(session, chosen);
+  if (asked.ok()) amend(asked.value(), more);
+  auto request =
+      asked.ok() ? submission_of(asked.value(), around.folders, around.here) : asked.error();
+  if (!request.ok()) return request.error();
+  client::choose_python(request.value(), false, voice);
+  auto submission = client::Submission::begin(session, std::move(request).value(), voice);
+  return submission.ok() ? client::submit_detached(session, submission.value(), voice)
+                         : submission.error();
+}
+
+Result<JobId> rerun_as_it_was(client::Session& session, const client::ChosenJob& chosen) {
+  const Result<RequestId> id = client::draw_request_id();
+  const auto made = id.ok() ? session.ask_for<wire::Submitted>(
+                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.tasks})
+                            : id.error();
+  if (!made.ok()) return made.error();
+  return made.value().job;
+}
+
+/// Another person's job, which may name any secret or path, gets nothing of this machine.
+bool is_from_here(const wire::JobSummary& job, const std::string& here) {
+  return job.is_own && job.description && job.description->spec.folder == here &&
+         !job.description->spec.calls;
+}
+
+void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_now,
+                     const std::vector<client::ChosenJob>& as_then) {
+  if (!as_now.empty())
+    call.voice.say(client::selector_of(as_now) +
+                   " again, with the files as they are now (--as-it-was: those of then)");
+  if (!as_then.empty() && !call.options.has("as-it-was")) {
+    const wire::JobSummary& first = as_then.front().job;
+    const std::string folder = first.description ? first.description->spec.folder : "";
+    call.voice.say(
+        client::selector_of(as_then) + " again, with the files of then" +
+        (is_from_here(first, folder) ? "; from " + folder + " it takes those of now" : ""));
+  }
+  for (const auto& [job, tasks] : as_now)
+    if (job.checkpoint.starts_with("saved") && job.tasks == 1 && !call.options.has("data"))
+      return call.voice.say("it begins without the checkpoint: with --data " +
+                            std::to_string(job.id.value) + ":" +
+                            job.description->checkpoint->folder + "=" +
+                            job.description->checkpoint->folder + " it goes on from there");
+}
+
+int rerun(Call& call) {
+  const Result<Surroundings> around = look_around();
+  if (!around.ok()) return complain_of(around.error(), exit_failed);
+  const Result<JobRequest> more = read_job(call.options);
+  if (!more.ok()) return usage_error("rerun", more.error().message);
+  const auto takes_files = [&](const client::ChosenJob& old) {
+    return !call.options.has("as-it-was") && is_from_here(old.job, around.value().here);
+  };
+  if ((call.options.has("stage") || call.options.has("data") || call.options.has("time-limit")) &&
+      !std::ranges::all_of(call.jobs, takes_files))
+    return usage_error("rerun",
+                       "only a job that takes its files anew, in its own folder, can be changed");
+  std::vector<client::ChosenJob> as_now;
+  std::vector<client::ChosenJob> as_then;
   Json made = Json::array();
-  const int code = change_each(
-      *call.session, call.jobs,
-      [&](const client::ChosenJob& job) {
-        return wire::RerunJob{ids[next++], job.job.id, false, job.tasks};
-      },
-      [&](const client::ChosenJob& job, const wire::Answer& answer) {
-        const auto* submitted = std::get_if<wire::Submitted>(&answer);
-        if (submitted == nullptr) return;
-        numbers += std::to_string(submitted->job.value) + "\n";
-        made.push_back({{"job", submitted->job.value}, {"rerun_of", job.job.id.value}});
-      });
-  const int shown = print(
-      call.options.has("json") ? to_text({{"schema", 1}, {"jobs", std::move(made)}}) : numbers);
-  return shown != 0 ? shown : code;
+  int code = 0;
+  for (const client::ChosenJob& old : call.jobs) {
+    const bool is_anew = takes_files(old);
+    const Result<JobId> job = is_anew
+                                  ? rerun_as_now(*call.session, old, around.value(), more.value(),
+                                                 as_now.empty() ? call.voice : client::Voice(true))
+                                  : rerun_as_it_was(*call.session, old);
+    if (!job.ok()) {
+      code = complain_of_answer(
+          {Code::unsupported, name_of_job(old.job.id) + ": " + job.error().message}, *call.session);
+      if (code == exit_failed) break;
+      continue;
+    }
+    (is_anew ? as_now : as_then).push_back(old);
+    made.push_back({{"job", job.value()}, {"rerun_of", old.job.id}});
+    if (!call.options.has("json"))
+      code = std::max(code, print(std::to_string(job.value().value) + "\n"));
+  }
+  say_which_files(call, as_now, as_then);
+  return call.options.has("json")
+             ? std::max(code, print(to_text({{"schema", 1}, {"jobs", std::move(made)}})))
+             : code;
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// gpl rsh, and what else this program is within a job across machines.
+// gpl rsh, and what else this program is within a job.
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -7,6 +7,7 @@
 #include <csignal>
 
 #include "commands.h"
+#include "gpl/attempt/terminal.h"
 #include "gpl/gang/roles.h"
 #include "gpl/posix/file.h"
 
@@ -50,6 +51,16 @@ int remote_shell(Call& call) {
   return end_alike("rsh", gang::be_rsh(*host, joined({host + 1, words.end()}, " ")), 255);
 }
 
+/// ROWS COLUMNS COMMAND...
+int play_terminal(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.size() < 3) return exit_usage;
+  const TerminalSize size{number_in<std::uint16_t>(words[0]).value_or(0),
+                          number_in<std::uint16_t>(words[1]).value_or(0)};
+  return end_alike("--tty", attempt::be_terminal(size, {words.begin() + 2, words.end()}),
+                   exit_failed);
+}
+
 int play_node(Call& call) {
   return call.options.rest.empty()
              ? exit_usage
@@ -82,6 +93,7 @@ const Command rsh_command = {.name = "rsh",
                              .takes = Takes::specifier,
                              .place = OptionPlace::before_words};
 
+const Command terminal_command = {.name = "__terminal", .summary = "", .run = play_terminal};
 const Command node_command = {.name = "__node", .summary = "", .run = play_node};
 
 }  // namespace gpl::cmd

@@ -9,6 +9,7 @@
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_words.h"
+#include "gpl/client/left_behind.h"
 #include "gpl/client/peer_run.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/submission.h"
@@ -34,7 +35,7 @@ Usage: gpl run [OPTIONS] -- COMMAND [ARG...]     or: gpl run [OPTIONS] JOB.toml
 constexpr const char* run_help_tail =
     R"(
 Exit: the command's own code; 128+N when signal N ended it; 124 time limit, 125 gpl
-itself failed, 126 not executable, 127 not found, 130 interrupted; 2 usage.
+itself failed, 126 not executable, 127 not found, 130 Ctrl-C; 131 Ctrl-\: it goes on; 2 usage.
 )";
 
 constexpr const char* submit_help_head =
@@ -69,7 +70,7 @@ constexpr const char* attach_help_head =
 
 Usage: gpl attach [OPTIONS] JOB
 
-Signals go to the job: Ctrl-C interrupts it, twice cancels it. SIGHUP leaves it alone.
+Ctrl-C leaves, and the job goes on. A job with a terminal gets all keys: there Ctrl-\ leaves.
 )";
 constexpr const char* attach_help_tail =
     R"(
@@ -117,6 +118,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.out = to_err ? STDERR_FILENO : STDOUT_FILENO;
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
+  attachment.is_retried = job.retries > 0;
   attachment.is_array = std::holds_alternative<Array>(job.shape);
   attachment.targets.task_folder = options.last("output-dir");
   attachment.targets.tags_tasks = attachment.is_array;
@@ -132,6 +134,8 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
 int finish_attached(client::Session* session, const JobSpec& spec,
                     const Result<client::RunReport>& told, const ParsedOptions& options) {
   if (!told.ok()) return complain_of(told.error(), exit_failed);
+  if (session != nullptr && told.value().exit_status != 0 && !told.value().interrupted)
+    client::say_left_behind(*session, told.value().job, client::Voice(options.has("quiet")));
   if (!options.has("json")) return told.value().exit_status;
   client::RunReport report = told.value();
   if (session != nullptr && report.outcome) {
@@ -178,6 +182,18 @@ int show_explanation(const Result<Explanation>& explanation, const JobRequest& a
   return explanation.value().verdict == Verdict::fits ? 0 : 1;
 }
 
+/// A person at a terminal starts what does nothing without one.
+bool wants_terminal(const JobSpec& spec) {
+  const auto is_among = [](std::string_view names, const std::string& word) {
+    return std::ranges::count(split(names, ' '), word) > 0;
+  };
+  return !spec.pass_stdin &&
+         ((spec.command.size() == 1 &&
+           is_among("sh bash zsh fish python python3 ipython", spec.command[0])) ||
+          is_among("vim nano htop", spec.command[0])) &&
+         ::isatty(STDIN_FILENO) != 0;
+}
+
 /// `session`: nullptr: here.
 Result<client::RunReport> run(client::Session* session, client::SubmissionRequest request,
                               const Surroundings& around, const client::Attachment& attachment,
@@ -189,7 +205,15 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
   Result<client::Submission> submission =
       client::Submission::begin(*session, std::move(request), voice);
   if (!submission.ok()) return std::move(submission).error();
-  return client::run_on_peer(*session, submission.value(), attachment, voice);
+  Result<client::RunReport> report =
+      client::run_on_peer(*session, submission.value(), attachment, voice);
+  if (const auto& wish = submission.value().job().checkpoint;
+      wish && report.ok() && !report.value().interrupted)
+    if (const auto job = summary_of(*session, report.value().job);
+        job && !job->checkpoint.starts_with("saved"))
+      voice.say("--checkpoint " + wish->folder + " was " + job->checkpoint +
+                "; did the job write there?");
+  return report;
 }
 
 int run(Call& call) {
@@ -222,6 +246,8 @@ int run(Call& call) {
         dry_run_text(session, std::move(request).value(), asked.options.has("json"), voice);
     return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
   }
+  if (wants_terminal(asked.job.spec))
+    voice.say("its input is empty: gpl run -t gives it a terminal");
   const client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
   if (const std::string& folder = attachment.targets.task_folder; !folder.empty())
     if (Status made = posix::make_folders(folder, 0777); !made.ok())
@@ -272,7 +298,10 @@ int attach(Call& call) {
   client::Attachment attachment = attachment_of(job.description.value_or(JobDescription()),
                                                 std::move(here).value(), call, call.options);
   attachment.taken_at = job.submitted_at;
-  attachment.spec.pass_stdin = false;  // who began it has the input
+  attachment.only_looks = true;
+  // Who began it has the input; but anybody may type at a terminal.
+  attachment.spec.pass_stdin =
+      attachment.spec.terminal && !job.ended_at && ::isatty(STDIN_FILENO) != 0;
   const Result<client::RunReport> report =
       client::attach_to(*call.session, job.id, attachment, call.voice);
   return finish_attached(call.session.get(), attachment.spec, report, call.options);

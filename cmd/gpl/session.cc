@@ -5,10 +5,12 @@
 #include <algorithm>
 #include <climits>
 #include <cstdlib>
+#include <ctime>
 #include <optional>
 #include <utility>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/probe/folders.h"
 #include "output.h"
@@ -43,6 +45,25 @@ Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& optio
   Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return std::move(folders).error();
   return client::need_cluster(cluster_choice(options), folders.value(), voice);
+}
+
+Result<std::optional<Instant>> since_of(const ParsedOptions& options) {
+  if (!options.has("since")) return std::optional<Instant>();
+  const std::string text = options.last("since");
+  for (const char* form : {"%F", "%F %R", "%F %T", "%FT%R", "%FT%T", "%R", "%T"}) {
+    std::tm time{};
+    const std::time_t now = posix::wall_clock().since_epoch_ms / 1000;
+    ::localtime_r(&now, &time);
+    time.tm_hour = time.tm_min = time.tm_sec = 0;
+    time.tm_isdst = -1;
+    if (const char* end = ::strptime(text.c_str(), form, &time); end != nullptr && *end == '\0')
+      return std::optional(Instant{std::mktime(&time) * 1000});
+  }
+  const Result<Duration> ago = parse_duration(text);
+  if (!ago.ok())
+    return Error{Code::invalid,
+                 "--since " + in_quotes(text) + ": write 90s, 10m, 2d, or '2026-03-01 14:00'"};
+  return std::optional(Instant{posix::wall_clock().since_epoch_ms - ago.value().count_ms});
 }
 
 Result<std::string> current_folder() {
@@ -82,7 +103,8 @@ int change_each(client::Session& session, const std::vector<client::ChosenJob>& 
     if (const auto* refused = std::get_if<wire::Refused>(&*answers[i])) {
       Error error = client::refusal(*refused);
       error.code = Code::unsupported;  // the words were fine: the job is not
-      error.message = name_of_job(jobs[i].job.id) + ": " + error.message;
+      if (!error.message.starts_with(name_of_job(jobs[i].job.id) + " "))
+        error.message = name_of_job(jobs[i].job.id) + ": " + error.message;
       worst = std::max(worst, complain_of(error, 1));
       continue;
     }

@@ -39,6 +39,9 @@ client::ClusterChoice cluster_choice(const ParsedOptions& options);
 Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& options,
                                                       const client::Voice& voice);
 
+/// What --since says, a time ago or a date and time here; nothing: it was not given.
+Result<std::optional<Instant>> since_of(const ParsedOptions& options);
+
 /// The current folder, absolute.
 Result<std::string> current_folder();
 

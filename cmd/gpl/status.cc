@@ -1,4 +1,12 @@
+#include <fnmatch.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+
 #include "commands.h"
+#include "gpl/client/left_behind.h"
+#include "gpl/client/local_terminal.h"
 #include "gpl/client/status_table.h"
 #include "gpl/posix/clock.h"
 #include "json.h"
@@ -7,11 +15,17 @@ namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow status_rows[] = {
-    {"all", Kind::flag, "", "Options:", "list all jobs, those that ended long ago too"},
+    {"all", Kind::flag, "", "Options:", "list all jobs, those that ended long ago too", 'a'},
+    {"failed", Kind::flag, "", "Options:", "those that failed; cancelled is not failed"},
+    {"running", Kind::flag, "", "Options:", "those that run"},
+    {"queued", Kind::flag, "", "Options:", "those that wait"},
+    {"name", Kind::value, "GLOB", "Options:", "those of such a name: 'sweep-*'"},
+    {"since", Kind::value, "DUR", "Options:", "those that had not ended by then: 2h"},
     {"everyone", Kind::flag, "",
-     "Options:", "with --all, last or all: everyone's jobs, not yours alone"},
+     "Options:", "with any of these, last or all: everyone's jobs, not yours alone"},
     {"json", Kind::flag, "", "Options:", "print one object"},
-    {"quiet", Kind::flag, "", "Options:", "print just the jobs' numbers"},
+    {"quiet", Kind::flag, "",
+     "Options:", "print just numbers; those chosen by options as one word, 3-5,9 (-q)"},
     peers_row,
 };
 
@@ -20,14 +34,86 @@ constexpr const char* status_help_head =
 
   gpl status                        peers, devices, running jobs, the queue, recent ends
   gpl status 12                     one job: why it waits, where it runs, how it ended
-  gpl status --all --json | jq '.jobs[] | select(.failed > 0) | .job'
+  gpl rerun $(gpl status -q --failed --since 1h)
 
-Usage: gpl status [OPTIONS] [JOB...]
-
-JOB is a number, 1-3,8, last or all.
+Usage: gpl status [OPTIONS] [JOB...]      JOB is a number, 1-3,8, last or all
 )";
 
-client::Screen screen() { return {posix::wall_clock(), terminal_width()}; }
+/// The line that was typed, and the next prompt, are on it too.
+client::Screen screen() {
+  client::Screen screen{posix::wall_clock(), terminal_width()};
+  if (screen.width) screen.height = std::max(client::terminal_size(STDOUT_FILENO).rows, 3U) - 2;
+  return screen;
+}
+
+bool asks_for_state(const ParsedOptions& options) {
+  return options.has("failed") || options.has("running") || options.has("queued");
+}
+
+/// A job that a person ended by Ctrl-C has not.
+bool has_failed(const wire::JobSummary& job) {
+  return job.failed > 0 && job.outcome != Outcome(Signalled{SIGINT, false}) &&
+         job.outcome != Outcome(Exited{128 + SIGINT});
+}
+
+bool is_active_as_asked(const wire::JobSummary& job, const ParsedOptions& options) {
+  return !job.ended_at && options.has(client::is_waiting(job) ? "queued" : "running");
+}
+
+/// Of arrays that are there for having failed, the tasks that did.
+int print_selector(client::Session& session, const std::vector<wire::JobSummary>& jobs,
+                   const ParsedOptions& options) {
+  std::vector<client::ChosenJob> chosen;
+  for (const wire::JobSummary& job : jobs) {
+    client::ChosenJob choice;
+    choice.job.id = job.id;
+    if (!options.has("failed") || job.tasks == 1 || is_active_as_asked(job, options)) {
+      chosen.push_back(choice);
+      continue;
+    }
+    const auto close = client::list_jobs(session, client::ask_about(job.id).queries, true);
+    if (!close.ok()) return complain_of_answer(close.error(), session);
+    std::uint64_t named = 0;
+    for (const wire::JobSummary& same : close.value())
+      for (const TaskRange& tasks : same.failed_tasks) {
+        chosen.push_back({choice.job, tasks});
+        named += tasks.count();
+      }
+    if (named < job.failed)
+      complain(name_of_job(job.id) + ": only the first " + counted(named, "failed task") +
+               " fit into one word");
+  }
+  return print(chosen.empty() ? "" : client::selector_of(chosen) + "\n");
+}
+
+int show_some(client::Session& session, const Call& call) {
+  const ParsedOptions& options = call.options;
+  std::vector<Error> none;
+  client::JobScope scope;
+  scope.everyone = options.has("everyone");
+  if (options.rest.empty()) scope.missing = &none;
+  auto all = client::choose_jobs(
+      session, options.rest.empty() ? std::vector<std::string>{"all"} : options.rest, scope);
+  if (!all.ok()) return complain_of_answer(all.error(), session);
+  const std::optional<Instant> since = since_of(options).value();
+  std::vector<wire::JobSummary> jobs;
+  for (auto& [job, tasks] : all.value()) {
+    if (asks_for_state(options) && !(options.has("failed") && has_failed(job)) &&
+        !is_active_as_asked(job, options))
+      continue;
+    if (options.has("name") && ::fnmatch(options.last("name").c_str(), job.name.c_str(), 0) != 0)
+      continue;
+    if ((job.ended_at && job.ended_at < since) || (!jobs.empty() && jobs.back().id == job.id))
+      continue;
+    jobs.push_back(std::move(job));
+  }
+  if (options.has("json")) return print(jobs_json(jobs));
+  if (options.has("quiet")) return print_selector(session, jobs, options);
+  if (jobs.empty())
+    call.voice.say(scope.everyone ? "there is no such job"
+                                  : "you have no such job; --everyone: of everyone's");
+  return print(client::jobs_text(jobs, screen()));
+}
 
 int print_numbers(const std::vector<wire::JobSummary>& jobs) {
   std::string numbers;
@@ -65,10 +151,14 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
   const Instant now = posix::wall_clock();
   std::string text;
   for (const wire::JobSummary& job : jobs) text += client::job_text(job, now);
-  return print(text);
+  const int code = print(text);
+  if (jobs.size() == 1 && jobs.front().failed > 0)
+    client::say_left_behind(session, jobs.front().id, client::Voice(false));
+  return code;
 }
 
 std::string status_fault(const ParsedOptions& options) {
+  if (const auto since = since_of(options); !since.ok()) return since.error().message;
   const bool both = options.has("all") && !options.rest.empty();
   return both ? "either --all or jobs: " + shell_words(options.rest) : "";
 }
@@ -85,6 +175,8 @@ int show_status(Call& call) {
         "no peer runs here, and this machine is in no cluster: gpl worker --detach starts one");
     return 1;
   }
+  if (asks_for_state(options) || options.has("name") || options.has("since"))
+    return show_some(*session.value(), call);
   if (!options.rest.empty()) return show_jobs(*session.value(), options);
   return options.has("all") ? show_all(*session.value(), options)
                             : show_cluster(*session.value(), options);

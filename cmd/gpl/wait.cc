@@ -1,6 +1,8 @@
 #include <algorithm>
 
 #include "commands.h"
+#include "gpl/client/left_behind.h"
+#include "gpl/client/submission.h"
 #include "json.h"
 
 namespace gpl::cmd {
@@ -55,6 +57,9 @@ int wait(Call& call) {
   const ParsedOptions& options = call.options;
   std::optional<Duration> at_most;
   if (options.has("timeout")) at_most = parse_duration(options.last("timeout")).value();
+  std::optional<client::QueueWatch> queue;
+  if (call.jobs.size() == 1 && call.voice.shows_progress())
+    queue.emplace(*call.session, call.jobs.front().job.id, true, call.voice);
   const Result<std::vector<client::EndedChoice>> waited =
       client::wait_for(*call.session, call.jobs, at_most);
   if (!waited.ok()) return complain_of(waited.error(), exit_failed);
@@ -63,6 +68,13 @@ int wait(Call& call) {
     if (const int code = print(to_text(ends_json(ends)), exit_failed); code != 0) return code;
   const auto left = std::count_if(ends.begin(), ends.end(),
                                   [](const client::EndedChoice& end) { return !end.outcome; });
+  std::vector<client::ChosenJob> failed;
+  for (const client::EndedChoice& end : ends)
+    if (end.outcome && gpl::exit_status(*end.outcome) != 0) failed.push_back(end.job);
+  if (!failed.empty() && ends.size() > 1)
+    call.voice.say(std::to_string(failed.size()) + " of " + std::to_string(ends.size()) +
+                   " did not end well: " + client::selector_of(failed));
+  if (!failed.empty()) client::say_left_behind(*call.session, failed.front().job.id, call.voice);
   if (left == 0) return client::exit_status(ends);
   complain("wait: " + format_duration(*at_most) + " have passed, and " +
            (ends.size() == 1 ? "it has" : std::to_string(left) + (left == 1 ? " has" : " have")) +

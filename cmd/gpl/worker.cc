@@ -11,6 +11,8 @@
 #include "gpl/auth/key.h"
 #include "gpl/client/job_words.h"
 #include "gpl/core/text.h"
+#include "gpl/net/dialer.h"
+#include "gpl/net/listener.h"
 #include "gpl/peer/cluster_search.h"
 #include "gpl/peer/offer.h"
 #include "gpl/peer/peer.h"
@@ -49,9 +51,9 @@ constexpr const char* worker_help =
   gpl worker --detach                   the first machine: founds the cluster
   gpl worker --join --detach            the next one, which has its key (gpl key set)
   gpl worker --join=lab1:7457           where multicast is blocked
-  gpl worker --offer cuda:0 --cpus 8    lend a part only
+  gpl worker stop                       end it; its jobs go on, and nothing is forgotten
 
-Usage: gpl worker [OPTIONS]
+Usage: gpl worker [OPTIONS] | stop
 )";
 
 constexpr const char* coordinator_help =
@@ -59,7 +61,7 @@ constexpr const char* coordinator_help =
 
   gpl coordinator --detach
 
-Usage: gpl coordinator [OPTIONS]
+Usage: gpl coordinator [OPTIONS] | stop
 )";
 
 struct Service {
@@ -84,6 +86,9 @@ std::string describe(const peer::Peer& peer, bool has_learnt_key) {
           counted(static_cast<std::uint64_t>(offer.host.cpus), "cpu") + ", " +
           format_memory_size(offer.host.memory_bytes);
   if (!offer.closed.empty()) line += " (not now: " + offer.closed + ")";
+  if (const std::vector<std::string> others = peer.neighbours(); !others.empty())
+    line += "\nanother worker lends this machine too, of " + in_words(others) +
+            ": its processors, memory and devices are counted once for all";
   if (::geteuid() == 0) line += "\njobs run as root here: it was root who started this";
   if (!has_learnt_key)
     line +=
@@ -329,8 +334,54 @@ int start(const ParsedOptions& options, bool lends) {
   return ::getpid() == 1 ? serve_as_init(in_foreground) : in_foreground();
 }
 
-int work(Call& call) { return start(call.options, true); }
-int coordinate(Call& call) { return start(call.options, false); }
+/// The process that listens at the socket in the state folder; 0: none.
+pid_t listening_peer(const std::string& state_folder) {
+  const Result<std::string> path = probe::socket_path(state_folder, "peer.sock");
+  const auto loop = posix::Loop::create();
+  pid_t pid = 0;
+  if (!path.ok() || !loop.ok()) return pid;
+  const net::Dialer dialer = net::Dialer::unix_socket(
+      *loop.value(), path.value(), seconds(2), [&](const Result<posix::Fd>& socket) {
+        if (const auto who =
+                socket.ok() ? net::peer_credentials(socket.value().get()) : socket.error();
+            who.ok())
+          pid = who.value().pid;
+        loop.value()->stop();
+      });
+  loop.value()->run();
+  return pid;
+}
+
+int stop_peer() {
+  const Result<probe::Folders> folders = own_folders();
+  if (!folders.ok()) return complain_of(folders.error(), exit_no_service);
+  const pid_t pid = listening_peer(folders.value().state);
+  if (pid <= 0 || ::kill(pid, SIGTERM) != 0) {
+    complain("no worker of yours runs on this machine");
+    return exit_no_service;
+  }
+  if (!peer::Peer::await_end(folders.value().state, seconds(30))) {
+    complain("the worker, process " + std::to_string(pid) +
+             ", has not ended within 30 s; SIGKILL loses nothing");
+    return exit_no_service;
+  }
+  complain(
+      "the worker has stopped; jobs that run here go on, and gpl worker --detach takes them up "
+      "again");
+  return 0;
+}
+
+std::string worker_fault(const ParsedOptions& options) {
+  if (options.rest.empty()) return "";
+  if (options.rest != std::vector<std::string>{"stop"})
+    return "takes no words but stop: " + shell_words(options.rest);
+  return options.values.empty() ? "" : "stop takes no options";
+}
+
+int work(Call& call) { return call.options.rest.empty() ? start(call.options, true) : stop_peer(); }
+int coordinate(Call& call) {
+  return call.options.rest.empty() ? start(call.options, false) : stop_peer();
+}
 
 int keep(Call& call) {
   if (call.options.rest.size() != 1) {
@@ -357,13 +408,17 @@ const Command worker_command = {.name = "worker",
                                 .summary = "lend this machine to jobs",
                                 .run = work,
                                 .options = worker_rows,
-                                .help = worker_help};
+                                .help = worker_help,
+                                .takes = Takes::stop_word,
+                                .fault = worker_fault};
 
 const Command coordinator_command = {.name = "coordinator",
                                      .summary = "be a peer that lends nothing",
                                      .run = coordinate,
                                      .options = coordinator_rows,
-                                     .help = coordinator_help};
+                                     .help = coordinator_help,
+                                     .takes = Takes::stop_word,
+                                     .fault = worker_fault};
 
 /// gpl keeper STATE_FOLDER: a peer starts it (gpl/attempt/keeper.h).
 const Command keeper_command = {.name = "keeper", .summary = "", .run = keep};

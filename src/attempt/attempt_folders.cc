@@ -44,7 +44,8 @@ bool is_as_new(int folder) {
   for (const std::string& name : names.value()) {
     if (name == "work") {
       has_work = true;
-    } else if (name != "order" && name != "stdout" && name != "stderr" && name != "skipped") {
+    } else if (name != "order" && name != "stdout" && name != "stderr" && name != "skipped" &&
+               name != "times") {
       return false;
     }
   }
@@ -82,7 +83,7 @@ void AttemptFolders::make_ahead() {
   if (!spares_.empty()) return;
   Result<AttemptFolder> made = AttemptFolder::make(path_of(next_discarded("ahead")));
   if (!made.ok()) return;
-  for (const char* name : {"order", "stdout", "stderr", "skipped"})
+  for (const char* name : {"order", "stdout", "stderr", "skipped", "times"})
     posix::Fd(::openat(made.value().descriptor(), name, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   spares_.push_back(std::move(made).value());
 }

@@ -246,7 +246,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
   source.cpus = order.description.requirement.cpus;
   source.job = order.job;
   source.task = order.fence.task;
-  source.attempt = order.fence.attempt;
+  source.try_number = order.try_number;
   source.peer = offer.name;
   const JobDescription& job = order.description;
   if (std::holds_alternative<Array>(job.shape)) source.array = tasks_of(job.shape);
@@ -258,6 +258,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
     add_function_variables(*spec.calls, source.asked);
   }
+  if (const auto& size = spec.terminal)
+    words.insert(words.begin(), {"/proc/self/exe", "__terminal", std::to_string(size->rows),
+                                 std::to_string(size->columns)});
   if (is_gang(job)) words.insert(words.begin(), {"/proc/self/exe", "__node"});
   if (job.has_lines) {
     Result<std::string> line = read_line(
@@ -280,7 +283,7 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   variables["PYTHONUNBUFFERED"] = "1";
   variables["GPL_JOB_ID"] = std::to_string(source.job.value);
   variables["GPL_TASK_ID"] = std::to_string(source.task.value);
-  variables["GPL_ATTEMPT"] = std::to_string(source.attempt.value);
+  variables["GPL_ATTEMPT"] = std::to_string(source.try_number);
   if (source.line) variables["GPL_TASK_LINE"] = *source.line;
   if (source.array) name_task_as_slurm(source, variables);
   variables["GPL_PEER"] = source.peer;

@@ -40,7 +40,7 @@ struct EnvironmentSource {
   TaskId task;
   std::optional<TaskRange> array;   ///< all tasks of the job, if it is one
   std::optional<std::string> line;  ///< the task's, of --each-line
-  AttemptId attempt;
+  std::uint32_t try_number = 1;
   std::string peer;
 };
 

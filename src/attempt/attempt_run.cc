@@ -92,6 +92,12 @@ void AttemptRun::signal(int number) {
   if (phase_ == Phase::running && number > 0) runner_->signal(number);
 }
 
+void AttemptRun::limit_to(std::optional<Duration> limit) {
+  order_.description.spec.time_limit = limit;
+  if (pid_ != 0 && !ended() && !timed_out())
+    limit_at_ = limit ? std::optional(started_ + *limit) : std::nullopt;
+}
+
 void AttemptRun::step(Moment now) {
   if (phase_ == Phase::following) take_turn(now);
   if (phase_ == Phase::placing && place_at_ <= now) place(now);
@@ -195,6 +201,7 @@ Status AttemptRun::prepare() {
   Result<posix::Pipe> err = posix::make_pipe();
   if (!err.ok()) return err.error();
   ready_ = {std::move(out).value(), std::move(err).value()};
+  prepare_output(ready_->out, ready_->err);
   return success();
 }
 
@@ -257,8 +264,8 @@ void AttemptRun::take_events(Moment now) {
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
   std::visit(Overloaded{[&](const Started& started) {
                           pid_ = started.pid;
-                          const auto limit = order_.description.spec.time_limit;
-                          if (limit) limit_at_ = now + *limit;
+                          started_ = now;
+                          limit_to(order_.description.spec.time_limit);
                         },
                         [&](const SpawnFailed& failed) {
                           outcome_ = failure_of(command_.argv.front(), failed.failure);

@@ -10,9 +10,11 @@
 #include <cstdio>
 #include <optional>
 
+#include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/record.h"
+#include "gpl/probe/machine.h"
 
 namespace gpl::attempt {
 namespace {
@@ -47,6 +49,16 @@ std::string folder_name(const Accelerator& device) {
   std::string name = device.uuid.empty() ? device.id : device.uuid;
   std::replace(name.begin(), name.end(), '/', '-');
   return name + ".d";
+}
+
+std::string lenders_folder(const std::string& host) { return "host-" + hex_of_bytes(host); }
+
+Result<posix::Fd> open_holds_folder(int own, const std::string& name) {
+  (void)::mkdirat(own, name.c_str(), 0755);
+  posix::Fd folder(::openat(own, name.c_str(), ledger_flags));
+  if (!folder.valid() || ::fchmod(folder.get(), 0755) != 0)
+    return posix::io_error("cannot make the folder of a device's locks");
+  return folder;
 }
 
 /// Those that are not hidden and `begin` with this; none of what cannot be read.
@@ -114,20 +126,19 @@ DeviceHold decode_hold(const std::string& bytes, const Accelerator& device) {
 }
 
 // Nothing for a file that nobody has locked, and for what is no file.
-std::optional<DeviceHold> read_hold(int folder, const std::string& name,
-                                    const Accelerator& device) {
+posix::Fd open_hold(int folder, const std::string& name) {
   // Never O_CREAT: the kernel refuses it on another user's file here (fs.protected_regular).
-  const posix::Fd file(
-      ::openat(folder, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  posix::Fd file(::openat(folder, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   struct stat status;
-  if (!file.valid() || ::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) {
-    return std::nullopt;
-  }
-  if (!is_locked(file.get())) {
-    ::unlinkat(folder, name.c_str(), 0);  // works for who may: its owner, root
-    return std::nullopt;
-  }
-  return decode_hold(read_hold_file(file.get()), device);
+  if (!file.valid() || ::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) return {};
+  if (is_locked(file.get())) return file;
+  ::unlinkat(folder, name.c_str(), 0);  // works for who may: its owner, root
+  return {};
+}
+
+uid_t owner_of(int file) {
+  struct stat status;
+  return ::fstat(file, &status) == 0 ? status.st_uid : ::geteuid();
 }
 
 std::string encode_hold(const DeviceHold& hold) {
@@ -225,8 +236,8 @@ std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devi
       const posix::Fd folder(::openat(user.get(), folder_name(device).c_str(), ledger_flags));
       if (!folder.valid()) continue;  // has never held it
       for (const std::string& name : names_with(folder.get(), "")) {
-        if (std::optional<DeviceHold> hold = read_hold(folder.get(), name, device))
-          held.push_back(std::move(*hold));
+        if (const posix::Fd file = open_hold(folder.get(), name); file.valid())
+          held.push_back(decode_hold(read_hold_file(file.get()), device));
       }
     }
   }
@@ -245,15 +256,12 @@ Result<std::vector<posix::Fd>> DeviceLedger::take(const Placement& placement,
   for (const DeviceChoice& choice : placement.devices) {
     const Accelerator* device = find_device(devices, choice);
     if (device == nullptr) return Error{Code::invalid, "a placement names no such device"};
-    const std::string name = folder_name(*device);
-    (void)::mkdirat(own.value().get(), name.c_str(), 0755);
-    const posix::Fd folder(::openat(own.value().get(), name.c_str(), ledger_flags));
-    if (!folder.valid() || ::fchmod(folder.get(), 0755) != 0)
-      return posix::io_error("cannot make the folder of a device's locks");
+    const Result<posix::Fd> folder = open_holds_folder(own.value().get(), folder_name(*device));
+    if (!folder.ok()) return folder.error();
     DeviceHold hold = who;
     hold.slice = choice.slice;
     hold.shared_memory_bytes = placement.shared_memory_bytes;
-    Result<posix::Fd> lock = write_hold(folder.get(), hold);
+    Result<posix::Fd> lock = write_hold(folder.value().get(), hold);
     if (!lock.ok()) return std::move(lock).error();
     locks.push_back(std::move(lock).value());
     taken.push_back(*device);
@@ -267,6 +275,52 @@ Result<std::vector<posix::Fd>> DeviceLedger::take(const Placement& placement,
     expected.erase(same);
   }
   return locks;
+}
+
+Result<posix::Fd> DeviceLedger::lend(const std::string& host) const {
+  const Result<posix::Fd> own = own_folder();
+  const Result<posix::Fd> folder =
+      own.ok() ? open_holds_folder(own.value().get(), lenders_folder(host)) : own.error();
+  if (!folder.ok()) return folder.error();
+  for (const std::string& name : names_with(folder.value().get(), ""))
+    open_hold(folder.value().get(), name);
+  return write_hold(folder.value().get(), {});
+}
+
+/// Always as long, so that one write covers the last.
+void DeviceLedger::write_load(int file, const LoadHold& load) {
+  const std::string bytes =
+      hex(static_cast<std::uint64_t>(load.cpus)) + " " + hex(load.memory_bytes);
+  (void)!::pwrite(file, bytes.data(), bytes.size(), 0);
+}
+
+std::vector<posix::Fd> DeviceLedger::other_lenders(const std::string& host) const {
+  constexpr std::size_t most = 64;
+  std::vector<posix::Fd> files;
+  const int in = lock_folders_.front().folder.get();
+  for (const std::string& user_name : names_with(in, ledger_prefix)) {
+    const posix::Fd user(::openat(in, user_name.c_str(), ledger_flags));
+    if (owner_of(user.get()) == ::geteuid()) continue;
+    const posix::Fd folder(::openat(user.get(), lenders_folder(host).c_str(), ledger_flags));
+    if (!folder.valid()) continue;
+    for (const std::string& name : names_with(folder.get(), ""))
+      if (posix::Fd file = open_hold(folder.get(), name); file.valid() && files.size() < most)
+        files.push_back(std::move(file));
+  }
+  return files;
+}
+
+/// Another user has written it: no sum of these overflows.
+std::optional<LoadHold> DeviceLedger::read_load(int file) {
+  if (!is_locked(file)) return std::nullopt;
+  const std::string bytes = read_hold_file(file);
+  const std::vector<std::string_view> words = split(bytes, ' ');
+  return LoadHold{
+      number_in<std::uint16_t>(words.front(), 16).value_or(0),
+      std::min(number_in<std::uint64_t>(words.back(), 16).value_or(0), std::uint64_t{1} << 56U),
+      probe::user_name(owner_of(file)),
+      {},
+      {}};
 }
 
 }  // namespace gpl::attempt

@@ -1,6 +1,7 @@
 #include "gpl/attempt/kept_output.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,6 +12,8 @@
 #include <string>
 #include <utility>
 
+#include "attempt/write_order.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/record.h"
@@ -19,7 +22,8 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t max_bytes = 1024;
-constexpr const char* keys[2][2] = {{"stdout_from", "stdout_to"}, {"stderr_from", "stderr_to"}};
+constexpr const char* stretch_keys[2][2] = {{"stdout_from", "stdout_to"},
+                                            {"stderr_from", "stderr_to"}};
 
 // Always as many digits, so that a later text covers an earlier one.
 std::string digits(std::uint64_t number) {
@@ -31,13 +35,14 @@ std::string encode_skipped(const SkippedOutput& skipped) {
   posix::Record record;
   for (std::size_t i = 0; i < skipped.of.size(); ++i) {
     // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): both are set by their defaults
-    record.add(keys[i][0], digits(skipped.of[i].from));
-    record.add(keys[i][1], digits(skipped.of[i].to));
+    record.add(stretch_keys[i][0], digits(skipped.of[i].from));
+    record.add(stretch_keys[i][1], digits(skipped.of[i].to));
   }
   return record.encode();
 }
 
 constexpr std::size_t kept_chunk_bytes = std::size_t{64} * 1024;
+constexpr std::uint64_t last_words_bytes = std::uint64_t{64} * 1024;
 constexpr Duration retry_every = milliseconds(200);
 // Output of less is not what has filled a disk, and to give it up would help nobody.
 constexpr std::uint64_t little_output_bytes = std::uint64_t{1} << 20U;
@@ -48,6 +53,10 @@ Result<posix::Fd> open_file(int folder, const char* name) {
     return posix::io_error(std::string("cannot make the file '") + name + "' of an attempt");
   }
   return file;
+}
+
+std::uint64_t before_last_words(std::uint64_t bytes) {
+  return bytes - std::min(bytes, last_words_bytes);
 }
 
 /// One that has no other flags: a pipe of ours.
@@ -71,8 +80,9 @@ Result<SkippedOutput> read_skipped(int attempt_folder) {
   if (!record.ok()) return record.error();
   SkippedOutput skipped;
   for (std::size_t i = 0; i < skipped.of.size(); ++i) {
-    const std::int64_t from = record.value().number(keys[i][0]);  // 0 in one that is yet empty
-    const std::int64_t to = record.value().number(keys[i][1]);
+    const std::int64_t from =
+        record.value().number(stretch_keys[i][0]);  // 0 in one that is yet empty
+    const std::int64_t to = record.value().number(stretch_keys[i][1]);
     if (from < 0 || to < from) return Error{Code::invalid, "skipped: no stretch of output"};
     skipped.of[i] = {static_cast<std::uint64_t>(from), static_cast<std::uint64_t>(to)};
   }
@@ -106,7 +116,7 @@ KeptOutput KeptOutput::make_later(int folder, std::uint64_t cap_bytes) {
 Status KeptOutput::open_files(int folder) {
   Result<SkippedOutput> skipped = read_skipped(folder);
   if (!skipped.ok()) return std::move(skipped).error();
-  skipped_ = skipped.value();
+  if (written() == 0) skipped_ = skipped.value();
   Result<posix::Fd> record = open_file(folder, "skipped");
   if (!record.ok()) return std::move(record).error();
   skipped_file_ = std::move(record).value();
@@ -120,6 +130,10 @@ Status KeptOutput::open_files(int folder) {
     if (::fstat(kept.file.get(), &found) != 0) return posix::io_error("cannot look at an output");
     kept.written = std::max(static_cast<std::uint64_t>(found.st_size), hole(stream).to);
   }
+  Result<posix::Fd> times = open_file(folder, "times");
+  if (!times.ok()) return std::move(times).error();
+  times_file_ = std::move(times).value();
+  marks_ = static_cast<std::uint64_t>(::lseek(times_file_.get(), 0, SEEK_END)) / sizeof(OutputMark);
   folder_ = -1;
   return success();
 }
@@ -137,9 +151,10 @@ void KeptOutput::find_heads() {
   }
 }
 
-void KeptOutput::attach(posix::Fd out, posix::Fd err) {
-  make_non_blocking(out.get());
-  make_non_blocking(err.get());
+void KeptOutput::attach(posix::Fd out, posix::Fd err, WriteOrder* order) {
+  order_ = order;
+  if (order == nullptr)
+    for (const int end : {out.get(), err.get()}) make_non_blocking(end);
   of(Stream::out).pipe = std::move(out);
   of(Stream::err).pipe = std::move(err);
 }
@@ -153,32 +168,50 @@ void KeptOutput::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_byte
 
 int KeptOutput::wanted(Stream stream) {
   const Kept& kept = of(stream);
-  if (!kept.pipe.valid() || !kept.pending.empty()) return -1;
+  // In their order neither is read without the other.
+  const bool is_behind = order_ != nullptr ? !kept_[0].pending.empty() || !kept_[1].pending.empty()
+                                           : !kept.pending.empty();
+  if (!kept.pipe.valid() || (is_behind && waits())) return -1;
   return room() > 0 ? kept.pipe.get() : -1;
 }
 
 void KeptOutput::read(Stream stream, Moment now) {
-  char chunk[kept_chunk_bytes];
   const std::size_t most = std::min<std::uint64_t>(room(), kept_chunk_bytes);
-  if (most == 0) return;
-  const ssize_t got = ::read(of(stream).pipe.get(), chunk, most);
-  if (got > 0) {
-    take(stream, {chunk, static_cast<std::size_t>(got)}, now);
-  } else if (got == 0 || (errno != EAGAIN && errno != EINTR)) {
-    of(stream).pipe.reset();
+  if (most > 0 && read_some(stream, most, now) == 0) close(stream);
+}
+
+ssize_t KeptOutput::read_some(Stream stream, std::size_t most, Moment now) {
+  if (order_ == nullptr) {
+    char chunk[kept_chunk_bytes];
+    const ssize_t got = ::read(of(stream).pipe.get(), chunk, most);
+    if (got > 0) take(stream, {chunk, static_cast<std::size_t>(got)}, now);
+    return got < 0 && errno != EAGAIN && errno != EINTR ? 0 : got;
   }
+  ssize_t got = 0;
+  for (const auto& [from, bytes] : order_->read(index(stream), most, now)) {
+    take(streams[from], bytes, now);
+    got += static_cast<ssize_t>(bytes.size());
+  }
+  pollfd pipe{of(stream).pipe.get(), POLLIN, 0};
+  return got > 0 || (::poll(&pipe, 1, 0) > 0 && pipe.revents == POLLHUP) ? got : -1;
+}
+
+void KeptOutput::close(Stream stream) {
+  if (order_ != nullptr) order_->forget(index(stream));
+  of(stream).pipe.reset();
 }
 
 void KeptOutput::retry(Moment now) {
   if (!retry_at_ || now < *retry_at_) return;
   retry_at_.reset();
   for (const Stream stream : streams) {
-    const std::string pending = std::exchange(of(stream).pending, {});
-    if (!pending.empty()) take(stream, pending, now);
+    take(stream, {}, now);
   }
 }
 
-std::size_t KeptOutput::put(Stream stream, std::string_view bytes, Moment now) {
+std::size_t KeptOutput::put(Stream stream, std::string_view bytes, Moment now,
+                            std::optional<Instant> at) {
+  put_at_ = at;
   const std::size_t all = bytes.size();
   if (retry_at_ && now < *retry_at_) return 0;
   retry_at_.reset();
@@ -208,29 +241,27 @@ bool KeptOutput::finish(Moment now, bool give_up) {
   if (give_up) followed_ = patient_ = false;
   if (retry_at_ && give_up) retry_at_ = now;
   retry(now);
-  bool done = true;
+  // What they hold by now: a process that the kernel could not end may write on for ever.
+  ssize_t left = 0;
+  for (const Kept& kept : kept_)
+    if (int held = 0; kept.pipe.valid() && ::ioctl(kept.pipe.get(), FIONREAD, &held) == 0)
+      left += held;
   for (const Stream stream : streams) {
-    Kept& kept = of(stream);
-    // What it holds by now: a process that the kernel could not end may write on for ever.
-    int held = 0;
-    if (kept.pipe.valid() && ::ioctl(kept.pipe.get(), FIONREAD, &held) != 0) held = 0;
-    char chunk[kept_chunk_bytes];
-    while (held > 0 && kept.pending.empty()) {
-      const std::uint64_t free_bytes = followed_ ? kept_chunk_bytes : room();
-      const std::size_t most = std::min(
-          {static_cast<std::size_t>(held), kept_chunk_bytes, static_cast<std::size_t>(free_bytes)});
-      const ssize_t got = ::read(kept.pipe.get(), chunk, most);
-      if (got <= 0) break;
-      held -= static_cast<int>(got);
-      take(stream, {chunk, static_cast<std::size_t>(got)}, now);
-    }
-    if (kept.pending.empty()) {
-      kept.pipe.reset();
-    } else {
-      done = false;
+    for (ssize_t got = 1;
+         left > 0 && got > 0 && open(stream) && (of(stream).pending.empty() || !waits());) {
+      got = read_some(
+          stream,
+          followed_ ? kept_chunk_bytes : std::clamp<std::uint64_t>(room(), 1, kept_chunk_bytes),
+          now);
+      left -= std::max<ssize_t>(got, 0);
     }
   }
-  return done;
+  for (const Stream stream : streams) {
+    std::string& pending = of(stream).pending;
+    if (give_up && !pending.empty()) lose(stream, std::exchange(pending, {}).size());
+    if (pending.empty()) close(stream);
+  }
+  return kept_[0].pending.empty() && kept_[1].pending.empty();
 }
 
 /// So that one commit of the file system's journal is for many files.
@@ -297,7 +328,8 @@ void KeptOutput::trim_tails(std::uint64_t to_bytes) {
   std::uint64_t excess = all - std::min(all, to_bytes);
   const Stream longer = tail[0] >= tail[1] ? Stream::out : Stream::err;
   for (const Stream stream : {longer, longer == Stream::out ? Stream::err : Stream::out}) {
-    std::uint64_t cut = std::min(excess, tail[index(stream)]);
+    const std::uint64_t spared = std::min({last_words_bytes, cap_bytes_ / 8, tail[index(stream)]});
+    std::uint64_t cut = std::min(excess, tail[index(stream)] - spared);
     if (cut == 0) continue;
     excess -= cut;
     if (!can_punch_) cut = tail[index(stream)];
@@ -334,27 +366,27 @@ bool KeptOutput::punch(const Kept& kept, std::uint64_t from, std::uint64_t to) {
                                    static_cast<off_t>(from), static_cast<off_t>(to - from)) == 0;
 }
 
+/// Behind what is pending. Where the job does not wait for space, its last bytes do.
 void KeptOutput::take(Stream stream, std::string_view bytes, Moment now) {
+  std::string both = std::exchange(of(stream).pending, {});
+  if (!both.empty()) bytes = both.append(bytes);
   while (!bytes.empty()) {
     bytes = write(stream, bytes);
     if (bytes.empty()) return full_since_.reset();
     const int why = errno;
     if (!full_since_) full_since_ = now;
     if (written() >= little_output_bytes || now - *full_since_ >= space_patience) patient_ = false;
-    const bool freed = !patient_ && free_space();
-    const bool waits = followed_ || patient_;
-    if (!freed || !waits) {
+    const bool freed = !patient_ && folder_ < 0 && free_space();
+    if (!freed || !waits()) {
       note("the disk under the state folder cannot take a job's output (" + posix::errno_text(why) +
            "): " +
-           (waits ? "the job waits until there is space" : "what is in its middle is skipped"));
+           (waits() ? "the job waits until there is space" : "what is in its middle is skipped"));
     }
     if (freed) continue;
-    if (waits) {
-      of(stream).pending = bytes;
-      retry_at_ = now + retry_every;
-    } else {
-      lose(stream, bytes.size());
-    }
+    const std::uint64_t older = waits() ? 0 : before_last_words(bytes.size());
+    pass_over(stream, older);
+    of(stream).pending = bytes.substr(older);
+    retry_at_ = now + retry_every;
     return;
   }
 }
@@ -362,6 +394,7 @@ void KeptOutput::take(Stream stream, std::string_view bytes, Moment now) {
 /// Returns what could not be written, with errno set.
 std::string_view KeptOutput::write(Stream stream, std::string_view bytes) {
   if (folder_ >= 0 && !open_files(folder_).ok()) return bytes;
+  mark(stream);
   while (!bytes.empty()) {
     const Kept& kept = of(stream);
     const ssize_t put =
@@ -382,12 +415,42 @@ bool KeptOutput::free_space() {
   } else {
     // There is no more room than this: half of it is for the tail.
     if (!std::exchange(head_whole_, true)) {
-      for (const Stream each : streams) of(each).head_end = of(each).written / 2;
+      for (const Stream each : streams)
+        of(each).head_end = std::min(bytes(each) / 2, before_last_words(bytes(each)));
     }
     const std::uint64_t tails = written() - tail_begin(Stream::out) - tail_begin(Stream::err);
-    trim_tails(tails < 2 * kept_chunk_bytes ? 0 : tails / 2);
+    trim_tails(tails / 2);
+    if (stored() == before) halve_heads();
   }
   return stored() < before;
+}
+
+/// How a job has ended matters more than how it began.
+void KeptOutput::halve_heads() {
+  for (const Stream stream : streams) {
+    Stretch& gap = hole(stream);
+    const std::uint64_t head =
+        gap.empty() ? std::min(of(stream).head_end, before_last_words(bytes(stream))) : gap.from;
+    if (head == 0 || !can_punch_) continue;
+    gap = {head / 2, gap.empty() ? head : gap.to};
+    (void)write_skipped(skipped_file_.get(), skipped_);
+    (void)punch(of(stream), gap.from, gap.to);
+  }
+}
+
+/// Up to a thirty-second of the cap they are exact to 10 ms; from there on there is one a second.
+void KeptOutput::mark(Stream stream) {
+  const OutputMark next{{bytes(Stream::out), bytes(Stream::err)},
+                        put_at_.value_or(posix::wall_clock())};
+  const bool are_few = marks_ * sizeof next < cap_bytes_ / 32;
+  const bool turns = stream == Stream::out && next.from[1] > last_mark_.from[1];
+  const bool is_later = std::abs((next.at - last_mark_.at).count_ms) >= (are_few ? 10 : 1000);
+  if (!(is_later || (turns && are_few)) || (marks_ > 0 && next.from == last_mark_.from)) return;
+  if (::pwrite(times_file_.get(), &next, sizeof next, static_cast<off_t>(marks_ * sizeof next)) !=
+      sizeof next)
+    return;
+  last_mark_ = next;
+  ++marks_;
 }
 
 /// The head is whole when both streams together have come to half the cap.

@@ -233,6 +233,13 @@ Result<std::uint64_t> parse_size(std::string_view text) {
                       in.at());
 }
 
+Result<std::uint64_t> parse_memory_size(std::string_view text) {
+  const std::uint64_t bare = number_in<std::uint64_t>(text).value_or(0);
+  if (bare == 0 || bare >= kibi * kibi) return parse_size(text);
+  const std::string number(text);
+  return Error{Code::invalid, number + " what? Write " + number + "G or " + number + "M"};
+}
+
 std::string format_memory_size(std::uint64_t bytes) {
   if (bytes < kibi) return std::to_string(bytes) + " B";
   constexpr std::array<SizeUnit, 3> shown = {

@@ -76,14 +76,14 @@ Result<int> be_rsh(const std::string& host, const std::string& command) {
   };
   if (Status opened = call.open(heard, [&](int number) { call.say(Signal{number}); }); !opened.ok())
     return opened.error();
-  call.say(Run{host, command, command_here({}).working_folder});
+  call.say(Run{host, command, posix::command_here({}).working_folder});
   call.loop().run();
   return status;
 }
 
 Result<int> be_rank(std::vector<std::string> words) {
   using namespace wire::in_gang;
-  posix::Command command = command_here(std::move(words));
+  posix::Command command = posix::command_here(std::move(words));
   // Open MPI looks into the current folder too.
   if (posix::find_program(command).failure.errno_value == ENOENT &&
       ::access(command.argv[0].c_str(), X_OK) == 0)

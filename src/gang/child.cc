@@ -4,19 +4,10 @@
 #include <unistd.h>
 
 #include <csignal>
-#include <filesystem>
 
 #include "gpl/posix/error.h"
 
 namespace gpl::gang {
-
-posix::Command command_here(std::vector<std::string> words) {
-  std::error_code gone;
-  posix::Command command{std::move(words), {}, std::filesystem::current_path(gone)};
-  for (char** entry = ::environ; *entry != nullptr; ++entry)
-    command.environment.emplace_back(*entry);
-  return command;
-}
 
 Child::Child(posix::Loop& loop, const posix::Command& command,
              std::function<void(wire::GangWord)> tell)

@@ -37,7 +37,4 @@ class Child {
   posix::Timer failure_;
 };
 
-/// With this process's variables and folder.
-posix::Command command_here(std::vector<std::string> words);
-
 }  // namespace gpl::gang

@@ -335,7 +335,7 @@ Result<int> be_node(std::vector<std::string> command) {
   ::signal(SIGPIPE, SIG_IGN);
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   Node node(*loop.value(), std::move(plan).value(), std::move(key).value(),
-            command_here(std::move(command)));
+            posix::command_here(std::move(command)));
   posix::set_process_title("gpl-node");
   return node.live();
 }

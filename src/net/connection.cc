@@ -1,6 +1,7 @@
 #include "gpl/net/connection.h"
 
 #include <netinet/in.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -463,6 +464,13 @@ void Connection::set_frame_limit(std::size_t bytes) { state_->set_frame_limit(by
 void Connection::close() { state_->end(CloseCause::here, "closed"); }
 void Connection::close_after_writing() { state_->finish(); }
 int Connection::descriptor() const { return state_->descriptor(); }
+
+bool Connection::give_up_unsent() const {
+  int bytes = 0;
+  const linger at_once{1, 0};
+  return ::ioctl(descriptor(), TIOCOUTQ, &bytes) == 0 && bytes > 0 &&
+         ::setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once) == 0;
+}
 
 bool Connection::crosses_network() const {
   asio::ip::tcp::endpoint other;

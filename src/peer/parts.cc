@@ -63,6 +63,7 @@ Parts::Parts(posix::Loop& on, Identity who, std::string folder)
 void Parts::close() {
   if (lender) lender->end();
   lingering_.clear();
+  checkpoints.reset();
   consensus.reset();
   mirrors.reset();
   pulls.reset();
@@ -80,6 +81,11 @@ void Parts::close() {
 std::string Parts::attempt_folder(const Fence& attempt) const {
   if (mirrors && mirrors->has(attempt)) return mirrors->folder_of(attempt);
   return attempt::AttemptFolder::path_of(attempts_folder(), attempt);
+}
+
+const JobRecord* Parts::known_job(JobId job) const {
+  const ClusterState* state = known_state();
+  return state != nullptr ? state->find_job(job) : nullptr;
 }
 
 const ClusterState* Parts::known_state() const {

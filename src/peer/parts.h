@@ -32,6 +32,7 @@
 #include "peer/trees/tree_intake.h"
 #include "peer/trees/tree_pulls.h"
 #include "peer/work/assignments.h"
+#include "peer/work/checkpoints.h"
 #include "peer/work/ended_attempts.h"
 #include "peer/work/job_news.h"
 #include "peer/work/job_pythons.h"
@@ -39,6 +40,7 @@
 #include "peer/work/keeper_link.h"
 #include "peer/work/lender.h"
 #include "peer/work/local_attempts.h"
+#include "peer/work/neighbours.h"
 #include "peer/work/preparation.h"
 #include "peer/work/staging.h"
 
@@ -125,6 +127,8 @@ struct Parts {
   std::unique_ptr<Preparation> preparation;
   std::unique_ptr<Assignments> assignments;
   std::unique_ptr<EndedAttempts> ended;
+  std::unique_ptr<Checkpoints> checkpoints;
+  std::unique_ptr<Neighbours> neighbours;
   std::unique_ptr<Lender> lender;
   bool state_ready = false;  ///< all that was committed before this start has been applied
   /// This peer takes the cluster over, whose other voters are gone. Told why not otherwise.
@@ -138,6 +142,7 @@ struct Parts {
   std::string attempt_folder(const Fence& attempt) const;
   /// Null until it is `state_ready`.
   const ClusterState* known_state() const;
+  const JobRecord* known_job(JobId job) const;
   /// A number for the store's pins, which no other client of this process has had.
   std::uint64_t next_client() { return ++last_client_; }
   /// The keeper that the cluster knows of is there to take orders: what is placed without it would

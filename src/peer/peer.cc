@@ -38,11 +38,11 @@ constexpr const char* joined_mark = "/peer/joined";    ///< not as its cluster's
 
 /// Held for as long as a peer of this folder lives: what is in there is one process's. One that was
 /// killed while it started a program has left it to that for a moment.
-Result<posix::Fd> lock(const std::string& state_folder) {
+Result<posix::Fd> lock(const std::string& state_folder, Duration patience = milliseconds(200)) {
   const std::string path = state_folder + "/peer/lock";
   posix::Fd held(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!held.valid()) return posix::io_error("cannot open " + path);
-  for (int tries = 0; tries < 20; ++tries) {
+  for (int tries = 0; tries < patience.count_ms / 10; ++tries) {
     if (::flock(held.get(), LOCK_EX | LOCK_NB) == 0) return held;
     if (errno != EWOULDBLOCK) return posix::io_error("cannot lock " + path);
     ::usleep(10'000);
@@ -194,6 +194,8 @@ Status Peer::State::open_store() {
   parts.preparation = std::make_unique<Preparation>(parts, options.configuration.overlay);
   parts.assignments = std::make_unique<Assignments>(parts);
   parts.ended = std::make_unique<EndedAttempts>(parts);
+  parts.checkpoints = std::make_unique<Checkpoints>(parts);
+  parts.neighbours = std::make_unique<Neighbours>(options.lending.cpus != 0);
   parts.lender = std::make_unique<Lender>(parts, options.configuration, options.lending, [this] {
     if (parts.state_ready) tell_ready();
   });
@@ -584,6 +586,8 @@ void Peer::State::applied(const Command& command, const Applied& result) {
     parts.news->changed(job->id);
     parts.trees->submitted(*job);
   }
+  if (const auto* saved = std::get_if<command::Checkpoint>(&command))
+    parts.checkpoints->applied(*saved);
   copy_output(command, result);
   if (const auto* up = std::get_if<command::PeerUp>(&command))
     parts.names.learn(up->peer, up->offer.name);
@@ -626,6 +630,7 @@ void Peer::State::restored() {
   std::vector<std::pair<JobId, ContentId>> trees;
   state.for_each_job([&](const JobRecord& job) {
     for (const ContentId& tree : trees_of(*job.description)) trees.emplace_back(job.id, tree);
+    for (const command::Checkpoint& saved : job.checkpoints) trees.emplace_back(job.id, saved.tree);
   });
   parts.trees->restore(std::move(trees));
   housekeeping->drop_old_secrets();
@@ -651,6 +656,7 @@ void Peer::State::look_around() {
   look = parts.loop.after(look_around_every, [this] { look_around(); });
   parts.lender->look();
   if (!parts.ended->tries_again()) parts.ended->look();
+  parts.checkpoints->look();
   housekeeping->look();
 }
 
@@ -687,10 +693,15 @@ const Identity& Peer::identity() const { return state_->parts.identity; }
 Peer::Begin Peer::begin() const { return state_->begin; }
 std::string Peer::address() const { return state_->parts.mesh->shown_address(); }
 const std::optional<PeerOffer>& Peer::offer() const { return state_->parts.lender->offered(); }
+std::vector<std::string> Peer::neighbours() const { return state_->parts.neighbours->names(); }
 bool Peer::has_left() const { return state_->left; }
 bool Peer::was_whole_cluster() const { return state_->was_whole_cluster; }
 const std::optional<Error>& Peer::failure() const { return state_->failure; }
 void Peer::stop() { state_->stop(); }
+
+bool Peer::await_end(const std::string& state_folder, Duration at_most) {
+  return lock(state_folder, at_most).ok();
+}
 
 Status Peer::clean_up(const std::string& state_folder) {
   Result<posix::Fd> folder = posix::open_folder(state_folder);

@@ -71,6 +71,7 @@ class Pool {
   template <class Work, class Done>
   void ask(const Ticket& ticket, Work work, Done done, Length length = Length::brief) {
     auto [task, told] = with_answer(std::move(work), std::move(done));
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the functions own what they hold
     submit(ticket, std::move(task), std::move(told), length);
   }
 

@@ -4,6 +4,7 @@
 #include <linux/close_range.h>
 #include <poll.h>
 #include <sched.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -16,6 +17,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <filesystem>
 #include <string_view>
 
 #include "gpl/core/text.h"
@@ -123,6 +125,7 @@ void become(const Prepared& prepared) {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != prepared.parent) ::_exit(127);
   if (!place_stdio(prepared.stdio)) return;
+  if (prepared.stdio.controls && ::ioctl(0, TIOCSCTTY, 0) != 0) return;
   if (::chdir(prepared.working_folder) != 0) return;
   reset_signals(*prepared.signals);
   ::execve(prepared.program, prepared.argv, prepared.environment);
@@ -191,6 +194,14 @@ std::optional<std::string_view> value_in(const std::vector<std::string>& environ
       return entry.substr(name.size() + 1);
   }
   return std::nullopt;
+}
+
+Command command_here(std::vector<std::string> words) {
+  std::error_code gone;
+  Command command{std::move(words), {}, std::filesystem::current_path(gone)};
+  for (char** entry = ::environ; *entry != nullptr; ++entry)
+    command.environment.emplace_back(*entry);
+  return command;
 }
 
 std::string seen_in(pid_t view, const std::string& path) {

@@ -44,7 +44,7 @@ void read_amounts(TomlTable& table, Lending& lending) {
       lending.cpus = static_cast<int>(*cpus);
   }
   if (const auto memory = table.string("memory", "write \"24Gi\"")) {
-    const Result<std::uint64_t> size = parse_size(*memory);
+    const Result<std::uint64_t> size = parse_memory_size(*memory);
     if (!size.ok())
       table.refuse("memory", size.error().code, "'memory': " + size.error().message);
     else if (size.value() == 0)

@@ -130,8 +130,8 @@ Finding judge_disk(const std::string& path, std::uint64_t free_bytes, std::uint6
   if (free_bytes < least_free_bytes)
     return {Level::fail, "disk",
             room +
-                ": new jobs are refused when it is full; remove files there, or gpl get and "
-                "forget what jobs left"};
+                ": new jobs are refused when it is full; remove files there: gpl forget all frees "
+                "what jobs made, with --everything also their output and input"};
   // Of a large disk a twentieth may be plenty, but it is filling.
   if (free_bytes < total_bytes / 20)
     return {Level::warn, "disk", room + ", under 5 %: make room before it is full"};

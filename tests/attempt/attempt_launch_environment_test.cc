@@ -25,7 +25,7 @@ EnvironmentSource source() {
   source.temp_folder = "/tmp/gpl.1";
   source.job = JobId{12};
   source.task = TaskId{3};
-  source.attempt = AttemptId{2};
+  source.try_number = 2;
   source.peer = "lab1";
   source.devices.set = {
       {"GPL_GPUS", ""}, {"CUDA_VISIBLE_DEVICES", ""}, {"ROCR_VISIBLE_DEVICES", ""}};

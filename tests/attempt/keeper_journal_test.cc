@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "attempt/journal_content.h"
 #include "temporary_folder.h"
 
 TEST_SUITE("keeper journal") {
@@ -37,7 +38,7 @@ KeeperJournal open_in(const TemporaryFolder& folder) {
 }
 
 std::vector<std::uint64_t> numbers_in(const TemporaryFolder& folder) {
-  const auto content = KeeperJournal::read(folder.fd());
+  const auto content = journal_content(folder.fd());
   REQUIRE(content.ok());
   std::vector<std::uint64_t> numbers;
   for (const auto& [fence, exit] : content.value().exits) numbers.push_back(fence.attempt.value);
@@ -92,7 +93,7 @@ TEST_CASE(
     std::string cut = used.substr(0, length);
     cut.resize(bytes.size());
     folder.write("exits", cut);
-    const auto before = KeeperJournal::read(folder.fd());
+    const auto before = journal_content(folder.fd());
     REQUIRE(before.ok());
     // What is told is what was kept, or nothing: never another outcome.
     for (const auto& [attempt, exit] : before.value().exits) {
@@ -105,7 +106,7 @@ TEST_CASE(
     REQUIRE(journal.keep({exit_of(9)}).ok());
     auto expected = before.value();
     expected.exits[fence(9)] = exit_of(9);
-    const auto after = KeeperJournal::read(folder.fd());
+    const auto after = journal_content(folder.fd());
     CHECK((after.ok() && after.value() == expected));
   }
   CHECK(most == 3);

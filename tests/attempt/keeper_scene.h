@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "../marked_processes.h"
+#include "attempt/journal_content.h"
 #include "attempt/keeper/keeper_journal.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/attempt/kept_output.h"
@@ -201,7 +202,7 @@ class KeeperScene {
   std::optional<gpl::attempt::KeeperJournal::Exit> kept(std::uint64_t number) const {
     const std::string path = state() + "/attempts";
     const gpl::posix::Fd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    const auto content = gpl::attempt::KeeperJournal::read(folder.get());
+    const auto content = journal_content(folder.get());
     if (!content.ok()) return std::nullopt;
     const auto found = content.value().exits.find(fence(number));
     if (found == content.value().exits.end()) return std::nullopt;

@@ -240,7 +240,7 @@ TEST_CASE("a second interrupt after the time limit is 130") {
 }
 
 TEST_CASE("TERM and other signals are passed on every time and never escalate") {
-  for (const int number : {SIGTERM, SIGQUIT, SIGUSR1}) {
+  for (const int number : {SIGTERM, SIGUSR1, SIGUSR2}) {
     Fixture f;
     f.give({AttemptStarted{7}});
     for (int i = 0; i < 3; ++i) f.run->on_signal(number);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "fake_peer.h"
+#include "gpl/client/job_log.h"
 #include "gpl/client/job_output.h"
 
 TEST_SUITE("job wait") {
@@ -92,7 +93,7 @@ TEST_CASE("logs write what there is of one stream, and attach nobody") {
   wish.job = JobId{4};
   wish.only = OutputStream::out;
   wish.targets = {out.get(), out.get(), false};
-  const auto code = gpl::client::read_log(*session, wish, silent);
+  const auto code = gpl::client::read_logs(*session, {wish}, silent);
   REQUIRE(code.ok());
   CHECK(code.value() == 0);
   CHECK(folder.read("out") == "out");

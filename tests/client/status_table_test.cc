@@ -251,7 +251,10 @@ TEST_CASE("on a terminal a command is cut, an id or a reason never") {
   for (std::size_t width = 20; width < 200; ++width) {
     const std::string text = jobs_text({waiting}, {now, width});
     CHECK(text.find("\n1234567 ") != std::string::npos);
-    CHECK(text.find(waiting.why) != std::string::npos);
+    std::string unfolded = text;
+    for (std::size_t at; (at = unfolded.find("\n       ")) != text.npos;)
+      unfolded.replace(at, 8, " ");
+    CHECK(unfolded.find(waiting.why) != std::string::npos);
   }
   const std::string text = jobs_text({waiting}, {now, 80});
   for (std::size_t begin = 0, end; (end = text.find('\n', begin)) != text.npos; begin = end + 1)
@@ -266,8 +269,8 @@ TEST_CASE("an empty cluster says that there are no jobs, a long one how many are
   CHECK(cluster_text(status, {now, 80}).ends_with("\nno jobs\n"));
   status.active = {running(12)};
   status.more_active = 1300;
-  CHECK(cluster_text(status, {now, 80})
-            .ends_with("\nand 1300 more that have not ended: gpl status --all --everyone\n"));
+  CHECK(
+      cluster_text(status, {now, 80}).ends_with("\nand 1300 more: gpl status --all --everyone\n"));
 }
 
 TEST_CASE("peers are shown with their part in the consensus, where they are reached, and labels") {

@@ -102,7 +102,7 @@ TEST_CASE("a task that fails is tried again as often as its retries say") {
   cluster.add(retrying(2));
   for (std::uint32_t tried = 1; tried <= 2; ++tried) {
     CHECK(cluster.fine(cluster.report(cluster.run(job1), Exited{1})).ended.empty());
-    CHECK(cluster.state.retries_of(job1, task0) == tried);
+    CHECK(cluster.state.try_of(job1, task0) == tried + 1);
     CHECK(waiting_tasks(cluster.state, job1) == std::vector{task(0)});
   }
   CHECK(cluster.fine(cluster.report(cluster.run(job1), Exited{4})).ended == std::vector{job1});
@@ -129,9 +129,9 @@ TEST_CASE("each task has its own retries") {
   for (const std::uint64_t number : {1u, 3u, 1u})
     cluster.fine(cluster.report(cluster.run(job1, task(number)).front(), Exited{1}));
   CHECK(waiting_tasks(cluster.state, job1) == std::vector{task(0), tasks(2, 3)});
-  CHECK(cluster.state.retries_of(job1, TaskId{0}) == 0);
-  CHECK(cluster.state.retries_of(job1, TaskId{1}) == 1);
-  CHECK(cluster.state.retries_of(job1, TaskId{3}) == 1);
+  CHECK(cluster.state.try_of(job1, TaskId{0}) == 1);
+  CHECK(cluster.state.try_of(job1, TaskId{1}) == 2);
+  CHECK(cluster.state.try_of(job1, TaskId{3}) == 2);
   CHECK(cluster.outcome(job1, TaskId{1}) == Outcome{Exited{1}});
 }
 
@@ -200,14 +200,14 @@ TEST_CASE("a cancelled attempt ends as cancelled, unless the command exited by i
   }
 }
 
-TEST_CASE("a lease that is over queues the task again, and does not count as a retry") {
+TEST_CASE("a lease that is over queues the task again, for its second try") {
   Cluster cluster;
   const Fence attempt = cluster.run(on_loss(OnLoss::retry));
   const Applied applied =
       cluster.fine(command::LeasesOver{lab1, {attempt.placing()}, cluster.now()});
   CHECK(applied == Applied{});
   CHECK(cluster.state.placeable() == std::vector{job1});
-  CHECK(cluster.state.retries_of(job1, task0) == 0);
+  CHECK(cluster.state.try_of(job1, task0) == 2);
   CHECK(cluster.refused(cluster.report(attempt, Exited{0})).code == Code::not_found);
   CHECK(cluster.run(job1) == Fence{0, AttemptId{2}, task0});
 }
@@ -398,6 +398,31 @@ TEST_CASE("a pruned job's fenced attempts are forgotten with it") {
   cluster.end(job1, Exited{0});
   cluster.fine(prune_of(cluster.state, cluster.now(), cluster.now()));
   cluster.refused(cluster.report(old, Exited{0}, true));
+}
+
+TEST_CASE("a checkpoint counts only of the attempt under way, and in its order") {
+  Cluster cluster;
+  JobDescription job = on_loss(OnLoss::retry);
+  job.checkpoint.emplace().folder = "ckpt";
+  const Fence attempt = cluster.run(job);
+  const command::Checkpoint first{attempt, ContentId(32, 'a'), job.tree, {lab1}, cluster.now()};
+  const command::Checkpoint second{attempt, ContentId(32, 'b'), first.tree, {lab1}, cluster.now()};
+  cluster.fine(first);
+  cluster.idle(first);
+  cluster.fine(second);
+  cluster.refused(first);
+  cluster.fine(command::LeasesOver{lab1, {attempt.placing()}, cluster.now()});
+  cluster.refused(
+      command::Checkpoint{attempt, ContentId(32, 'c'), second.tree, {lab1}, cluster.now()});
+  CHECK(cluster.job(job1).tree_of(task0) == second.tree);
+}
+
+TEST_CASE("a submit that was withdrawn makes no job, or a cancelled one") {
+  Cluster cluster;
+  cluster.fine(command::Withdraw{RequestId{7, 7}, cluster.now()});
+  cluster.refused(command::Submit{RequestId{7, 7}, {}, on_loss(OnLoss::wait), {}, cluster.now()});
+  cluster.fine(command::Submit{RequestId{8, 8}, {}, on_loss(OnLoss::wait), {}, cluster.now()});
+  CHECK(cluster.fine(command::Withdraw{RequestId{8, 8}, cluster.now()}).ended == std::vector{job1});
 }
 
 }  // TEST_SUITE("cluster attempt")

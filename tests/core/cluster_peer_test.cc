@@ -164,7 +164,7 @@ TEST_CASE("attempts lost with their keeper: retry is queued again, wait ends as 
     const Fence attempt = cluster.run(job);
     cluster.fine(cluster.report(attempt, Lost{"reboot"}));
     CHECK(cluster.job(job1).has_ended() == (what == OnLoss::wait));
-    CHECK(cluster.state.retries_of(job1, task0) == 0);
+    CHECK(cluster.state.try_of(job1, task0) == (what == OnLoss::retry ? 2 : 1));
     if (what == OnLoss::wait) CHECK(cluster.outcome(job1) == Outcome{Lost{"reboot"}});
     cluster.refused(cluster.report(attempt, Exited{0}));
   }
@@ -176,7 +176,8 @@ TEST_CASE("a keeper that lost an attempt itself: retry is queued again, and does
   job.retries = 1;
   cluster.fine(cluster.report(cluster.run(job), Lost{"no outcome on disk"}));
   CHECK(waiting_tasks(cluster.state, job1) == std::vector{task(0)});
-  CHECK(cluster.state.retries_of(job1, task0) == 0);
+  CHECK(cluster.fine(cluster.report(cluster.run(job1), Exited{1})).ended.empty());
+  CHECK(cluster.state.try_of(job1, task0) == 3);
 }
 
 TEST_CASE("a peer that is given up is gone, and every attempt there lost") {
@@ -213,7 +214,7 @@ TEST_CASE("a task that was given up and ran on beside another is an overlap") {
 
 TEST_CASE("the feature level goes up to what this version knows, and never down") {
   Cluster cluster;
-  CHECK(cluster.state.feature_level() == 1);
+  CHECK(std::get<StateCounters>(cluster.state.freeze().part(0)).feature_level == 1);
   cluster.idle(command::SetFeatureLevel{1, cluster.now()});
   CHECK(cluster.refused(command::SetFeatureLevel{0, cluster.now()}).code == Code::invalid);
   CHECK(cluster.refused(command::SetFeatureLevel{newest_feature_level + 1, cluster.now()}).code ==

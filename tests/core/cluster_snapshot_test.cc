@@ -259,8 +259,9 @@ TEST_CASE("ranges of tasks that cannot be are refused") {
   CHECK(why_not_with<EndedPart>([](EndedPart& part) {
           part.tasks.insert(part.tasks.begin(), {job1, task(3), Exited{0}, Instant{}});
         }) == "a task of job 1 waits and has ended");
-  CHECK(why_not_with<RetriedPart>([](RetriedPart& part) { part.tasks[0].count = 0; }) ==
-        "tasks of job 3 retried 0 times");
+  CHECK(why_not_with<RetriedPart>([](RetriedPart& part) {
+          part.tasks[0].count = part.tasks[0].lost = 0;
+        }) == "tasks of job 3 retried 0 times");
 }
 
 TEST_CASE("placings that cannot be are refused") {

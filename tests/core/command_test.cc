@@ -30,7 +30,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "peer up",        "peer down",
                                           "peer forgotten", "leases over",
                                           "prune",          "set feature level",
-                                          "set epoch"};
+                                          "set epoch",      "modify",
+                                          "withdraw",       "checkpoint"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -128,6 +128,9 @@ inline void check_jobs(const ClusterState& state, const Records& records) {
     if (blocked) REQUIRE(placings.empty());
     if (has_waiting && !job.held && !blocked) placeable.push_back(job.id);
   }
+  std::stable_sort(placeable.begin(), placeable.end(), [&](JobId a, JobId b) {
+    return state.find_job(a)->description->priority > state.find_job(b)->description->priority;
+  });
   REQUIRE(state.placeable() == placeable);
 }
 

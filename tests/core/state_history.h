@@ -41,6 +41,9 @@ class History {
         return report(state);
       case 12:
         if (prng_.one_in(2)) return command::Cancel{some_job(state), some_tasks(), now()};
+        if (prng_.one_in(4))
+          return command::Modify{
+              some_job(state), {static_cast<std::int32_t>(prng_.below(3)), {}, {}}, now()};
         if (prng_.one_in(3)) return command::Hold{some_job(state), now()};
         return command::Release{some_job(state), now()};
       case 13:

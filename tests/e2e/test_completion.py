@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-COMMANDS = {"run", "submit", "call", "map", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
-            "rsh", "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
+COMMANDS = {"run", "submit", "call", "map", "status", "top", "explain", "wait", "logs", "attach", "cancel", "hold", "release",
+            "modify", "exec", "rsh", "rerun", "get", "forget", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "python", "completion", "wal"}
 BASH_COMPLETION = pathlib.Path("/usr/share/bash-completion/bash_completion")
 
@@ -56,8 +56,8 @@ def test_bash_offers_the_commands(place):
     assert COMMANDS | {"--help", "--version"} == offered
 
 
-def test_bash_offers_no_command_of_a_later_version(place):
-    assert offered_by_bash(place, "gpl", "to") == set()
+def test_bash_offers_no_command_that_is_not_for_people(place):
+    assert offered_by_bash(place, "gpl", "__") == set()
     assert offered_by_bash(place, "gpl", "keep") == set()
 
 
@@ -111,7 +111,7 @@ def test_bash_leaves_the_command_to_its_own_completion(place):
 @pytest.mark.keeps_files
 def test_bash_offers_the_jobs_that_have_files(place):
     assert place("run", "--quiet", "--", "touch", "made").returncode == 0
-    assert offered_by_bash(place, "gpl", "get", "") == {"last", "all", "1"}
+    assert offered_by_bash(place, "gpl", "get", "") == {"last", "all", "L1"}
 
 
 def test_bash_function_works_under_the_strict_options(place):

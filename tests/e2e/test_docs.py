@@ -7,8 +7,8 @@ from conftest import ROOT
 
 README = (ROOT / "README.md").read_text()
 RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
-COMMANDS = ["run", "submit", "call", "map", "status", "explain", "wait", "logs", "attach", "cancel", "hold", "release", "exec",
-            "rsh", "rerun", "get", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
+COMMANDS = ["run", "submit", "call", "map", "status", "top", "explain", "wait", "logs", "attach", "cancel", "hold", "release",
+            "modify", "exec", "rsh", "rerun", "get", "forget", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "python", "completion", "wal"]
 
 # Examples of README that take a second machine: what they begin with.

@@ -78,13 +78,6 @@ def test_options_that_need_a_cluster_are_refused_without_one(run, words):
     assert not (run.base / "ran").exists()
 
 
-@pytest.mark.parametrize("command", ["top"])
-def test_commands_of_a_later_version_are_refused_with_a_word(run, command):
-    done = run(command)
-    assert done.returncode == 2
-    assert command in said(done) and "later version" in said(done)
-
-
 def test_an_unknown_key_of_the_configuration_names_the_line_and_the_nearest(run):
     path = run.write_config('# a comment\n\nforward_evn = ["A"]\n')
     done = run("run", "--", "true")

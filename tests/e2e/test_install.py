@@ -10,7 +10,8 @@ from conftest import PATH, ROOT
 BUILD = ROOT / "build"
 PAGES = [
     "gpl-architecture.7", "gpl-attach.1", "gpl-cancel.1", "gpl-completion.1", "gpl-coordinator.1", "gpl-devices.1",
-    "gpl-call.1", "gpl-map.1", "gpl-python.1", "gpulayer.3", "gpl-rsh.1", "gpl-launcher.5",
+    "gpl-call.1", "gpl-map.1", "gpl-python.1", "gpulayer.3", "gpl-rsh.1", "gpl-launcher.5", "gpl-top.1", "gpl-modify.1",
+    "gpl-forget.1",
     "gpl-data.1", "gpl-doctor.1", "gpl-exec.1", "gpl-explain.1", "gpl-get.1", "gpl-history.1", "gpl-hold.1",
     "gpl-job.5", "gpl-key.1", "gpl-leave.1", "gpl-logs.1", "gpl-match.1", "gpl-peers.1", "gpl-protocol.7",
     "gpl-release.1", "gpl-rerun.1", "gpl-run.1", "gpl-status.1", "gpl-submit.1", "gpl-wait.1",

@@ -16,7 +16,7 @@ def test_files_that_were_not_asked_for_are_kept_and_named(run):
     assert len(lines(done.stderr)) == 1
     said = done.stderr.decode()
     assert said.startswith("gpl: 2 new files") and "model.pt" in said and "d/log.csv" in said
-    assert "gpl get last" in said and "--out" in said
+    assert "gpl get L1" in said and "--out" in said
     assert tree(run.work) == []
     got = run("get", "last")
     assert got.returncode == 0
@@ -35,7 +35,7 @@ def test_nohup_does_not_lose_a_model_unannounced(run):
     done = run.bash("nohup gpl run -- sh -c 'echo epoch; echo x >model.pt' >log", cwd=run.work)
     # nohup sends stderr where stdout goes when it is a terminal; here it stays what it was.
     both = (run.work / "log").read_bytes() + done.stderr
-    assert b"epoch" in both and b"model.pt" in both and b"gpl get last" in both
+    assert b"epoch" in both and b"model.pt" in both and b"gpl get L1" in both
 
 
 @pytest.mark.keeps_files
@@ -127,9 +127,9 @@ def test_get_takes_jobs_patterns_and_a_folder(run):
     assert run("get", "2", "d/*", "--into", "second").returncode == 0
     assert tree(run.work / "second") == ["d/two"]
     assert run("get", "1,3", "log", "--into", "both").returncode == 0
-    assert tree(run.work / "both") == ["1/log", "3/log"]
+    assert tree(run.work / "both") == ["L1/log", "L3/log"]
     assert run("get", "1-2", "--into", "range", "d").returncode == 0
-    assert tree(run.work / "range") == ["1/d/one", "2/d/two"]
+    assert tree(run.work / "range") == ["L1/d/one", "L2/d/two"]
     assert run("get", "all", "--into", "everything").returncode == 0
     assert len(tree(run.work / "everything")) == 6
     assert run("get", "last", "--into", "newest").returncode == 0
@@ -192,9 +192,9 @@ def test_history_lists_the_runs_with_files(run):
     table = lines(run("history").stdout)
     assert len(table) == 2
     assert table[0].split()[0] == "JOB"
-    assert table[1].split()[0] == "2" and "my run" in table[1] and "3" in table[1]
+    assert table[1].split()[0] == "L2" and "my run" in table[1] and "3" in table[1]
     assert re.search(r"\d{4}-\d\d-\d\d", table[1])
-    assert run("history", "--quiet").stdout == b"2\n"
+    assert run("history", "--quiet").stdout == b"L2\n"
     answer = json.loads(run("history", "--json").stdout)
     assert answer["schema"] == 1
     (job,) = answer["jobs"]

@@ -217,9 +217,6 @@ def test_processors_that_were_asked_for_are_told_to_openmp(run):
     ["--label", "rack"], ["--framework", "torch>=2.x"], ["--framework", "torch; python_version>'3'"],
 ])
 def test_what_makes_no_sense_is_a_usage_error_that_names_it(run, words):
-    if words == ["--gpu-memory", "12"]:  # 12 bytes: every card has them, and this machine has none
-        assert run("run", *words, "--", "true").returncode == 125
-        return
     done = run("run", *words, "--", "true")
     assert done.returncode == 2 and done.stderr.startswith(b"gpl: run: ")
     assert words[-2 if len(words) == 2 else 0].encode() in done.stderr or words[0].encode() in done.stderr

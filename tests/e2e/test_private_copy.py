@@ -143,4 +143,4 @@ def test_data_as_people_have_them(peer):
     assert (done.stdout, done.stderr) == (b"model\n", b"")
     assert b"two are named" in run("run", "--data", "a/x", "--data", "b/x", "--", "true").stderr
     eventually(lambda: run("data", "rm", "lr=1").returncode == 0)
-    assert b"submit it again" in run("rerun", "1", timeout=10).stderr
+    assert b"submit it again" in run("rerun", "--as-it-was", "1", timeout=10).stderr

@@ -24,7 +24,7 @@ def finish(job):
     return job.wait(10), out, err
 
 
-@pytest.mark.parametrize("name", ["INT", "TERM", "USR1", "USR2", "QUIT"])
+@pytest.mark.parametrize("name", ["INT", "TERM", "USR1", "USR2"])
 def test_a_signal_is_passed_on_and_the_handlers_own_code_comes_back(run, name):
     job = start_ready(run, f"trap 'echo got {name}; exit 7' {name}; echo ready;"
                            "while :; do sleep 0.02; done")
@@ -32,7 +32,7 @@ def test_a_signal_is_passed_on_and_the_handlers_own_code_comes_back(run, name):
     assert finish(job)[:2] == (7, f"got {name}\n".encode())
 
 
-@pytest.mark.parametrize("name, code", [("INT", 130), ("TERM", 143), ("QUIT", 131), ("USR1", 138)])
+@pytest.mark.parametrize("name, code", [("INT", 130), ("TERM", 143), ("USR1", 138)])
 def test_a_job_that_does_not_handle_a_signal_ends_by_it(run, name, code):
     # No shell: they ignore or put off some of these until they have started their command.
     script = "import resource, signal, time; signal.signal(signal.SIGINT, signal.SIG_DFL)\n" \

@@ -195,7 +195,8 @@ TEST_CASE("an ended job tells the outcome of its failing task of lowest number")
   CHECK(summary.state == "ended");
   CHECK(summary.outcome == gpl::Outcome(Exited{7}));
   CHECK(summary.succeeded == 1);
-  CHECK(summary.failed == 3);
+  CHECK(summary.failed == 2);
+  CHECK(summary.cancelled == 1);
   CHECK(summary.ended_at == cluster.job(job1).ended_at);
 }
 

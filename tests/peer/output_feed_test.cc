@@ -106,10 +106,15 @@ TEST_CASE("older news does not make a feed forget") {
   CHECK(feed.drained());
 }
 
-TEST_CASE("a feed serves both streams in turn, and no piece is over the limits") {
+TEST_CASE("a feed serves both streams as they were written, and no piece is over the limits") {
   const OutputFolder attempt;
   const std::string large(OutputFeed::piece_bytes + 10, 'x');
   attempt.write(large, "abcdef");
+  const attempt::OutputMark marks[] = {{{0, 0}, Instant{5}},
+                                       {{OutputFeed::piece_bytes, 4}, Instant{6}},
+                                       {{OutputFeed::piece_bytes + 4, 6}, Instant{7}}};
+  attempt.above.write("1.7.0/times",
+                      std::string(reinterpret_cast<const char*>(marks), sizeof marks));
   OutputFeed feed = attempt.feed();
   feed.grew(large.size(), 6, true);
   CHECK(piece_of(feed).data.size() == OutputFeed::piece_bytes);
@@ -119,8 +124,10 @@ TEST_CASE("a feed serves both streams in turn, and no piece is over the limits")
   piece = piece_of(feed, 4);
   CHECK(piece.at.stream == OutputStream::out);
   CHECK(piece.data == "xxxx");
+  CHECK(piece.written_at == Instant{6});
   CHECK(piece_of(feed, 4).data == "ef");
-  CHECK(piece_of(feed).data == "xxxxxx");
+  CHECK(piece_of(feed, 4).data == "xxxx");
+  CHECK(piece_of(feed).data == "xx");
   CHECK(feed.drained());
   const auto none = feed.next(0);
   CHECK((none.ok() && !none.value().has_value()));

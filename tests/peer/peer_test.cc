@@ -219,7 +219,7 @@ TEST_CASE("what a job made is told once it has been put away, fetched, and forgo
   CHECK(results.kept_until.has_value());
   const auto piece =
       client->ask_for<wire::FilePiece>(wire::FetchFile{job, TaskId{0}, "model.bin", 0, 1024});
-  CHECK(piece == wire::FilePiece{"weights", true});
+  CHECK((piece.data == "weights" && piece.last));
   client->ask_for<wire::Done>(wire::ForgetFiles{job, TaskId{0}, {"model.bin"}});
   CHECK(client->ask_for<wire::Results>(wire::AskResults{job, std::nullopt}).files.empty());
 }

@@ -209,7 +209,8 @@ TEST_CASE("a feature level that is newer than this version stops the replica") {
   CHECK(voter.stopped[0].message.starts_with("log entry " + std::to_string(proposed.index) + ": "));
   CHECK(voter.stopped[0].message.find("start a newer version") != std::string::npos);
   CHECK(voter.applied.empty());
-  CHECK(voter.state().feature_level() == newest_feature_level);
+  CHECK(std::get<StateCounters>(voter.state().freeze().part(0)).feature_level ==
+        newest_feature_level);
   CHECK_FALSE(voter.has_job(1));
 }
 

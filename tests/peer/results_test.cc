@@ -132,13 +132,13 @@ TEST_CASE("a file is read piece by piece") {
   parts.add(1, job, task, {"d/file"});
   auto piece = parts.read(job, task, "d/file", 0, 4);
   REQUIRE(piece.ok());
-  CHECK(piece.value() == wire::FilePiece{"of d", false});
+  CHECK((piece.value().data == "of d" && piece.value().last == false));
   piece = parts.read(job, task, "d/file", 4, 5);
   REQUIRE(piece.ok());
-  CHECK(piece.value() == wire::FilePiece{"/file", true});
+  CHECK((piece.value().data == "/file" && piece.value().last == true));
   piece = parts.read(job, task, "d/file", 100, 5);
   REQUIRE(piece.ok());
-  CHECK(piece.value() == wire::FilePiece{"", true});
+  CHECK((piece.value().data == "" && piece.value().last == true));
 }
 
 TEST_CASE("of a link its target is read") {
@@ -149,7 +149,7 @@ TEST_CASE("of a link its target is read") {
   parts.add(1, job, task, {});
   const auto piece = parts.read(job, task, "link");
   REQUIRE(piece.ok());
-  CHECK(piece.value() == wire::FilePiece{"/etc/passwd", true});
+  CHECK((piece.value().data == "/etc/passwd" && piece.value().last == true));
 }
 
 TEST_CASE("of the attempts at a task the newest that has a file gives it") {

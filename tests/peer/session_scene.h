@@ -201,6 +201,8 @@ struct SessionScene {
     parts.data = std::make_unique<DataSets>(parts);
     parts.pythons = std::make_unique<JobPythons>(parts);
     parts.ended = std::make_unique<EndedAttempts>(parts, 0);
+    parts.neighbours = std::make_unique<Neighbours>(false);
+    parts.checkpoints = std::make_unique<Checkpoints>(parts);
     parts.lender = std::make_unique<Lender>(parts, probe::Configuration(), Lending(), [] {});
     parts.leave = [](const std::function<void(Status)>& done) { done(success()); };
   }

@@ -38,8 +38,8 @@ TEST_CASE("a fault is told with what, where and why") {
 }
 
 TEST_CASE("an unknown kind of command is refused") {
-  CHECK(refusal<Command>("\x01\x92\x10\x92\x05\x06").message ==
-        "command: there is no alternative 16 at byte 2");
+  CHECK(refusal<Command>("\x01\x92\x40\x92\x05\x06").message ==
+        "command: there is no alternative 64 at byte 2");
 }
 
 TEST_CASE("tasks out of order are refused") {

@@ -131,6 +131,10 @@ inline std::vector<Command> sample_commands() {
       command::Prune{{JobId{12}, JobId{13}}, at},
       command::SetFeatureLevel{2, at},
       command::SetEpoch{3, at},
+      command::Modify{JobId{12}, {5, seconds(60), "night"}, at},
+      command::Withdraw{RequestId{1, 2}, at},
+      command::Checkpoint{
+          {1, AttemptId{2}, TaskId{3}}, ContentId(32, 'b'), ContentId(32, 'a'), {PeerId{4}}, at},
   };
 }
 

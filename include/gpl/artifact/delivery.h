@@ -27,6 +27,11 @@ struct Delivered {
 struct Sparing {
   Instant since;
   std::string suffix;  ///< "": all is replaced
+
+  /// A time of modification in the same second that tells a file which was brought from a job that
+  /// still ran: who changes it gives it another, and until then it is replaced.
+  std::int64_t provisional(std::int64_t mtime_ns) const;
+  bool is_provisional = false;  ///< what is delivered now gets that time
 };
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,

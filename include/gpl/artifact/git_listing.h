@@ -40,6 +40,12 @@ class GitListing {
   std::vector<std::string_view> submodules_;
 };
 
+/// Nothing that a repository says can make this git take locks, use the network, or run programs
+/// other than the filters of content.
+posix::Command git_command(const std::string& folder, const std::vector<std::string>& words);
+/// Waits. Errors as of GitListing::wait.
+Result<std::string> answer_of(posix::ToolRun& git);
+
 /// The nearest folder from `folder` upwards that may be a work tree's top, with a slash at its end.
 std::optional<std::string> work_tree_above(const std::string& folder);
 /// Whether `.git` in an open folder looks like a repository, or leads to one. `path` comes before

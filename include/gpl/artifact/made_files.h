@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ struct StartMark {
   /// What lay there by then, ordered by path: decides for files changed within the same tick. With
   /// none (its process died), those are as staged whose modification time is older than the mark.
   const std::vector<Entry>* staged = nullptr;
+  /// Asked of small files of that very tick which look as they did: whether the content is another.
+  std::function<bool(const Entry& staged)> was_rewritten = {};
 };
 
 struct MadeFiles {
@@ -28,8 +31,8 @@ struct MadeFiles {
 /// What a command made, told from what it was given: the files and links below `root` that are new
 /// or changed since `mark`. A change is seen by st_ctime, which nobody can set
 /// back: also one that keeps size and mtime. Sockets, FIFOs and Python's bytecode caches
-/// (__pycache__) are no results. Folders that cannot be entered are opened up: the command's own
-/// rights are the caller's.
+/// (__pycache__) are no results, nor is the `.git` of a GitCopy. Folders that cannot be entered are
+/// opened up: the command's own rights are the caller's.
 Result<MadeFiles> made_files(const std::string& root, const StartMark& mark);
 
 }  // namespace gpl::artifact

@@ -27,6 +27,8 @@ struct TreeEntry {
 /// A tree: its entries by path bytes, each path once, and of every path all its folders.
 struct Manifest {
   std::vector<TreeEntry> entries;
+  /// Null when there is none.
+  const TreeEntry* find(std::string_view path) const;
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 

@@ -52,7 +52,8 @@ struct CollectedMark {
 ///   staged          written when `work` is whole: what changed there later, the command has made
 ///   stdout, stderr  what it wrote: a byte's place in the file is its place in the stream
 ///   skipped         what of that was given up (kept_output.h)
-///   files/          what the command made and nobody has fetched
+///   times           when it was written, and in which order (the same)
+///   files/          what the command made
 ///   collected       written when all of it is there
 ///
 /// Whoever runs the attempt makes the folder, writes its order and output, and has it locked

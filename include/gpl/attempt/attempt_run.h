@@ -24,6 +24,7 @@
 namespace gpl::attempt {
 
 class MountView;
+class WriteSignals;
 
 /// A file in a Python environment that has travelled.
 inline constexpr const char* travelled_mark = "/.travelled";
@@ -46,6 +47,9 @@ struct AttemptSite {
   MayBegin may_begin = {};
   std::function<void()> wants_devices = {};    ///< an attempt has found its own taken
   std::vector<GuardFamily::Child> views = {};  ///< their holders, of which some may have ended
+  WriteSignals* write_signals = nullptr;       ///< of a keeper
+  std::function<void()> wants_last_room =
+      {};  ///< the disk does not take what an attempt wrote last
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output
@@ -72,6 +76,8 @@ class AttemptRun {
   /// was decided.
   void end_as(Outcome outcome, Duration grace);
   void signal(int number);
+  /// In place of the time limit of its order.
+  void limit_to(std::optional<Duration> limit);
   /// What was in its way may not be there any more.
   void try_now() { place_at_ = {}; }
   /// Its turn comes when `before` is over: what can be done before is, and where that is all it
@@ -112,6 +118,8 @@ class AttemptRun {
  protected:
   /// Open: what the command reads.
   virtual Result<posix::Fd> open_input() = 0;
+  /// Before anything is written to them.
+  virtual void prepare_output(const posix::Pipe& /*out*/, const posix::Pipe& /*err*/) {}
   /// What the command writes comes out of these.
   virtual void take_output(posix::Fd out, posix::Fd err) = 0;
   /// In each step: carries what there is to carry.
@@ -175,6 +183,7 @@ class AttemptRun {
   bool ending_ = false;
   Moment place_at_;
   std::string obstacle_;
+  Moment started_;
   std::optional<Moment> limit_at_;
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
   std::optional<Outcome> outcome_;

@@ -41,6 +41,15 @@ class DeviceLedger {
                                       const DeviceHold& who,
                                       const std::vector<DeviceHold>& known) const;
 
+  // Processors and memory are held by workers, each in one file for all of its jobs.
+  /// Says that a worker lends the machine of this name, for as long as the file is open.
+  Result<posix::Fd> lend(const std::string& host) const;
+  static void write_load(int file, const LoadHold& load);
+  /// The files of other users' workers, to be read again and again.
+  std::vector<posix::Fd> other_lenders(const std::string& host) const;
+  /// Its holder is the user's name. Nothing: that worker has ended.
+  static std::optional<LoadHold> read_load(int file);
+
  private:
   struct LockFolder {
     std::string path;

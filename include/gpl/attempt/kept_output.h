@@ -14,6 +14,8 @@
 
 namespace gpl::attempt {
 
+class WriteOrder;
+
 /// A stretch of a stream: bytes `from` up to before `to`; empty when they are the same.
 struct Stretch {
   std::uint64_t from = 0;
@@ -39,10 +41,18 @@ Result<SkippedOutput> read_skipped(int attempt_folder);
 /// Written over what is there, since a full disk has no room for another file.
 Status write_skipped(int file, const SkippedOutput& skipped);
 
+/// The file `times` is a row of these, as they lie in memory. What the streams have from one up to
+/// the next was written at that time, first that of stdout. Each is there before what it tells of.
+struct OutputMark {
+  std::array<std::uint64_t, 2> from{};  ///< stdout, stderr
+  Instant at;
+};
+
 /// Takes what an attempt writes from its pipes to its files. At most `cap_bytes` of both streams
 /// together are on disk. Is the output followed, then nothing that was not delivered is dropped: at
 /// the cap, or when the disk is full, the pipes are not read, so the job waits as on any pipe. Else
-/// its head (half the cap) and its tail are kept, and what is between is skipped.
+/// its head (half the cap) and its tail are kept, and what is between is skipped: never the last 64
+/// KiB of a stream.
 class KeptOutput {
  public:
   using Stream = wire::OutputStream;
@@ -57,8 +67,8 @@ class KeptOutput {
   /// The same in a folder without output, which stays open: the files are made for the first byte.
   static KeptOutput make_later(int folder, std::uint64_t cap_bytes);
 
-  /// The ends to read, which are made non-blocking.
-  void attach(posix::Fd out, posix::Fd err);
+  /// The ends to read, which are made non-blocking; or read by `order`, which outlives this.
+  void attach(posix::Fd out, posix::Fd err, WriteOrder* order = nullptr);
 
   /// What has been delivered of each stream counts only while it is followed.
   void follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes);
@@ -75,7 +85,9 @@ class KeptOutput {
 
   /// Takes as much as there is room for, and returns how much: what it did not take is to be put
   /// again when `wake_at` is due, or when a follower has been given more, or is gone.
-  std::size_t put(Stream stream, std::string_view bytes, Moment now);
+  /// `at`: when it was written, if not now.
+  std::size_t put(Stream stream, std::string_view bytes, Moment now,
+                  std::optional<Instant> at = {});
   /// The stream's next bytes are nowhere: they had been skipped before they came here.
   void pass_over(Stream stream, std::uint64_t bytes);
 
@@ -120,13 +132,24 @@ class KeptOutput {
   void take(Stream stream, std::string_view bytes, Moment now);
   std::string_view write(Stream stream, std::string_view bytes);
   bool free_space();
+  void halve_heads();
+  /// How many bytes of it, or of both, that were; 0: its end, -1: none now.
+  ssize_t read_some(Stream stream, std::size_t most, Moment now);
+  void close(Stream stream);
+  void mark(Stream stream);
+  bool waits() const { return followed_ || patient_; }
   void grow(Stream stream, std::uint64_t bytes);
   void lose(Stream stream, std::uint64_t bytes);
   void note(std::string text);
 
   std::array<Kept, 2> kept_;
   int folder_ = -1;  ///< while there are no files
+  WriteOrder* order_ = nullptr;
   posix::Fd skipped_file_;
+  posix::Fd times_file_;
+  std::uint64_t marks_ = 0;  ///< in it
+  OutputMark last_mark_;
+  std::optional<Instant> put_at_;  ///< of what `put` is writing
   SkippedOutput skipped_;
   std::uint64_t cap_bytes_ = 0;
   bool followed_ = false;

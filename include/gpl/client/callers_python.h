@@ -14,8 +14,8 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
 Status settle_python(Session& session, SubmissionRequest& request);
 
 /// select_files, without the job's environment where that lies in the folder, and with what
-/// installing the project there has built.
-Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
-                                               const Voice& voice);
+/// installing the project there has built; with a repository in which git answers, and its
+/// variables.
+Result<artifact::Selection> select_for_job(SubmissionRequest& request, const Voice& voice);
 
 }  // namespace gpl::client

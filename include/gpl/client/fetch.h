@@ -19,9 +19,8 @@ namespace gpl::client {
 /// The files that a job made and its peer keeps. The session outlives it.
 class JobFiles {
  public:
-  /// Waits until they are known, after the job's end. `attached`: as of wire::AskResults.
   /// `tasks`: only what these made.
-  static Result<JobFiles> ask(Session& session, JobId job, bool attached = false,
+  static Result<JobFiles> ask(Session& session, const wire::AskResults& question,
                               std::optional<TaskRange> tasks = {});
 
   /// Files and links, by their paths in the job's folder.
@@ -33,6 +32,9 @@ class JobFiles {
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
                                     const std::string& target, bool shows_progress = false,
                                     const artifact::Sparing& sparing = {});
+  /// For a person, since the last call: why these may not be all, and what was brought while the
+  /// job wrote it.
+  std::vector<std::string> take_doubts() { return std::exchange(doubts_, {}); }
   /// Tells the peer that it need not keep what was brought.
   Status forget_brought();
 
@@ -44,6 +46,7 @@ class JobFiles {
   JobId job_;
   std::vector<wire::ResultFile> files_;
   std::vector<wire::ResultFile> brought_;
+  std::vector<std::string> doubts_;
 };
 
 }  // namespace gpl::client

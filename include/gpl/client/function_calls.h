@@ -48,6 +48,8 @@ class FunctionCalls {
   /// Whether all calls have been told of. After an error the rest are not.
   Result<bool> go_on();
   void cancel();
+  /// For who leaves before a cancel has had its effect; from outside of the loop.
+  void withdraw();
 
   /// As it was submitted.
   const Requirement& requirement() const { return first_.job.requirement; }

@@ -28,6 +28,14 @@ struct ChosenJob {
   std::optional<TaskRange> tasks;
 };
 
+/// It has no place yet.
+inline bool is_waiting(const wire::JobSummary& job) {
+  return job.state == "queued" || job.state == "held" || job.state == "blocked";
+}
+
+/// One selector for all of them, which ascend: "3-5,9,14.17".
+std::string selector_of(const std::vector<ChosenJob>& jobs);
+
 /// What was waited for, and how it has ended; nothing: not by then.
 struct EndedChoice {
   ChosenJob job;

@@ -32,6 +32,9 @@ inline bool may_repeat_itself(const JobDescription& job) {
 /// "12.3 MB left out here": where output that nobody followed was dropped.
 std::string skipped_words(std::uint64_t bytes);
 
+/// What a terminal shows in the end of a line, without its end, that a progress bar writes over.
+std::string last_state(std::string_view line);
+
 /// The output of a followed job, carried to this process's stdout and stderr byte for byte, each
 /// byte once whatever happens to the connection: it keeps how far each stream of each attempt has
 /// been handed on, which is where the next Follow begins.
@@ -79,7 +82,7 @@ class JobOutput {
 
   OutputQueue::Told queue_told(wire::OutputStream stream);
   OutputQueue& queue_of(wire::OutputStream stream) {
-    return stream == wire::OutputStream::out ? out_ : err_;
+    return stream == wire::OutputStream::out || is_one_target_ ? out_ : err_;
   }
   void leave_out_repetition(wire::Position& at, std::string& data);
   void add_lines(const wire::Position& at, const std::string& data);
@@ -93,6 +96,8 @@ class JobOutput {
   bool tags_tasks_;
   std::string task_folder_;
   bool of_gang_;
+  bool is_one_target_;  ///< both streams go to it: by one queue, or one would overtake the other
+  bool is_terminal_;
   std::string only_rank_;
   std::map<Key, std::string> unfinished_;  ///< lines
   std::set<std::string> in_files_;         ///< tags of which something was written there
@@ -106,22 +111,7 @@ class JobOutput {
   std::map<std::pair<TaskId, wire::OutputStream>, Shown> shown_;
   std::uint64_t untold_bytes_ = 0;
   std::uint64_t counted_before_ = 0;  ///< bytes that are handed on after all, but were told of
-  bool telling_ = false;
+  std::shared_ptr<bool> telling_ = std::make_shared<bool>(false);  ///< the loop may outlive this
 };
-
-/// What of a job's output is read.
-struct LogWish {
-  JobId job;
-  std::optional<TaskRange> tasks;
-  std::optional<wire::OutputStream> only;
-  bool follow = false;      ///< to the job's end; else what there is now
-  bool may_repeat = false;  ///< as of may_repeat_itself
-  OutputTargets targets;
-};
-
-/// Writes a job's output to this process's own, and says where some of it was left out. Returns 0;
-/// 125 when the rest is missing, which is said; 141 when the reader has gone. The job notices
-/// nothing of it. Requires that SIGPIPE is ignored.
-Result<int> read_log(Session& session, const LogWish& wish, const Voice& voice);
 
 }  // namespace gpl::client

@@ -47,4 +47,7 @@ enum class Shown : std::size_t { date = 10, minute = 16, second = 19 };
 /// In this machine's time zone.
 std::string local_time(Instant at, Shown shown = Shown::minute);
 
+/// For who leaves it: "job 12 goes on: gpl attach 12, gpl cancel 12".
+std::string goes_on_words(JobId job);
+
 }  // namespace gpl::client

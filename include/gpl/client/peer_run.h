@@ -18,7 +18,9 @@ struct Attachment {
   JobSpec spec;
   OutputTargets targets;
   std::string target_folder;  ///< for results: the caller's current folder
-  bool on_terminal = false;   ///< say what it waits for
+  bool on_terminal = false;   ///< say at once what it waits for
+  bool is_retried = false;    ///< a signal would end one try only
+  bool only_looks = false;    ///< it was submitted by another process: no signal here ends it
   bool is_array = false;
   bool shows_progress = false;  ///< of an array: how far it is, in place of what it writes
   /// A second attempt is there only where the first was lost: what it repeats is not shown again.
@@ -32,7 +34,8 @@ struct Attachment {
 /// SIGPIPE is ignored.
 ///
 /// SIGINT and SIGTERM go to the job; while it waits they cancel it. A second SIGINT cancels it, and
-/// leaves once it has ended, or after 15 s. SIGHUP leaves at once, and the job goes on.
+/// leaves once it has ended, or after 15 s. What the cluster does not answer is insisted on. SIGHUP
+/// and SIGQUIT leave, and the job goes on.
 Result<RunReport> run_on_peer(Session& session, Submission& submission,
                               const Attachment& attachment, const Voice& voice);
 

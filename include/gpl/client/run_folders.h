@@ -16,6 +16,9 @@
 
 namespace gpl::client {
 
+/// "L3": what people call it, since a cluster has a job 3 too.
+inline std::string local_name(JobId run) { return "L" + std::to_string(run.value); }
+
 /// A run of the past, of no cluster, whose files are kept in its folder.
 struct KeptRun {
   JobId job;
@@ -58,6 +61,8 @@ class RunFolders {
   /// had made is kept, and what made nothing is removed. One that cannot be finished (a full disk)
   /// hides no other, is tried again the next time, and `voice`, if given, says why.
   Result<std::vector<KeptRun>> kept(const Voice* voice = nullptr) const;
+  /// Those that still run, with what they have made by now; their outcome is "".
+  std::vector<KeptRun> running() const;
   /// Once an hour: finishes what killed runs have left, and where space is short (less than a tenth
   /// of the file system) removes kept files that have been there for a week of uptime, the oldest
   /// first. `short_of_space` is for tests.

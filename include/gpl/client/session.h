@@ -41,6 +41,8 @@ class Asked {
   ~Asked() { forget(); }
 
   void forget();
+  /// The peer, too, stops working on it.
+  void give_up();
   /// What Session::say names it by, also once it is forgotten; 0: nothing was asked.
   std::uint32_t number() const { return number_; }
 
@@ -91,8 +93,13 @@ class Session {
   }
   /// The same, whatever it is.
   Result<wire::Answer> ask_once(wire::Question question);
+  /// Of a refusal, or an answer of the wrong kind.
+  static Error unexpected(const wire::Answer& answer);
   /// Asks for something to be done, and waits for Done.
   Status do_it(wire::Question question);
+  /// For what ends a job, and must get there: waits a moment for the answer, and without one leaves
+  /// a process behind that asks on for a day, and says so.
+  void insist(const wire::Question& question);
   /// Turns the loop until no more than this is on its way to the system.
   Status flush(std::size_t at_most_bytes);
 
@@ -117,7 +124,6 @@ class Session {
   };
 
   Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice);
-  static Error unexpected(const wire::Answer& answer);
 
   void dial();
   template <class Socket>

@@ -14,11 +14,16 @@ namespace gpl::client {
 /// What it is shown on.
 struct Screen {
   Instant now;
-  std::optional<std::size_t> width;  ///< in columns; nothing: no terminal, nothing is cut
+  std::optional<std::size_t> width;        ///< in columns; nothing: no terminal, nothing is cut
+  std::optional<std::size_t> height = {};  ///< lines that may be taken
 };
 
 /// The cluster on one screen: a line for it, a table of its peers, one of its jobs.
-std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen);
+/// `between`: lines in front of the jobs.
+std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen,
+                         const std::string& between = "");
+/// Those that are held, and by whom; "" when there is none.
+std::string held_devices_text(const std::vector<wire::PeerSummary>& peers, const Screen& screen);
 
 /// "cluster 7f3a · leader lab1 · this machine alone: not protected against its loss".
 std::string cluster_line(const wire::ClusterStatus& status);

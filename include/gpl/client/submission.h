@@ -26,14 +26,16 @@ Result<RequestId> draw_request_id();
 
 /// A job that is to be submitted to a peer.
 struct SubmissionRequest {
-  JobDescription job;                 ///< but its tree
+  JobDescription job;                 ///< but its tree; job 0 in `after` is the last one
   std::vector<wire::Secret> secrets;  ///< of job.spec.secrets
   std::vector<DataWish> data;
   std::string lines;                              ///< attempt::encode_lines, for job.has_lines
   std::string source;                             ///< the caller's current folder, absolute
   std::shared_ptr<artifact::GitListing> listing;  ///< of `begin_listing`, or none
   std::string cache_folder;                       ///< of the stat cache
-  std::optional<probe::LocalPython> python;       ///< of job.requirement.python
+  std::string
+      git_folder;  ///< where artifact::GitCopy keeps what it has made; "": the job gets none
+  std::optional<probe::LocalPython> python;  ///< of job.requirement.python
   bool python_is_settled = false;  ///< job.requirement has all of it, from a job just before
   std::string arguments;           ///< a folder with those of a function; "": none
 };
@@ -125,7 +127,29 @@ class NotTaken {
   Asked asked_;
 };
 
-/// Submits, and returns once the job is durable.
+/// Says what a job waits for in the queue, until it is destroyed.
+class QueueWatch {
+ public:
+  /// `eagerly`: after a second, and again when it is something else; else once, after ten. Session
+  /// and voice outlive it.
+  QueueWatch(Session& session, JobId job, bool eagerly, const Voice& voice);
+
+ private:
+  void look();
+  void explain(std::string why);
+  void say(const std::string& words);
+
+  Session& session_;
+  JobId job_;
+  bool eagerly_;
+  const Voice& voice_;
+  std::string said_;
+  posix::Timer due_;
+  Asked asked_;
+};
+
+/// Submits, and returns once the job is durable. SIGINT or SIGTERM before that takes it back, and
+/// ends the process.
 Result<JobId> submit_detached(Session& session, Submission& submission, const Voice& voice);
 
 }  // namespace gpl::client

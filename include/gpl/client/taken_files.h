@@ -21,9 +21,6 @@ struct DataWish {
   friend bool operator==(const DataWish&, const DataWish&) = default;
 };
 
-/// Whether this relative path leads nowhere but into the folder that it begins in.
-bool lies_in_a_folder(std::string_view path);
-
 /// Reads PATH[=NAME] or JOB:PATH[=NAME]; without NAME it is the path's last part. Code::invalid for
 /// a name that does not lie in a folder.
 Result<DataWish> parse_data(std::string_view text);

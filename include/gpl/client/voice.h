@@ -19,6 +19,7 @@ class Voice {
 
   /// Whether a person looks on who wants to see how far things are.
   bool shows_progress() const;
+  bool is_quiet() const { return quiet_; }
 
  private:
   bool quiet_;

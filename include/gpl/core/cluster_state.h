@@ -70,8 +70,13 @@ struct JobRecord {
   std::uint32_t batch = 1;
   std::vector<RefusedBy> refused_by;  ///< by peer
   Boxed<GangTry> gang;
+  std::vector<command::Checkpoint> checkpoints;  ///< the latest of each task that has one
 
   bool has_ended() const { return ended_at.has_value(); }
+  /// What its next try begins with, or null. A node without one of its own has that of node 0.
+  const command::Checkpoint* checkpoint_of(TaskId task) const;
+  /// The files that it begins with.
+  const ContentId& tree_of(TaskId task) const;
   /// Compares what the descriptions say.
   friend bool operator==(const JobRecord& a, const JobRecord& b);
 };
@@ -97,7 +102,8 @@ struct EndedTasks {
 struct RetriedTasks {
   JobId job;
   TaskRange tasks;
-  std::uint32_t count = 0;
+  std::uint32_t count = 0;  ///< after failures
+  std::uint32_t lost = 0;   ///< after losses
   friend bool operator==(const RetriedTasks&, const RetriedTasks&) = default;
 };
 
@@ -145,6 +151,7 @@ struct StateCounters {
   std::uint64_t epoch = 0;
   std::uint32_t feature_level = 1;
   std::uint64_t digest = 0;
+  std::vector<RequestId> withdrawn = {};  ///< before their submits came: the latest
   friend bool operator==(const StateCounters&, const StateCounters&) = default;
 };
 struct JobsPart {
@@ -264,7 +271,8 @@ class ClusterState {
   std::vector<AttemptId> placed_of(JobId id) const;
   std::vector<EndedTasks> ended(JobId id) const;
   std::optional<Outcome> outcome_of(JobId id, TaskId task) const;
-  std::uint32_t retries_of(JobId id, TaskId task) const;
+  /// The number of its present try, or of its next one, from 1.
+  std::uint32_t try_of(JobId id, TaskId task) const;
 
   // What is placed, by number.
   const PlacedTasks* find_placed(AttemptId id) const;
@@ -286,7 +294,6 @@ class ClusterState {
   std::int64_t free_cpus(PeerId peer) const;
 
   std::uint64_t epoch() const;
-  std::uint32_t feature_level() const;
   /// Ids that the next new job gets, and the next placing.
   JobId next_job() const;
   AttemptId next_attempt() const;

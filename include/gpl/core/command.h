@@ -177,6 +177,35 @@ struct SetEpoch {
   friend bool operator==(const SetEpoch&, const SetEpoch&) = default;
 };
 
+struct Modify {
+  JobId job;
+  JobChange change;
+  Instant at;
+
+  friend bool operator==(const Modify&, const Modify&) = default;
+};
+
+/// Cancels the job of this request, or refuses its submit when that comes: its submitter has not
+/// learnt its number.
+struct Withdraw {
+  RequestId request;
+  Instant at;
+
+  friend bool operator==(const Withdraw&, const Withdraw&) = default;
+};
+
+/// The next try of a task begins with these files. Refused unless the attempt is under way, and the
+/// task's files until now are `was`: what is said late changes nothing.
+struct Checkpoint {
+  Fence attempt;
+  ContentId tree;  ///< the job's, with the checkpoint's folder as it is now
+  ContentId was;
+  std::vector<PeerId> holders;
+  Instant at;
+
+  friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -186,7 +215,8 @@ struct Commands
     : Alternatives<command::Submit, command::Place, command::PlaceGang, command::Start,
                    command::Report, command::Cancel, command::Hold, command::Release,
                    command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
-                   command::Prune, command::SetFeatureLevel, command::SetEpoch> {};
+                   command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
+                   command::Withdraw, command::Checkpoint> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

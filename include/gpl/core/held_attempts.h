@@ -17,6 +17,7 @@ struct AttemptOrder {
   JobId job;
   Allocation allocation;
   JobDescription description;
+  std::uint32_t try_number = 1;  ///< at its task
   friend bool operator==(const AttemptOrder&, const AttemptOrder&) = default;
 };
 

@@ -27,6 +27,13 @@ enum class StagingMode {
   none,  ///< in the same path on the worker (--no-stage): a shared file system
 };
 
+struct TerminalSize {
+  std::uint32_t rows = 24;
+  std::uint32_t columns = 80;
+
+  friend bool operator==(const TerminalSize&, const TerminalSize&) = default;
+};
+
 /// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
 /// bytes as the submitter gave them.
 struct JobSpec {
@@ -43,6 +50,9 @@ struct JobSpec {
   /// It calls a Python function, and `command` only says which: the calls (gpl-protocol(7),
   /// FUNCTIONS), or "" where they are in its data set of arguments.
   std::optional<std::string> calls = {};
+  /// It has a terminal, at first of this size; its input is as attempt/terminal.h says.
+  std::optional<TerminalSize> terminal = {};
+  std::vector<std::string> data = {};  ///< each --data, for who takes the files anew
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 
@@ -112,7 +122,31 @@ struct Submitter {
   friend auto operator<=>(const Submitter&, const Submitter&) = default;
 };
 
-/// A job as the cluster knows it, from its submit on. Never changed afterwards.
+/// A folder of a job that outlives its attempts.
+struct CheckpointWish {
+  static constexpr std::uint64_t most_tasks = 1000;  ///< the state has a row for each
+  std::string folder;                                ///< relative to the job's
+  Duration every = seconds(300);
+
+  bool covers(std::string_view path) const {
+    return path.starts_with(folder) && (path.size() == folder.size() || path[folder.size()] == '/');
+  }
+  friend bool operator==(const CheckpointWish&, const CheckpointWish&) = default;
+};
+
+/// What a person may change of a job that has not ended; nothing: it stays.
+struct JobChange {
+  std::optional<std::int32_t> priority;
+  std::optional<Duration> time_limit;  ///< 0: none
+  std::optional<std::string> name;
+
+  friend bool operator==(const JobChange&, const JobChange&) = default;
+};
+
+/// Whether this relative path leads nowhere but into the folder that it begins in.
+bool lies_in_a_folder(std::string_view path);
+
+/// A job as the cluster knows it, from its submit on. Only a JobChange makes another of it.
 struct JobDescription {
   JobSpec spec;
   Requirement requirement;
@@ -128,6 +162,7 @@ struct JobDescription {
   std::vector<Dependency> after;
   bool held = false;           ///< not placed before it is released
   bool allow_pending = false;  ///< not refused although no known peer could run it
+  Boxed<CheckpointWish> checkpoint = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

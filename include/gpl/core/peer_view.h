@@ -87,6 +87,7 @@ struct PeerOffer {
   std::string
       closed;  ///< why it takes no new work: "draining", "lends from 20:00 to 08:00"; "": it does
   std::vector<ContentId> data = {};  ///< the data sets that it has, those used last
+  Boxed<LoadHold> others = {};       ///< what of `host` the workers of other users have taken
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 

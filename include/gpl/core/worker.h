@@ -69,6 +69,8 @@ struct WorkerOutput {
   std::vector<Fence> end;
   std::vector<Fence> forget;  ///< outcomes that the cluster has
   std::vector<AttemptOrder> start;
+  std::vector<std::pair<Fence, std::optional<Duration>>> limit;  ///< of time, where it may be new
+  std::vector<Fence> save;  ///< they have ended, which is told once their checkpoints are `saved`
   std::optional<Moment> current;  ///< HeldAttempts::current
   std::optional<Renew> ask;
   std::vector<Command> report;  ///< as one entry of the log; `reported` is to tell what came of it
@@ -95,6 +97,8 @@ class Worker {
   void has(Moment now, const Fence& fence, std::optional<Instant> started_at);
   /// It is on its disk, or never came there.
   void ended(EndedAttempt ended);
+  /// Or never will be.
+  void saved(const Fence& fence);
 
   /// What this machine lends.
   void offers(PeerOffer offer) { offer_ = std::move(offer); }
@@ -121,6 +125,8 @@ class Worker {
     Moment seen_at;  ///< that it had started
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
+    std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
+    enum class Save { not_asked, asked, over } save = Save::not_asked;
   };
 
   void ask(Moment now);
@@ -137,6 +143,7 @@ class Worker {
   /// True when nothing of it is left to be done.
   bool settle_unplaced(const WorkerView& view, const Fence& fence, Known& known);
   void end(Moment now, const Fence& fence, Known& known);
+  bool awaits_saving(const Fence& fence, Known& known);
   void report_self(const WorkerView& view);
   void report_ends(const WorkerView& view, const PlacedTasks& placed, std::vector<TasksEnd> ends,
                    std::optional<Instant> began_at);

@@ -91,6 +91,8 @@ class Connection {
   void close();
   /// Once the peer has been given all that is queued; what it sends meanwhile is dropped.
   void close_after_writing();
+  /// Whether the kernel has bytes that the other end has not acknowledged: closing then drops them.
+  bool give_up_unsent() const;
 
   /// For peer_credentials() and addresses. -1 once it is closed.
   int descriptor() const;

@@ -54,6 +54,8 @@ class Peer {
   std::string address() const;
   /// What it lends, once that is known.
   const std::optional<PeerOffer>& offer() const;
+  /// Other users whose workers lend this machine too.
+  std::vector<std::string> neighbours() const;
   /// Told once, when what is lent here is known to the cluster.
   std::function<void()> ready;
   /// It has left its cluster: the loop stops, and `clean_up` is to be called once this is gone.
@@ -64,6 +66,8 @@ class Peer {
   const std::optional<Error>& failure() const;
   /// The process is to end: gives up leadership and vote first, then stops the loop. Jobs go on.
   void stop();
+  /// Waits until no peer of that folder lives, in any process; whether that came.
+  static bool await_end(const std::string& state_folder, Duration at_most);
   /// Removes what makes the state folder a peer's. Requires that no Peer of it lives.
   static Status clean_up(const std::string& state_folder);
 

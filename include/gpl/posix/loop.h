@@ -104,7 +104,7 @@ class Loop {
   [[nodiscard]] Timer after(Duration delay, Task task);
   [[nodiscard]] Timer at(Moment when, Task task);
   /// Calls `task`, once a turn, while the descriptor is ready. It is made non-blocking. Code::io
-  /// for one that is watched for the same already, or at the system's limit. A file on disk is
+  /// for one that is watched already, or at the system's limit. A file on disk is
   /// always ready.
   [[nodiscard]] Result<Watch> watch(int descriptor, Ready ready, Task task);
   /// The same for one that other processes use too (standard input, a terminal): it stays as it is.

@@ -30,6 +30,9 @@ struct Command {
   pid_t view = 0;  ///< a process whose mounts it has, and its user namespace; 0: the caller's
 };
 
+/// With this process's variables and folder.
+Command command_here(std::vector<std::string> words);
+
 /// The path by which the caller reaches what is at `path` for a process with that view.
 std::string seen_in(pid_t view, const std::string& path);
 
@@ -42,6 +45,7 @@ struct Stdio {
   int in = -1;
   int out = -1;
   int err = -1;
+  bool controls = false;  ///< `in` is a terminal, and becomes that of its session
 };
 
 /// Why a command did not start: an errno value, and whether it is 126 or 127 to a shell.

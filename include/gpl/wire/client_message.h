@@ -75,6 +75,7 @@ struct Follow {
   bool live = true;  ///< else: what there is now, then Done
   /// Nothing that the job writes may be dropped, and status tells when this client is gone.
   bool attached = false;
+  std::optional<std::uint64_t> last_bytes = {};  ///< of what each stream has by now: no more
 };
 /// The client has handed on so many bytes of what was sent to it for this question: more may be
 /// sent. At most `follow_window_bytes` are on their way.
@@ -161,6 +162,7 @@ struct AskResults {
   JobId job;
   std::optional<TaskId> task;
   bool attached = false;  ///< who asks stays with the job, and waits longer for a peer that is away
+  bool so_far = false;    ///< at once, with what attempts that run have made by now
 };
 /// At most so many bytes of one of them. Answered with FilePiece.
 struct FetchFile {
@@ -276,13 +278,31 @@ struct FindEnvironment {
   std::string packages;
 };
 
+/// Answered with Done, or Refused.
+struct ModifyJob {
+  JobId job;
+  JobChange change;
+};
+
+/// A submit is not wanted any more. Answered with Done once it has made no job, or a cancelled one.
+struct WithdrawJob {
+  RequestId request;
+};
+
+/// What an ended job has made goes, on all peers that can be reached. Answered with Done.
+struct ForgetJob {
+  JobId job;
+  bool everything = false;  ///< its output too, and the files that it was given
+};
+
 struct Questions
     : Alternatives<Hello, AskChunks, PutChunks, PutManifest, CommitTree, SubmitJob, Follow, Taken,
                    WaitFor, ListJobs, AskCluster, AskExplanation, CancelJob, HoldJob, ReleaseJob,
                    RerunJob, SignalTask, SendInput, ExecInTask, SignalExec, AskResults, FetchFile,
                    ForgetFiles, DrainPeer, ResumePeer, LeaveCluster, AskHealth, FollowAttempt,
                    FetchManifest, FetchChunks, AskJobNotes, ForgetPeer, KeepCopy, AskSecrets,
-                   RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment> {};
+                   RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment,
+                   ModifyJob, WithdrawJob, ForgetJob> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -311,6 +331,7 @@ struct Output {
   Position at;  ///< of the first byte of `data`
   std::string data;
   std::uint64_t skipped_bytes = 0;  ///< before it: neither head nor tail of what nobody followed
+  Instant written_at = {};          ///< by its worker's clock; 0: not known
 };
 struct TaskEnded {
   JobId job;
@@ -351,7 +372,10 @@ struct JobSummary {
   std::uint64_t left_out_bytes = 0;           ///< of its output, which were not kept
   bool client_gone = false;                   ///< it was attached and is no more
   std::optional<JobDescription> description;  ///< with `details`
-  std::vector<TaskRange> failed_tasks;        ///< of an array: the first few
+  std::vector<TaskRange> failed_tasks;        ///< of an array: the first few, with `details` 10,000
+  std::uint64_t cancelled = 0;                ///< tasks: they are not among those that failed
+  std::string checkpoint;                     ///< "saved 3m ago, on lab1 and lab2"
+  bool is_own = false;                        ///< the asker's; told in a JobList
 };
 struct JobList {
   std::vector<JobSummary> jobs;
@@ -375,10 +399,13 @@ struct ClusterStatus {
   std::uint32_t voters = 0;
   std::uint32_t can_lose = 0;  ///< so many machines without losing anything
   std::vector<PeerSummary> peers;
-  std::vector<JobSummary> active;  ///< running first, then the queue; not all of a long one
-  std::uint64_t more_active = 0;   ///< that are not listed
-  std::vector<JobSummary> ended;   ///< the most recent ones
-  bool unprotected = false;        ///< two peers, and the second does not keep up with the log
+  std::vector<JobSummary> active;      ///< running first, then the queue; not all of a long one
+  std::uint64_t more_active = 0;       ///< that are not listed
+  std::vector<JobSummary> ended;       ///< the most recent ones
+  bool unprotected = false;            ///< two peers, and the second does not keep up with the log
+  std::uint64_t submitted_lately = 0;  ///< jobs, in the last minute
+  std::uint64_t ended_lately = 0;
+  std::uint64_t more_ended = 0;  ///< that are not listed
 };
 struct Explained {
   Explanation explanation;
@@ -400,10 +427,13 @@ struct ResultFile {
 struct Results {
   std::vector<ResultFile> files;
   std::optional<Instant> kept_until;
+  std::string lacking = {};  ///< for a person: why these may not be all
 };
 struct FilePiece {
-  std::string data;   ///< a link: its target
-  bool last = false;  ///< the file ends with it
+  std::string data;             ///< a link: its target
+  bool last = false;            ///< the file ends with it
+  std::int64_t changed_ns = 0;  ///< the file, as seen after reading: a job may still write it
+  std::uint64_t inode = 0;
 };
 
 using HealthRow = Finding;
@@ -435,6 +465,7 @@ struct JobNotes {
   std::optional<Instant> started_at;  ///< of the last attempt that is known there
   bool has_output = false;            ///< or may have: its keeper has not told yet
   bool ran = false;                   ///< there, whatever it made; or may have
+  std::string unsaved = {};           ///< why its last checkpoint there was not saved
 };
 
 /// There is no answer now, and nothing final was said: the same is to be asked again in a moment.

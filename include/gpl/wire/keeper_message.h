@@ -25,7 +25,7 @@ struct KeeperHello {
   std::string instance;  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
   friend bool operator==(const KeeperHello&, const KeeperHello&) = default;
 };
-inline constexpr std::uint32_t keeper_protocol = 4;
+inline constexpr std::uint32_t keeper_protocol = 5;
 
 enum class OutputStream : std::uint8_t { out = 0, err = 1 };
 
@@ -140,6 +140,14 @@ struct Discard {
   Fence attempt;
   friend bool operator==(const Discard&, const Discard&) = default;
 };
+/// Its time limit is another one now, counted from its beginning.
+struct Limit {
+  Fence attempt;
+  std::optional<Duration> time;
+
+  friend bool operator==(const Limit&, const Limit&) = default;
+};
+
 /// End, once no attempt is live.
 struct Retire {
   friend bool operator==(const Retire&, const Retire&) = default;
@@ -217,7 +225,7 @@ struct PeerToKeeperMessages
                    to_keeper::Current, to_keeper::OfferChanged, to_keeper::Watch, to_keeper::Follow,
                    to_keeper::Signal, to_keeper::Input, to_keeper::Exec, to_keeper::ExecSignal,
                    to_keeper::ExecTaken, to_keeper::Discard, to_keeper::Retire, to_keeper::Staged,
-                   to_keeper::TakeCopy> {};
+                   to_keeper::TakeCopy, to_keeper::Limit> {};
 using PeerToKeeper = OneOf<PeerToKeeperMessages>;
 struct KeeperToPeerMessages
     : Alternatives<KeeperHello, from_keeper::Grew, from_keeper::InputTaken, from_keeper::Ended,

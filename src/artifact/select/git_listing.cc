@@ -51,14 +51,14 @@ std::string said_by_git(const std::string& text) {
   return said.empty() ? "it failed" : said;
 }
 
-/// Nothing that a repository says can make git run programs, take locks or use the network.
+}  // namespace
+
 posix::Command git_command(const std::string& folder, const std::vector<std::string>& words) {
   std::vector<std::string> all = git_words;
   all.insert(all.end(), words.begin(), words.end());
   return {std::move(all), git_environment(), folder};
 }
 
-/// Waits. Errors as of GitListing::wait.
 Result<std::string> answer_of(posix::ToolRun& git) {
   if (git.failure() == ENOENT) return Error{Code::unsupported, "git is not installed"};
   if (git.failure() != 0) return posix::io_error("git cannot be started", git.failure());
@@ -68,8 +68,6 @@ Result<std::string> answer_of(posix::ToolRun& git) {
   const bool none = why.find("not a git repository (or any") != std::string::npos;
   return Error{none ? Code::not_found : Code::io, "git says: " + said_by_git(why)};
 }
-
-}  // namespace
 
 bool is_work_tree(int folder, const std::string& path) {
   struct stat status {};

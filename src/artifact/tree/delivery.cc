@@ -75,13 +75,20 @@ class Delivery {
   Delivery(posix::Fd from, posix::Fd to, Handover handover)
       : from_(std::move(from)), to_(std::move(to)), handover_(handover), copy_(nullptr) {}
 
-  bool would_undo_change(const Entry& entry, Instant since) const {
+  bool would_undo_change(const Entry& entry, const Sparing& sparing) const {
     struct stat status;
     if (::fstatat(to_.get(), entry.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
         S_ISDIR(status.st_mode))
       return false;
-    return posix::to_ns(status.st_ctim) / 1'000'000 > since.since_epoch_ms &&
+    const std::int64_t mtime_ns = posix::to_ns(status.st_mtim);
+    return posix::to_ns(status.st_ctim) / 1'000'000 > sparing.since.since_epoch_ms &&
+           mtime_ns != sparing.provisional(mtime_ns) &&
            !has_same_content(from_.get(), to_.get(), entry.path);
+  }
+
+  void set_time(const std::string& path, std::int64_t mtime_ns) const {
+    const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(mtime_ns)};
+    ::utimensat(to_.get(), path.c_str(), times, AT_SYMLINK_NOFOLLOW);
   }
 
   Status put(const Entry& entry, const std::string& suffix) {
@@ -158,6 +165,14 @@ class Delivery {
 
 }  // namespace
 
+std::int64_t Sparing::provisional(std::int64_t mtime_ns) const {
+  constexpr std::int64_t second_ns = 1'000'000'000;
+  constexpr std::int64_t step_ns = 100;  // NTFS has no finer times
+  const std::int64_t second = mtime_ns / second_ns;
+  const auto drawn = static_cast<std::int64_t>(quick_sum(std::to_string(second) + suffix) >> 1U);
+  return second * second_ns + drawn % (second_ns / step_ns) * step_ns;
+}
+
 Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
                           const std::string& to, Handover handover, const Sparing& sparing) {
   Result<posix::Fd> source = posix::open_folder(from);
@@ -167,10 +182,12 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
   Delivery delivery(std::move(source).value(), std::move(target).value(), handover);
   Delivered delivered;
   for (const Entry& entry : entries) {
-    const bool spares = !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing.since);
+    const bool spares = !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing);
     Status put = delivery.put(entry, spares ? sparing.suffix : "");
     if (put.ok()) {
       delivered.done.push_back(entry);
+      if (!spares && sparing.is_provisional)
+        delivery.set_time(entry.path, sparing.provisional(entry.mtime_ns));
       if (!spares) continue;
       delivered.done.back().path += sparing.suffix;
       delivered.spared.emplace_back(entry.path, entry.path + sparing.suffix);

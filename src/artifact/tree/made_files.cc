@@ -2,12 +2,14 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <utility>
 
 #include "gpl/artifact/folder.h"
+#include "gpl/artifact/git_copy.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 
@@ -16,6 +18,7 @@ namespace {
 
 // Deeper than any path that can be named (PATH_MAX is 4096 bytes).
 constexpr int deepest_folder = 2048;
+constexpr std::uint64_t most_compared_bytes = std::uint64_t{256} << 10U;
 
 Result<Folder> read_opening_up(int at, const std::string& name) {
   Result<Folder> folder = Folder::read(at, name);
@@ -30,12 +33,26 @@ class Search {
 
   Status look_into(int at, const std::string& name, const std::string& prefix, int depth) {
     const Result<Folder> folder = read_opening_up(at, name);
-    if (!folder.ok()) return folder.error();
+    // A command that still runs may remove what was just listed.
+    if (!folder.ok())
+      return depth > 0 && folder.error().code == Code::not_found ? success() : folder.error();
     for (const posix::FolderName& child : folder.value().names) {
       if (Status looked = look_at(folder.value().fd.get(), child.name, prefix, depth); !looked.ok())
         return looked;
     }
     return success();
+  }
+
+  void pass_over_git(const std::string& root) {
+    const auto is_of_copy = [&](const Entry& entry) {
+      const std::size_t at = entry.path.find(".git/");
+      if (at == std::string::npos) return false;
+      const std::string sign = entry.path.substr(0, at) + GitCopy::sign;
+      return mark_.staged != nullptr
+                 ? std::ranges::binary_search(*mark_.staged, sign, {}, &Entry::path)
+                 : ::access((root + "/" + sign).c_str(), F_OK) == 0;
+    };
+    if (std::erase_if(found_, is_of_copy) > 0) has_more_ = true;
   }
 
   MadeFiles take() {
@@ -51,6 +68,7 @@ class Search {
     const std::string path = prefix + name;
     struct stat status;
     if (::fstatat(folder, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) {
+      if (errno == ENOENT) return success();
       if (errno != EACCES || ::fchmod(folder, 0700) != 0 ||
           ::fstatat(folder, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) {
         return posix::io_error("cannot look at the made file " + path);
@@ -101,8 +119,11 @@ class Search {
         [](const Entry& staged, const std::string& path) { return staged.path < path; });
     if (at == mark_.staged->end() || at->path != entry.path || at->type != entry.type) return false;
     if (entry.type == EntryType::symlink) return at->link_target == entry.link_target;
-    return at->size_bytes == entry.size_bytes && at->mtime_ns == entry.mtime_ns &&
-           at->mode == entry.mode;
+    if (at->size_bytes != entry.size_bytes || at->mtime_ns != entry.mtime_ns ||
+        at->mode != entry.mode)
+      return false;
+    return !mark_.was_rewritten || entry.size_bytes > most_compared_bytes ||
+           !mark_.was_rewritten(*at);
   }
 
   const StartMark& mark_;
@@ -119,6 +140,7 @@ Result<MadeFiles> made_files(const std::string& root, const StartMark& mark) {
   if (Status looked = search.look_into(AT_FDCWD, root, "", 0); !looked.ok()) {
     return std::move(looked).error();
   }
+  search.pass_over_git(root);
   return search.take();
 }
 

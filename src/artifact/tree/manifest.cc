@@ -243,4 +243,11 @@ Result<Manifest> decode_manifest(std::string_view bytes) {
   return manifest;
 }
 
+const TreeEntry* Manifest::find(std::string_view path) const {
+  const auto at = std::lower_bound(
+      entries.begin(), entries.end(), path,
+      [](const TreeEntry& entry, std::string_view other) { return entry.path < other; });
+  return at != entries.end() && at->path == path ? &*at : nullptr;
+}
+
 }  // namespace gpl::artifact

@@ -141,6 +141,8 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
              [this](const Fence& fence) { input_told_.erase(fence); }}) {
   family_.raise_open_files();
   family_.keep_guards();
+  site_.write_signals = &write_signals_;
+  site_.wants_last_room = [this] { spare_room_.give_last(); };
   site_.wants_devices = [this] { interpreters_.free_devices(); };
 }
 
@@ -435,6 +437,9 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  [&](const to::Signal& said) {
                    if (KeptAttempt* run = find(said.attempt)) run->signal(said.number);
                  },
+                 [&](const to::Limit& said) {
+                   if (KeptAttempt* run = find(said.attempt)) run->limit_to(said.time);
+                 },
                  [&](const to::ExecTaken& said) {
                    if (AttemptExec* exec = find_exec(said.exec)) exec->taken(said.bytes);
                  },
@@ -521,7 +526,7 @@ void Keeper::put_input(const wire::to_keeper::Input& input) {
   if (run == nullptr) return;
   // Answered also when all of it was taken before: what told so may have gone with another peer.
   input_told_.erase(input.attempt);
-  if (input.offset > run->input().next())
+  if (input.offset > run->input().next() || (input.data.empty() && !input.end))
     tell(wire::from_keeper::InputTaken{input.attempt, run->input().next()});
   if (run->put_input(input)) return;
   tell(wire::from_keeper::KeeperNote{"a peer sent more input than may be on its way"});

@@ -134,12 +134,6 @@ std::optional<Frame> read_frame(std::string_view bytes, std::uint64_t seed) {
   return Frame{payload, checksum, head_bytes + payload.size()};
 }
 
-Result<KeeperJournal::Content> KeeperJournal::read(int attempts) {
-  Result<std::string> bytes = posix::read_file_at(attempts, journal_file, most_journal_bytes);
-  if (!bytes.ok()) return std::move(bytes).error();
-  return replay_all(bytes.value()).content;
-}
-
 Result<KeeperJournal> KeeperJournal::open(int attempts) {
   KeeperJournal journal(attempts);
   const Result<std::string> bytes = posix::read_file_at(attempts, journal_file, most_journal_bytes);

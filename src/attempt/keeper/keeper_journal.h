@@ -69,8 +69,6 @@ class KeeperJournal {
   /// In the open folder `attempts`, which outlives this. What cannot be read is as if it was not
   /// there. Code::io when there is no file, and none can be made.
   static Result<KeeperJournal> open(int attempts);
-  /// What is in the file by now.
-  static Result<Content> read(int attempts);
   /// What it began with.
   Content take_content();
 

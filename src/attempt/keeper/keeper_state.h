@@ -96,6 +96,7 @@ class Keeper {
   std::optional<Moment> wakes_at_;
   GuardFamily family_;
   BackgroundRemoval removal_;
+  WriteSignals write_signals_{loop_};
   AttemptSite site_;
   Interpreters interpreters_{site_, beginning_.folders};
   PrivateCopies::Attempts attempts_;

@@ -27,7 +27,9 @@ KeptAttempt::KeptAttempt(AttemptSite& site, AttemptOrder order, AttemptFolder fo
 
 void KeptAttempt::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes) {
   output_.follow(on, out_bytes, err_bytes);
-  if (on || !order().description.spec.pass_stdin) return input_ends_at_.reset();
+  const JobSpec& spec = order().description.spec;
+  // A terminal waits for whoever attaches to it next.
+  if (on || !spec.pass_stdin || spec.terminal) return input_ends_at_.reset();
   if (!input_ends_at_) input_ends_at_ = site().loop.now() + site().options.input_patience;
 }
 
@@ -99,8 +101,15 @@ Result<posix::Fd> KeptAttempt::open_input() {
   return std::move(pipe.value().read);
 }
 
+/// A function and a terminal have one stream for people; a gang's ranks have pipes of their own.
+void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err) {
+  const JobDescription& job = order().description;
+  if (site().write_signals != nullptr && !job.spec.calls && !job.spec.terminal && !is_gang(job))
+    write_order_.emplace(*site().write_signals, out, err);
+}
+
 void KeptAttempt::take_output(posix::Fd out, posix::Fd err) {
-  output_.attach(std::move(out), std::move(err));
+  output_.attach(std::move(out), std::move(err), write_order_ ? &*write_order_ : nullptr);
 }
 
 void KeptAttempt::carry(Moment now) {
@@ -177,6 +186,8 @@ void KeptAttempt::carry_execs() {
 }
 
 bool KeptAttempt::take_rest(Moment now) {
+  if (output_.finish(now, false)) return execs_.empty();
+  if (site().wants_last_room) site().wants_last_room();
   const bool give_up = ending() || *give_up_at_ <= now;
   return output_.finish(now, give_up) && execs_.empty();
 }

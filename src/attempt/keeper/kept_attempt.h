@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "attempt/attempt_exec.h"
+#include "attempt/write_order.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/attempt/kept_output.h"
 #include "gpl/core/time.h"
@@ -46,6 +47,7 @@ class KeptAttempt : public AttemptRun {
 
  private:
   Result<posix::Fd> open_input() override;
+  void prepare_output(const posix::Pipe& out, const posix::Pipe& err) override;
   void take_output(posix::Fd out, posix::Fd err) override;
   void carry(Moment now) override;
   bool take_rest(Moment now) override;
@@ -56,6 +58,7 @@ class KeptAttempt : public AttemptRun {
   void read(std::size_t stream);
   void write_input();
 
+  std::optional<WriteOrder> write_order_;
   KeptOutput output_;
   AttemptInput input_;
   /// Of stdout, stderr and stdin, as far as they were wanted once and are open.

@@ -16,10 +16,15 @@ void SpareRoom::look(Moment now) {
   const std::uint64_t free_bytes = disk.f_bavail * disk.f_frsize;
   const std::uint64_t spare_bytes = std::min(disk.f_blocks * disk.f_frsize / 32, 32 * mib);
   if (free_bytes < next_to_nothing_bytes) return file_.reset();
-  if (is_held() || spare_bytes < 4 * mib || free_bytes < 4 * spare_bytes) return;
-  file_.reset(::openat(folder_, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
-  if (file_.valid() && ::fallocate(file_.get(), 0, 0, static_cast<off_t>(spare_bytes)) == 0) return;
-  file_.reset();
+  if (!last_.valid() && free_bytes > 4 * mib) hold(last_, mib / 2, now);
+  if (!is_held() && spare_bytes >= 4 * mib && free_bytes >= 4 * spare_bytes)
+    hold(file_, spare_bytes, now);
+}
+
+void SpareRoom::hold(posix::Fd& file, std::uint64_t bytes, Moment now) {
+  file.reset(::openat(folder_, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  if (file.valid() && ::fallocate(file.get(), 0, 0, static_cast<off_t>(bytes)) == 0) return;
+  file.reset();
   look_at_ = now + seconds(600);  // this file system has no such files
 }
 

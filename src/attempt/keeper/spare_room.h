@@ -16,11 +16,17 @@ class SpareRoom {
   explicit SpareRoom(int folder) : folder_(folder) {}
   /// Takes it when there is plenty, and gives it back when there is nothing. Cheap.
   void look(Moment now);
+  /// A little more, which no job that runs can use up: for the end of the output of one that is
+  /// over.
+  void give_last() { last_.reset(); }
   bool is_held() const { return file_.valid(); }
 
  private:
+  void hold(posix::Fd& file, std::uint64_t bytes, Moment now);
+
   int folder_;
   posix::Fd file_;
+  posix::Fd last_;
   Moment look_at_;
 };
 

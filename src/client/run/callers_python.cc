@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/run/python_files.h"
+#include "gpl/artifact/git_copy.h"
 
 namespace gpl::client {
 namespace {
@@ -70,6 +71,24 @@ bool has_frameworks(const PythonEnvironment& environment, const Requirement& req
       [&](const FrameworkWish& wish) { return environment.frameworks.contains(wish.name); });
 }
 
+Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
+                                               const Voice& voice) {
+  std::vector<std::string> never;
+  if (request.python)
+    if (const auto below = path_inside(request.source, request.python->environment.root);
+        below && !below->empty())
+      never.push_back(below->substr(1));
+  Result<artifact::Selection> selection =
+      select_files(request.job.spec, request.source, request.listing, voice, never);
+  if (!selection.ok() || !request.python) return selection;
+  JobSpec spec = request.job.spec;
+  for (const std::string& path : built_in_place(selection.value()))
+    for (const std::string& source : request.python->sources)
+      if (path_inside(source, request.source + "/" + path)) spec.stage.push_back(path);
+  if (spec.stage == request.job.spec.stage) return selection;
+  return select_files(spec, request.source, nullptr, voice, never);
+}
+
 }  // namespace
 
 void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voice) {
@@ -116,22 +135,21 @@ Status settle_python(Session& session, SubmissionRequest& request) {
   return success();
 }
 
-Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
-                                               const Voice& voice) {
-  std::vector<std::string> never;
-  if (request.python)
-    if (const auto below = path_inside(request.source, request.python->environment.root);
-        below && !below->empty())
-      never.push_back(below->substr(1));
-  Result<artifact::Selection> selection =
-      select_files(request.job.spec, request.source, request.listing, voice, never);
-  if (!selection.ok() || !request.python) return selection;
-  JobSpec spec = request.job.spec;
-  for (const std::string& path : built_in_place(selection.value()))
-    for (const std::string& source : request.python->sources)
-      if (path_inside(source, request.source + "/" + path)) spec.stage.push_back(path);
-  if (spec.stage == request.job.spec.stage) return selection;
-  return select_files(spec, request.source, nullptr, voice, never);
+Result<artifact::Selection> select_for_job(SubmissionRequest& request, const Voice& voice) {
+  if (request.git_folder.empty() || !artifact::work_tree_above(request.source) ||
+      is_home_or_root(request.source))
+    return select_with_python(request, voice);
+  artifact::GitCopy git(request.source);
+  Result<artifact::Selection> selection = select_with_python(request, voice);
+  if (!selection.ok()) return selection;
+  const Result<artifact::GitCopy::Head> head = git.add_to(selection.value(), request.git_folder);
+  if (!head.ok())
+    voice.say("git will not answer in the job (--no-git does without): " + head.error().message);
+  std::vector<EnvironmentVariable>& env = request.job.spec.env;
+  if (head.ok() && !head.value().commit.empty())
+    env.insert(env.begin(), {{"GPL_GIT_COMMIT", head.value().commit},
+                             {"GPL_GIT_DIRTY", head.value().is_dirty ? "1" : "0"}});
+  return selection;
 }
 
 }  // namespace gpl::client

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "gpl/client/left_behind.h"
 #include "gpl/posix/error.h"
 
 namespace gpl::client {
@@ -23,6 +24,9 @@ EmbeddedAttempt::EmbeddedAttempt(attempt::AttemptSite& site, AttemptOrder order,
 
 void EmbeddedAttempt::on_signal(int number) {
   if (closing() || over()) return;
+  if (number == SIGQUIT)
+    return voice_.complain(
+        "this job cannot be left: no worker keeps it. After gpl worker --detach, jobs can");
   if (!running()) {
     exit_instead_ = 128 + number;
     return end_as(Cancelled{}, Duration{});
@@ -50,9 +54,20 @@ int EmbeddedAttempt::exit_status() const {
   return status == 0 && diverted_ ? 125 : status;
 }
 
+std::string EmbeddedAttempt::last_words() const {
+  if (const auto* failed = std::get_if<FailedToStart>(&outcome())) return failed->message;
+  return out_ ? out_->last + "\n" + err_->last : "";
+}
+
 Result<posix::Fd> EmbeddedAttempt::open_input() {
+  if (order().description.spec.terminal) {
+    Result<std::unique_ptr<LocalTerminal>> terminal = LocalTerminal::open(site().loop);
+    if (!terminal.ok()) return terminal.error();
+    terminal_ = std::move(terminal).value();
+    terminal_->hand_over();
+  }
   const bool passed = order().description.spec.pass_stdin;
-  posix::Fd in(passed ? ::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3)
+  posix::Fd in(passed ? ::fcntl(terminal_ ? terminal_->input() : STDIN_FILENO, F_DUPFD_CLOEXEC, 3)
                       : ::open("/dev/null", O_RDONLY | O_CLOEXEC));
   if (in.valid()) return in;
   if (passed) return posix::io_error("cannot pass standard input on");
@@ -94,6 +109,10 @@ void EmbeddedAttempt::read_some(Channel& channel) {
     got = ::read(channel.source.get(), bytes, sizeof bytes);
   } while (got < 0 && errno == EINTR);
   if (got > 0) {
+    const std::size_t last = std::min(static_cast<std::size_t>(got), last_words_bytes);
+    channel.last.erase(
+        0, channel.last.size() - std::min(channel.last.size(), last_words_bytes - last));
+    channel.last.append(bytes + got - last, last);
     channel.queue.add({}, std::string(bytes, static_cast<std::size_t>(got)));
     channel.readable.want(channel.queue.drained());
   } else if (got == 0 || errno != EAGAIN || closing()) {
@@ -112,7 +131,9 @@ bool EmbeddedAttempt::take_rest(Moment) {
   const auto has_all = [](const Channel& channel) {
     return !channel.source.valid() && channel.queue.drained();
   };
-  return !out_ || (has_all(*out_) && has_all(*err_));
+  if (out_ && !(has_all(*out_) && has_all(*err_))) return false;
+  if (terminal_ && !std::holds_alternative<Exited>(outcome())) terminal_->reset_screen();
+  return true;
 }
 
 void EmbeddedAttempt::say_news() {

@@ -8,6 +8,7 @@
 
 #include "client/run/sink.h"
 #include "gpl/attempt/attempt_run.h"
+#include "gpl/client/local_terminal.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
@@ -26,7 +27,8 @@ class EmbeddedAttempt : public attempt::AttemptRun {
                   std::unique_ptr<attempt::Runner> runner = nullptr);
 
   /// The first SIGINT goes to the job, a second one kills it. SIGHUP ends it: its terminal is gone.
-  /// Any other signal is passed on. One that has not begun is over with the first of them.
+  /// SIGQUIT does nothing, and says why. Any other signal is passed on. One that has not begun is
+  /// over with the first of them.
   void on_signal(int number);
   /// Nobody takes the job's output any more: it is stopped. Also when it is over, and what its
   /// pipes still held could not be delivered: its own exit status would claim that all was.
@@ -35,6 +37,8 @@ class EmbeddedAttempt : public attempt::AttemptRun {
   /// What gpl exits with: that of the outcome, unless a signal to gpl or its output says otherwise.
   /// Requires `ended`.
   int exit_status() const;
+  /// The end of what it wrote, that of stderr last; or why it did not start.
+  std::string last_words() const;
 
  private:
   /// One stream on its way, and the file that takes over when its target fails. The job's pipe is
@@ -49,6 +53,7 @@ class EmbeddedAttempt : public attempt::AttemptRun {
     posix::Watch readable;
     posix::Fd kept;
     OutputQueue queue;
+    std::string last;
   };
 
   Result<posix::Fd> open_input() override;
@@ -66,6 +71,7 @@ class EmbeddedAttempt : public attempt::AttemptRun {
   const Voice& voice_;
   std::optional<Channel> out_;
   std::optional<Channel> err_;
+  std::unique_ptr<LocalTerminal> terminal_;
   bool diverted_ = false;
   std::optional<int> exit_instead_;
   int interrupts_ = 0;

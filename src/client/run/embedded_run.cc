@@ -17,10 +17,12 @@
 #include "gpl/artifact/materialise.h"
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/client/callers_python.h"
+#include "gpl/client/left_behind.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
 #include "gpl/posix/signals.h"
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/machine.h"
@@ -96,12 +98,12 @@ Status admit(AttemptOrder& order, const PeerOffer& here) {
 /// Makes the folder of a run, with the private copy in it.
 class Workplace {
  public:
-  Workplace(RunFolders& runs, const SubmissionRequest& request, const Voice& voice)
+  Workplace(RunFolders& runs, SubmissionRequest& request, const Voice& voice)
       : runs_(runs), request_(request), voice_(voice) {}
 
   /// After an error nothing is left; see `stopped_by`.
   Status make() {
-    Result<artifact::Selection> selection = select_with_python(request_, voice_);
+    Result<artifact::Selection> selection = select_for_job(request_, voice_);
     Status made = selection.ok() ? begin() : Status(selection.error());
     for (const DataWish& wish : request_.data)
       if (made.ok()) made = add_data(selection.value(), wish.path, wish.name);
@@ -112,7 +114,7 @@ class Workplace {
 
   RunFolders::Run& run() { return *run_; }
   posix::Signals& signals() { return *signals_; }
-  const std::vector<artifact::Entry>& staged() const { return staged_; }
+  const artifact::Selection& staged() const { return staged_; }
   /// The signal that ended the making; 0: none.
   int stopped_by() const { return stopped_by_; }
 
@@ -141,20 +143,21 @@ class Workplace {
           artifact::materialise(request_.source, selection.entries, run_->folder.work_path(),
                                 [this] { return is_interrupted(); });
       if (!made.ok()) return std::move(made).error();
-      staged_ = std::move(made.value().entries);
+      staged_.entries = std::move(made.value().entries);
       selection.notes.insert(selection.notes.end(), made.value().notes.begin(),
                              made.value().notes.end());
     }
     say_notes(selection.notes, voice_);
+    staged_.ignored = std::move(selection.ignored);
     return run_->folder.write_staged({});
   }
 
   RunFolders& runs_;
-  const SubmissionRequest& request_;
+  SubmissionRequest& request_;
   const Voice& voice_;
   std::optional<posix::Signals> signals_;
   std::optional<RunFolders::Run> run_;
-  std::vector<artifact::Entry> staged_;
+  artifact::Selection staged_;
   int stopped_by_ = 0;
 };
 
@@ -237,6 +240,17 @@ void keep_output(const RunFolders::Run& run, std::vector<artifact::Entry>& kept)
   }
 }
 
+/// False also where the source is not as it was any more.
+bool differs_from_source(const artifact::Entry& file, const std::string& work,
+                         const std::string& source) {
+  const std::string original = file.source.empty() ? source + "/" + file.path : file.source;
+  const auto was = posix::read_file_at(AT_FDCWD, original, file.size_bytes);
+  const auto is = posix::read_file_at(AT_FDCWD, work + "/" + file.path, file.size_bytes);
+  struct stat status;
+  return was.ok() && is.ok() && was.value() != is.value() &&
+         ::stat(original.c_str(), &status) == 0 && posix::to_ns(status.st_mtim) == file.mtime_ns;
+}
+
 /// Writes what --out names to the caller's folder, keeps every other new or changed file, and
 /// removes the rest. Whatever goes wrong, no file that the command made is removed.
 Results settle(const RunFolders& runs, const RunFolders::Run& run, const SubmissionRequest& request,
@@ -254,7 +268,10 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     const Result<std::optional<attempt::StagedMark>> mark = run.folder.staged();
     if (!mark.ok()) return fail(mark.error());
     const std::int64_t began_ns = mark.value() ? mark.value()->changed_ns : 0;
-    if (const auto made = run.folder.collect({began_ns, &staged}); !made.ok())
+    const auto rewritten = [&](const artifact::Entry& file) {
+      return differs_from_source(file, run.folder.work_path(), request.source);
+    };
+    if (const auto made = run.folder.collect({began_ns, &staged, rewritten}); !made.ok())
       return fail(made.error());
     Result<std::vector<artifact::Entry>> files = run.folder.files();
     if (!files.ok()) return fail(files.error());
@@ -278,7 +295,7 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     voice.complain(kept.error().message);
   words += results.kept.size() == 1 ? " is kept (" : " are kept (";
   const char* advice = spec.outputs.empty() && made > 0 ? ", or --out next time" : "";
-  voice.say(words + name_some(results.kept) + "): gpl get last" + advice);
+  voice.say(words + name_some(results.kept) + "): gpl get " + local_name(run.job) + advice);
   return results;
 }
 
@@ -332,6 +349,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   const std::string temp_folder = attempt::TempFolder::plan();
   if (ready.ok()) {
     order.job = place.run().job;
+    order.description.spec.env = request.job.spec.env;
     ready = place.run().folder.write_order(order, {temp_folder, std::nullopt});
     if (!ready.ok()) (void)runs.value().remove(order.job);
   }
@@ -356,10 +374,15 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     report.exit_status = attempt.exit_status();
     report.usage = attempt.usage();
     run.folder = attempt.take_folder();
+    if (report.exit_status != 0 && request.job.spec.staging == StagingMode::copy)
+      if (const std::string line =
+              left_behind(attempt.last_words(), request.source, place.staged());
+          !line.empty())
+        voice.say(line);
   }
   keeper.tidy();
   report.results =
-      settle(runs.value(), run, request, place.staged(), taken_at, *report.outcome, voice);
+      settle(runs.value(), run, request, place.staged().entries, taken_at, *report.outcome, voice);
   if (!report.results.complete && report.exit_status == 0) report.exit_status = 125;
   return report;
 }

@@ -44,10 +44,18 @@ class Fetching {
     const std::string path = landing + "/" + file.path;
     const std::string folder = path.substr(0, path.rfind('/'));
     if (Status made = posix::make_folders(folder, 0700); !made.ok()) return made;
+    was_changing_ = false;
     Status brought = file.is_link ? bring_link(file, path) : bring_file(file, path);
+    for (int again = 0; again < 2 && !brought.ok() && was_changing_ && !interrupted_; ++again) {
+      ::unlink(path.c_str());
+      brought = bring_file(file, path);
+    }
     if (!brought.ok()) ::unlink(path.c_str());  // it may be what fills the disk
     return brought;
   }
+
+  /// The last one, but not in its beginning: as a log does.
+  bool was_changing() const { return was_changing_; }
 
  private:
   Result<wire::FilePiece> piece(const wire::ResultFile& file, std::uint64_t offset) {
@@ -65,6 +73,11 @@ class Fetching {
     return Error{Code::io, "cannot be brought: the peer's answer is of another kind"};
   }
 
+  static Error torn() {
+    return {Code::busy,
+            "is written anew faster than it can be brought: try again, or after the job's end"};
+  }
+
   Status bring_link(const wire::ResultFile& file, const std::string& path) {
     Result<wire::FilePiece> target = piece(file, 0);
     if (!target.ok()) return std::move(target).error();
@@ -79,10 +92,14 @@ class Fetching {
         ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
     if (!to.valid()) return posix::io_error("cannot be written");
     std::uint64_t offset = 0;
+    wire::FilePiece first;
     for (bool last = false; !last;) {
       Result<wire::FilePiece> got = piece(file, offset);
       if (!got.ok()) return std::move(got).error();
       last = got.value().last;
+      if (offset == 0) first = got.value();
+      was_changing_ = got.value().changed_ns != first.changed_ns;
+      if (got.value().inode != first.inode) return torn();
       if (!last && got.value().data.empty()) {
         return Error{Code::io, "cannot be brought: the peer sent a piece of no bytes"};
       }
@@ -92,6 +109,9 @@ class Fetching {
       offset += got.value().data.size();
       line_.show(file.path, here_bytes_ += got.value().data.size(), all_bytes_);
     }
+    if (was_changing_)
+      if (const auto now = piece(file, 0); !now.ok() || now.value().data != first.data)
+        return torn();
     const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.mtime_ns)};
     if (::fchmod(to.get(), file.mode & 0777U) != 0 || ::futimens(to.get(), times) != 0) {
       return posix::io_error("cannot be written");
@@ -105,6 +125,7 @@ class Fetching {
   std::uint64_t all_bytes_;
   std::uint64_t here_bytes_ = 0;
   const bool& interrupted_;
+  bool was_changing_ = false;
 };
 
 artifact::Entry entry_of(const wire::ResultFile& file) {
@@ -119,17 +140,19 @@ artifact::Entry entry_of(const wire::ResultFile& file) {
 
 }  // namespace
 
-Result<JobFiles> JobFiles::ask(Session& session, JobId job, bool attached,
+Result<JobFiles> JobFiles::ask(Session& session, const wire::AskResults& question,
                                std::optional<TaskRange> tasks) {
-  Result<wire::Results> made =
-      session.ask_for<wire::Results>(wire::AskResults{job, std::nullopt, attached});
+  Result<wire::Results> made = session.ask_for<wire::Results>(question);
   if (!made.ok()) return std::move(made).error();
   std::vector<wire::ResultFile>& files = made.value().files;
   // Folders are made with what is in them.
   std::erase_if(files, [&](const wire::ResultFile& file) {
     return file.is_folder || (tasks && !tasks->contains(file.task));
   });
-  return JobFiles(session, job, std::move(files));
+  JobFiles all(session, question.job, std::move(files));
+  if (!made.value().lacking.empty())
+    all.doubts_.push_back(made.value().lacking + "; its checkpoint is here");
+  return all;
 }
 
 std::vector<artifact::Entry> JobFiles::entries() const {
@@ -174,6 +197,8 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
       delivered.failed.push_back({entry, brought.error().message});
       continue;
     }
+    if (fetching.was_changing())
+      doubts_.push_back(file.path + " was being written while it was brought");
     Result<artifact::Delivered> put =
         artifact::deliver(landing.path, {entry}, target, artifact::Handover::move, sparing);
     if (!put.ok()) return std::move(put).error();

@@ -299,4 +299,9 @@ void FunctionCalls::cancel() {
     cancelling_ = session_->ask(wire::CancelJob{*job_, std::nullopt}, [](wire::Answer&&) {});
 }
 
+void FunctionCalls::withdraw() {
+  question_.give_up();
+  session_->insist(wire::WithdrawJob{first_.request});
+}
+
 }  // namespace gpl::client

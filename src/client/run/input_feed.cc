@@ -18,8 +18,15 @@ constexpr Duration longest_pause = milliseconds(500);
 
 }  // namespace
 
-InputFeed::InputFeed(Session& session, int source, JobId job, std::function<void()> gone)
-    : session_(session), source_(source), job_(job), gone_(std::move(gone)), pause_(first_pause) {
+InputFeed::InputFeed(Session& session, int source, JobId job, std::function<void()> gone,
+                     std::function<void()> reads)
+    : session_(session),
+      source_(source),
+      job_(job),
+      gone_(std::move(gone)),
+      reads_(std::move(reads)),
+      seeks_(reads_ != nullptr),
+      pause_(first_pause) {
   Result<posix::Watch> watch = session.loop().watch_shared(source, posix::Ready::read, [this] {
     readable_ = true;
     pump();
@@ -31,6 +38,7 @@ InputFeed::InputFeed(Session& session, int source, JobId job, std::function<void
 
 wire::SendInput InputFeed::all_unconfirmed() {
   accepted_ = false;
+  if (seeks_) return {job_, 0, "", false};
   sent_ = end();
   end_sent_ = ended_;
   return {job_, confirmed_, std::string(unconfirmed()), ended_};
@@ -60,6 +68,13 @@ void InputFeed::told(const wire::Answer& answer) {
   if (const auto* taken = std::get_if<wire::InputTaken>(&answer)) {
     accepted_ = true;
     pause_ = first_pause;
+    if (reads_) reads_();
+    if (reads_ &&
+        (std::exchange(seeks_, false) || taken->offset < confirmed_ || taken->offset > end())) {
+      kept_.erase(0, confirmed_ - kept_at_);
+      kept_at_ = confirmed_ = sent_ = taken->offset;
+      end_sent_ = false;
+    }
     if (taken->offset < confirmed_) {  // of another attempt
       if (taken->offset < kept_at_) {
         if (gone_) gone_();

@@ -19,7 +19,10 @@ class InputFeed {
  public:
   /// `gone`, if given: the job was started again, and of what it is to read the beginning is not
   /// kept any more.
-  InputFeed(Session& session, int source, JobId job, std::function<void()> gone = {});
+  /// `reads`, if given, makes it a terminal's: it goes on wherever the job is, after whomever typed
+  /// before, and is told whenever the job has taken some.
+  InputFeed(Session& session, int source, JobId job, std::function<void()> gone = {},
+            std::function<void()> reads = {});
   InputFeed(const InputFeed&) = delete;
   InputFeed& operator=(const InputFeed&) = delete;
 
@@ -38,6 +41,8 @@ class InputFeed {
   Asked question_;
   bool accepted_ = false;  // the job takes input: more may be sent before it has this
   std::function<void()> gone_;
+  std::function<void()> reads_;
+  bool seeks_;        // where the job is
   std::string kept_;  // from kept_at_ on: from the beginning, for another attempt, if not too much
   std::uint64_t kept_at_ = 0;
   std::uint64_t confirmed_ = 0;  // the job has all before it

@@ -1,6 +1,8 @@
 #include "gpl/client/job_output.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -17,7 +19,21 @@ namespace gpl::client {
 namespace {
 constexpr std::size_t most_remembered = std::size_t{1} << 20;  // of a stream
 constexpr std::size_t longest_line = std::size_t{64} * 1024;   // with a tag; what is longer is cut
+bool is_one_target(const OutputTargets& targets) {
+  struct stat out;
+  struct stat err;
+  return !targets.out_closed && ::fstat(targets.out, &out) == 0 &&
+         ::fstat(targets.err, &err) == 0 && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
+}
+
 }  // namespace
+
+std::string last_state(std::string_view line) {
+  constexpr std::string_view line_up = "\x1b[A";  // of bars below each other
+  while (line.ends_with('\r') || line.ends_with(line_up))
+    line.remove_suffix(line.ends_with('\r') ? 1 : line_up.size());
+  return std::string(line.substr(line.rfind('\r') + 1));
+}
 
 std::string skipped_words(std::uint64_t bytes) {
   return "... " + format_file_size(bytes) + " of output left out here";
@@ -29,6 +45,8 @@ JobOutput::JobOutput(posix::Loop& loop, const OutputTargets& targets,
       tags_tasks_(targets.tags_tasks),
       task_folder_(targets.task_folder),
       of_gang_(targets.of_gang),
+      is_one_target_(is_one_target(targets)),
+      is_terminal_(::isatty(targets.out) != 0),
       only_rank_(targets.only_rank),
       only_(only),
       told_(std::move(told)),
@@ -95,7 +113,9 @@ void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
   const std::size_t bytes = lines.size();
   while (!lines.empty()) {
     const std::size_t end = std::min(lines.find('\n'), lines.size() - 1) + 1;
-    words.append(tag).append(lines.substr(0, end));
+    const std::string_view line = lines.substr(0, end);
+    words.append(tag).append(is_terminal_ ? last_state(line.substr(0, line.find('\n'))) + "\n"
+                                          : line);
     lines.remove_prefix(end);
   }
   if (!words.ends_with('\n')) words += '\n';
@@ -183,9 +203,10 @@ void JobOutput::count_taken(std::uint64_t bytes) {
   const std::uint64_t known = std::min(bytes, counted_before_);
   counted_before_ -= known;
   untold_bytes_ += bytes - known;
-  if (std::exchange(telling_, true)) return;
-  loop_.at_end_of_turn([this] {
-    telling_ = false;
+  if (std::exchange(*telling_, true)) return;
+  loop_.at_end_of_turn([this, lives = std::weak_ptr(telling_)] {
+    if (lives.expired()) return;
+    *telling_ = false;
     const std::uint64_t taken = std::exchange(untold_bytes_, 0);
     if (taken > 0) told_.taken(taken);
   });
@@ -217,53 +238,6 @@ std::vector<wire::Position> JobOutput::begin_anew() {
     positions.push_back({task, attempt, stream, offset});
   }
   return positions;
-}
-
-Result<int> read_log(Session& session, const LogWish& wish, const Voice& voice) {
-  std::optional<int> write_error;
-  std::optional<Error> refused;
-  bool ended = false;
-  Asked question;
-  JobOutput output(session.loop(), wish.targets, wish.only,
-                   {[&](std::uint64_t bytes) {
-                      session.say(question.number(), wire::Taken{question.number(), bytes});
-                    },
-                    [&](wire::OutputStream, int error) { write_error = error; },
-                    [&](std::uint64_t bytes) { voice.say(skipped_words(bytes)); }});
-  if (wish.may_repeat) output.pass_over_repetitions();
-  wire::Follow follow;
-  follow.job = wish.job;
-  follow.tasks = wish.tasks;
-  follow.live = wish.follow;
-  const auto told = [&](wire::Answer&& answer) {
-    if (auto* some = std::get_if<wire::Output>(&answer)) {
-      output.take(std::move(*some));
-    } else if (const auto* no = std::get_if<wire::Refused>(&answer)) {
-      refused = refusal(*no);
-    } else if (std::holds_alternative<wire::Done>(answer) ||
-               std::holds_alternative<wire::JobEnded>(answer)) {
-      ended = true;
-      output.finish();
-      question.forget();
-    }
-  };
-  const auto anew = [&]() -> wire::Question {
-    follow.from = output.begin_anew();
-    return follow;
-  };
-  question = session.ask(follow, told, anew);
-  Status waited =
-      session.run_until([&] { return write_error || ((refused || ended) && output.drained()); });
-  question.forget();
-  if (!waited.ok()) return std::move(waited).error();
-  if (refused) {
-    // What was written is a part: its reader must not take it for all.
-    voice.complain(refused->message);
-    return 125;
-  }
-  if (!write_error) return 0;
-  if (*write_error == EPIPE || *write_error == EBADF) return 128 + SIGPIPE;
-  return posix::io_error("cannot write the output", *write_error);
 }
 
 }  // namespace gpl::client

@@ -14,6 +14,7 @@
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_output.h"
 #include "gpl/client/job_words.h"
+#include "gpl/client/local_terminal.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/one_of.h"
@@ -62,10 +63,11 @@ void say_failed_tasks(Session& session, const RunReport& report, const Voice& vo
     again.append(" ").append(number).append(words);
   }
   const bool are_more = job.failed_tasks.size() > most_named;
-  voice.say(std::to_string(job.failed) + " of " + std::to_string(job.tasks) + " failed (" + tasks +
-            (are_more ? ", ..." : "") + "): gpl logs " + number +
-            std::to_string(job.failed_tasks.front().first.value) +
-            (are_more ? "" : "; again: gpl rerun" + again));
+  voice.say(
+      std::to_string(job.failed) + " of " + std::to_string(job.tasks) + " failed (" + tasks +
+      (are_more ? ", ..." : "") + "): gpl logs " + number +
+      std::to_string(job.failed_tasks.front().first.value) + "; again: gpl rerun" +
+      (are_more ? " \"$(gpl status -q --failed " + std::to_string(job.id.value) + ")\"" : again));
 }
 
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
@@ -86,26 +88,14 @@ constexpr TaskId attended_task{0};
 constexpr Duration last_patience = seconds(15);  // for the end of what was cancelled
 constexpr Duration again_after = milliseconds(50);
 constexpr int most_signal_tries = 20;
-constexpr Duration cancel_patience = seconds(5);  // for the peer's word that it will be
 constexpr Duration look_every = seconds(5);
 constexpr Duration show_every = milliseconds(500);
-constexpr Duration first_look_at_queue = seconds(1);
-constexpr Duration look_at_queue_every = seconds(2);
+constexpr Duration heard_within = seconds(3);              // that the job is to end
 constexpr std::string_view lost_contact = "lost contact";  // how a peer says why a job is silent
 
 /// It has a place, or had one: a signal has somebody to go to, now or in a moment.
 bool has_begun(const std::string& state) {
   return state == "starting" || state == "running" || state == "ended";
-}
-
-bool waits(const wire::JobSummary& job) {
-  return job.state == "queued" || job.state == "held" || job.state == "blocked";
-}
-
-// A headline of core/place/explain whose numbers alone differ is no news.
-std::string without_numbers(std::string words) {
-  std::erase_if(words, [](char c) { return c >= '0' && c <= '9'; });
-  return words;
 }
 
 /// Stays with one job of a peer, from its submit or from now on, until it has ended and all its
@@ -129,8 +119,9 @@ class Attendance {
   wire::Question anew();
   void look();
   void listed(const wire::JobSummary& job);
-  void explain_waiting(std::string why);
-  void say_waits_for(const std::string& words);
+  void feed_input();
+  void await_hearing();
+  void take_leave();
   void on_signal(int number);
   void interrupt(int number);
   void show_progress(const wire::JobSummary& job);
@@ -163,14 +154,16 @@ class Attendance {
   std::optional<TransferWatch> transfers_;
   std::optional<NotTaken> not_taken_;
   bool said_lost_ = false;
-  int looks_after_end_ = 0;  ///< while its end is not told here
-  /// What it waits for is told on a terminal, until it has written something or ended.
-  bool tells_queue_ = false;
-  std::string waits_for_;  ///< as told
+  int looks_after_end_ = 0;          ///< while its end is not told here
+  std::optional<QueueWatch> queue_;  ///< until it has written something
+  bool is_unheard_ = false;          ///< it is to end, and the cluster has not said that it knows
+  posix::Timer unheard_;
+  bool lets_go_ = false;  ///< this process leaves once there is a job, which goes on
   int interrupts_ = 0;
   int signal_tries_ = 0;
   bool leave_ = false;
   bool leave_when_cancelled_ = false;
+  std::unique_ptr<LocalTerminal> terminal_;
   std::optional<InputFeed> input_;
   posix::Timer patience_;
 };
@@ -193,6 +186,11 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
       posix::Signals::create(session_.loop(), {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2},
                              [this](int number) { on_signal(number); });
   if (!signals.ok()) return std::move(signals).error();
+  if (attachment_.spec.terminal && attachment_.spec.pass_stdin) {
+    Result<std::unique_ptr<LocalTerminal>> terminal = LocalTerminal::open(session_.loop());
+    if (!terminal.ok()) return terminal.error();
+    terminal_ = std::move(terminal).value();
+  }
   first_ = first;
   const auto* submit = std::get_if<wire::SubmitJob>(&first);
   transfers_.emplace(
@@ -213,9 +211,47 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
   input_.reset();
   transfers_.reset();
   progress_.clear();
+  queue_.reset();
+  take_leave();
   if (leave_) return success();
   if (!waited.ok()) return waited;
   return refused_ ? Status(*refused_) : success();
+}
+
+void Attendance::take_leave() {
+  if (terminal_ && !(ended_ && std::holds_alternative<Exited>(ended_->outcome)))
+    terminal_->reset_screen();
+  terminal_.reset();
+  if (ended_ || refused_) return;
+  if (is_unheard_) {
+    question_.give_up();
+    if (job_) return session_.insist(wire::CancelJob{*job_, std::nullopt});
+    return session_.insist(wire::WithdrawJob{std::get<wire::SubmitJob>(first_).request});
+  }
+  if (lets_go_ && job_) voice_.say(goes_on_words(*job_));
+}
+
+void Attendance::feed_input() {
+  if (terminal_) {
+    input_.emplace(session_, terminal_->input(), *job_, nullptr,
+                   [this] { terminal_->hand_over(); });
+    return;
+  }
+  input_.emplace(session_, STDIN_FILENO, *job_, [this] {
+    voice_.complain(
+        "the job was started again, and its input was too long to keep for that: it is cancelled");
+    exit_instead_ = 125;
+    cancel();
+  });
+}
+
+void Attendance::await_hearing() {
+  if (std::exchange(is_unheard_, true)) return;
+  unheard_ = session_.loop().after(heard_within, [this] {
+    if (!is_unheard_ || ended_) return;
+    exit_instead_ = exit_instead_.value_or(128 + (interrupts_ > 0 ? SIGINT : SIGTERM));
+    leave_ = true;
+  });
 }
 
 /// A wait that may be long is told of once: nobody takes the job, or what runs it is out of reach.
@@ -233,7 +269,7 @@ void Attendance::look() {
 void Attendance::listed(const wire::JobSummary& job) {
   const std::string name = name_of_job(job.id);
   if (job.state == "running") transfers_->stop();
-  if (attachment_.shows_progress && !waits(job)) return show_progress(job);
+  if (attachment_.shows_progress && !is_waiting(job)) return show_progress(job);
   // One look may come between the end and its telling.
   if (job.state == "ended" && ++looks_after_end_ == 2)
     voice_.say(name +
@@ -241,31 +277,11 @@ void Attendance::listed(const wire::JobSummary& job) {
   const bool is_lost = job.why.starts_with(lost_contact);
   if (is_lost && !said_lost_) voice_.say(job.why + "; " + name + " goes on there, waiting");
   said_lost_ = is_lost;
-  if (tells_queue_ && waits(job)) explain_waiting(job.why);
 }
 
 void Attendance::show_progress(const wire::JobSummary& job) {
   progress_.show(progress_words(job, posix::wall_clock()));
   look_ = session_.loop().after(show_every, [this] { look(); });
-}
-
-/// `why`: what its listing says, for want of an explanation.
-void Attendance::explain_waiting(std::string why) {
-  look_question_ = session_.ask(
-      wire::AskExplanation{job_, {}}, [this, why = std::move(why)](wire::Answer&& answer) {
-        look_ = session_.loop().after(look_at_queue_every, [this] { look(); });
-        const auto* explained = std::get_if<wire::Explained>(&answer);
-        if (explained == nullptr) return say_waits_for(why);
-        // It is about to begin, or has begun meanwhile.
-        if (explained->explanation.verdict != Verdict::fits)
-          say_waits_for(explained->explanation.headline);
-      });
-}
-
-void Attendance::say_waits_for(const std::string& words) {
-  if (!tells_queue_ || ended_ || words.empty()) return;
-  if (without_numbers(words) == without_numbers(std::exchange(waits_for_, words))) return;
-  voice_.say(name_of_job(*job_) + ": " + words);
 }
 
 wire::Question Attendance::anew() {
@@ -283,8 +299,7 @@ void Attendance::begun(JobId job) {
   not_taken_.reset();
   job_ = job;
   session_.set_job(job);
-  tells_queue_ = attachment_.on_terminal;
-  if (tells_queue_) look_ = session_.loop().after(first_look_at_queue, [this] { look(); });
+  if (!voice_.is_quiet()) queue_.emplace(session_, job, attachment_.on_terminal, voice_);
   if (attachment_.shows_progress) {
     // Nobody follows what it writes: only its end is waited for.
     question_ = session_.ask(
@@ -292,14 +307,8 @@ void Attendance::begun(JobId job) {
         [this] { return anew(); });
     look_ = session_.loop().after(show_every, [this] { look(); });
   }
-  if (attachment_.spec.pass_stdin)
-    input_.emplace(session_, STDIN_FILENO, job, [this] {
-      voice_.complain(
-          "the job was started again, and its input was too long to keep for that: it "
-          "is cancelled");
-      exit_instead_ = 125;
-      cancel();
-    });
+  if (attachment_.spec.pass_stdin) feed_input();
+  if (lets_go_) leave_ = true;
   if (cancel_on_submit_) {
     exit_instead_ = 128 + *cancel_on_submit_;
     cancel();
@@ -311,7 +320,8 @@ void Attendance::told(wire::Answer&& answer) {
     begun(submitted->job);
   } else if (auto* output = std::get_if<wire::Output>(&answer)) {
     transfers_->stop();
-    tells_queue_ = false;
+    queue_.reset();
+    if (terminal_) terminal_->hand_over();
     output_.take(std::move(*output));
   } else if (auto* task = std::get_if<wire::TaskEnded>(&answer)) {
     task_ = std::move(*task);
@@ -333,6 +343,15 @@ void Attendance::on_signal(int number) {
     leave_ = true;
     return;
   }
+  const bool would_end = number == SIGINT || number == SIGTERM;
+  if (number == SIGQUIT || (attachment_.only_looks && would_end)) {
+    exit_instead_ = 128 + number;
+    lets_go_ = true;
+    leave_ = job_.has_value();
+    if (!job_)
+      voice_.say("the job can be left once the cluster has taken it; Ctrl-C takes it back");
+    return;
+  }
   if (number == SIGINT && ++interrupts_ > 1) {
     exit_instead_ = 128 + SIGINT;
     if (interrupts_ > 2 || !job_ || ended_) {
@@ -344,8 +363,10 @@ void Attendance::on_signal(int number) {
     return pass_on(SIGKILL);
   }
   if (ended_) return;
-  if (number == SIGINT || number == SIGTERM) return interrupt(number);
-  pass_on(number);
+  if (!would_end) return pass_on(number);
+  lets_go_ = false;
+  await_hearing();
+  interrupt(number);
 }
 
 /// To the job if it runs. One that waits has nothing to send it to: it is cancelled.
@@ -354,7 +375,7 @@ void Attendance::interrupt(int number) {
     cancel_on_submit_ = number;
     return;
   }
-  if (attachment_.is_array || attachment_.targets.of_gang) {
+  if (attachment_.is_array || attachment_.targets.of_gang || attachment_.is_retried) {
     exit_instead_ = 128 + number;
     return cancel();
   }
@@ -379,17 +400,21 @@ void Attendance::pass_on(int number) {
   if (!job_) return;
   passed_on_[number] = session_.ask(
       wire::SignalTask{*job_, attended_task, number}, [this, number](wire::Answer&& answer) {
+        const bool ends = number == SIGINT || number == SIGTERM;
+        if (ends && std::holds_alternative<wire::Done>(answer)) is_unheard_ = false;
         // It is just starting, or its keeper is: in a moment there is somebody to
         // take it.
         if (std::holds_alternative<wire::Refused>(answer) && !ended_)
-          signal_again_ = session_.loop().after(again_after, [this, number] {
-            if (!ended_) interrupt(number);
+          signal_again_ = session_.loop().after(again_after, [this, number, ends] {
+            if (!ended_) ends ? interrupt(number) : pass_on(number);
           });
       });
 }
 
 void Attendance::cancel() {
+  await_hearing();
   cancelling_ = session_.ask(wire::CancelJob{*job_, std::nullopt}, [this](wire::Answer&&) {
+    is_unheard_ = false;
     if (leave_when_cancelled_) leave_ = true;
   });
 }
@@ -401,9 +426,9 @@ void Attendance::output_failed(wire::OutputStream stream, int error) {
                            std::to_string(job_.value_or(JobId{}).value) + " has its output");
   }
   exit_instead_ = 128 + SIGPIPE;
-  if (ended_ || !job_) return;
+  if (attachment_.only_looks) leave_ = true;
+  if (ended_ || !job_ || leave_) return;
   leave_when_cancelled_ = true;
-  patience_ = session_.loop().after(cancel_patience, [this] { leave_ = true; });
   cancel();
 }
 
@@ -467,7 +492,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     voice.say("what " + name_of_job(report.job) +
               " made is still being collected, or with a peer that does not answer; waiting");
   });
-  Result<JobFiles> made = JobFiles::ask(session, report.job, true);
+  Result<JobFiles> made = JobFiles::ask(session, {report.job, std::nullopt, true});
   told.cancel();
   if (!made.ok()) {
     voice.complain("cannot tell what the job made: " + made.error().message);
@@ -478,6 +503,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     Result<artifact::Delivered> brought =
         made.value().bring(wanted, attachment.target_folder, attachment.on_terminal,
                            sparing_of(report.job, attachment.taken_at));
+    if (attachment.only_looks) return brought;
     if (const Status forgotten = made.value().forget_brought(); !forgotten.ok())
       voice.complain("the peer could not be told which files are here: " +
                      forgotten.error().message);

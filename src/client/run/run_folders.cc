@@ -195,6 +195,28 @@ Result<std::vector<KeptRun>> RunFolders::kept(const Voice* voice) const {
   return all;
 }
 
+std::vector<KeptRun> RunFolders::running() const {
+  const Result<std::vector<JobId>> jobs = list();
+  std::vector<KeptRun> all;
+  for (const JobId job : jobs.ok() ? jobs.value() : std::vector<JobId>()) {
+    const Result<attempt::AttemptFolder> folder = attempt::AttemptFolder::open(path_of(job));
+    if (!folder.ok() || folder.value().try_lock()) continue;
+    const auto order = folder.value().read_order();
+    const auto mark = folder.value().staged();
+    if (!order.ok() || !mark.ok() || !mark.value()) continue;
+    auto made =
+        artifact::made_files(folder.value().work_path(), {mark.value()->changed_ns, nullptr});
+    if (!made.ok()) continue;
+    KeptRun& run = all.emplace_back();
+    run.job = job;
+    run.command = order.value().description.spec.command;
+    run.files_path = folder.value().work_path();
+    run.started_ms = mark.value()->changed_ns / 1'000'000;
+    run.files = std::move(made.value().files);
+  }
+  return all;
+}
+
 void RunFolders::sweep(const std::function<bool()>& short_of_space) const {
   constexpr const char* stamp = "swept";
   const std::int64_t at_ms = posix::wall_clock().since_epoch_ms;

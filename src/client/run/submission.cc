@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <climits>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
@@ -20,10 +21,12 @@
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/random.h"
+#include "gpl/posix/signals.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::client {
@@ -66,6 +69,24 @@ class NoSink : public artifact::ChunkSink {
   Status put(const artifact::Chunk&) override { return success(); }
 };
 
+Result<wire::Submitted> submit_or_withdraw(Session& session, const wire::SubmitJob& job) {
+  int caught = 0;
+  const auto signals = posix::Signals::create(session.loop(), {SIGINT, SIGTERM},
+                                              [&](int number) { caught = number; });
+  std::optional<wire::Answer> answer;
+  Asked asked = session.ask(job, [&](wire::Answer&& told) { answer = std::move(told); });
+  if (Status waited = session.run_until([&] { return answer || caught != 0; }); !waited.ok())
+    return waited.error();
+  if (caught != 0) {
+    asked.give_up();
+    session.insist(wire::WithdrawJob{job.request});
+    ::raise(caught);  // as a shell's loop wants it; once `signals` is gone
+    return Error{Code::busy, "interrupted"};
+  }
+  if (const auto* submitted = std::get_if<wire::Submitted>(&*answer)) return *submitted;
+  return Session::unexpected(*answer);
+}
+
 /// Only its id where there is no upload.
 Result<ContentId> commit_to(std::optional<TreeUpload>& upload, const artifact::Manifest& manifest) {
   if (upload) return upload->commit(manifest);
@@ -89,13 +110,19 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   JobDescription checked = request.job;
   if (checked.has_lines) checked.tree = ContentId(Digest::size_bytes, '\0');  // it will have one
   if (Status valid = validate(checked); !valid.ok()) return std::move(valid).error();
+  for (Dependency& before : request.job.after) {
+    if (before.job != JobId{}) continue;
+    const Result<ChosenJob> last = choose_job(session, "last", {});
+    if (!last.ok()) return Error{last.error().code, "--after last: " + last.error().message};
+    before.job = last.value().job.id;
+  }
   Submission submission(std::move(request));
   Result<RequestId> id = draw_request_id();
   if (!id.ok()) return std::move(id).error();
   submission.id_ = id.value();
   if (Status placed = settle_python(session, submission.request_); !placed.ok())
     return std::move(placed).error();
-  Result<artifact::Selection> selection = select_with_python(submission.request_, voice);
+  Result<artifact::Selection> selection = select_for_job(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();
   if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
@@ -113,19 +140,23 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
 }
 
 Status Submission::take_data(Session& session, const DataWish& wish) {
+  std::string& noted = request_.job.spec.data.emplace_back(wish.path + "=./" + wish.name);
   if (wish.job.empty()) return add_data(selection_, wish.path, wish.name);
   Result<ChosenJob> chosen = choose_job(session, wish.job, {});
   if (!chosen.ok()) return std::move(chosen).error();
   const JobId job = chosen.value().job.id;
-  Result<JobFiles> files = JobFiles::ask(session, job);
+  noted.insert(0, std::to_string(job.value) + ":");
+  Result<JobFiles> files =
+      JobFiles::ask(session, {job, std::nullopt, false, chosen.value().job.state == "ended"});
   if (!files.ok()) return std::move(files).error();
   std::vector<artifact::Entry> wanted = files.value().entries();
   std::erase_if(wanted, [&](const artifact::Entry& file) {
     return file.path != wish.path && !file.path.starts_with(wish.path + "/");
   });
   if (wanted.empty()) {
-    return Error{Code::not_found, "--data: job " + wish.job + " keeps no '" + wish.path +
-                                      "': it made none, or it was brought back already"};
+    return Error{Code::not_found,
+                 "--data: job " + wish.job + " keeps no '" + wish.path +
+                     "': it made none, or --out has brought it, or it was forgotten"};
   }
   if (Status made = make_temp_folder(); !made.ok()) return made;
   // Two wishes may name the same path of two jobs.
@@ -347,6 +378,48 @@ void NotTaken::ask() {
   });
 }
 
+QueueWatch::QueueWatch(Session& session, JobId job, bool eagerly, const Voice& voice)
+    : session_(session),
+      job_(job),
+      eagerly_(eagerly),
+      voice_(voice),
+      due_(session.loop().after(seconds(eagerly ? 1 : 10), [this] { look(); })) {}
+
+void QueueWatch::look() {
+  asked_ = session_.ask(ask_about(job_), [this](wire::Answer&& answer) {
+    const auto* list = std::get_if<wire::JobList>(&answer);
+    const wire::JobSummary* job =
+        list != nullptr && !list->jobs.empty() ? &list->jobs.front() : nullptr;
+    if (job != nullptr && (job->state == "running" || job->state == "ended")) return;
+    due_ = session_.loop().after(seconds(2), [this] { look(); });
+    if (job == nullptr) return;
+    if (is_waiting(*job)) return explain(job->why);
+    // A terminal shows how far its files are.
+    if (!eagerly_) say("waiting to begin on " + joined(job->where, ", "));
+  });
+}
+
+/// `why`: what its listing says, for want of an explanation.
+void QueueWatch::explain(std::string why) {
+  asked_ = session_.ask(wire::AskExplanation{job_, {}},
+                        [this, why = std::move(why)](wire::Answer&& answer) {
+                          const auto* explained = std::get_if<wire::Explained>(&answer);
+                          if (explained == nullptr) return say(why);
+                          // Else it is about to begin, or has begun meanwhile.
+                          if (explained->explanation.verdict != Verdict::fits)
+                            say(explained->explanation.headline);
+                        });
+}
+
+/// A headline whose numbers alone differ is no news.
+void QueueWatch::say(const std::string& words) {
+  std::string gist = words;
+  std::erase_if(gist, is_digit);
+  if (words.empty() || std::exchange(said_, gist) == gist) return;
+  voice_.say(name_of_job(job_) + ": " + words);
+  if (!eagerly_) due_.cancel();
+}
+
 Result<JobId> submit_detached(Session& session, Submission& submission, const Voice& voice) {
   for (int tries = 1;; ++tries) {
     if (Status brought = submission.bring_tree(session, voice); !brought.ok()) {
@@ -355,8 +428,7 @@ Result<JobId> submit_detached(Session& session, Submission& submission, const Vo
     const TransferWatch transfers(session, submission.job().requirement.data, voice);
     const NotTaken not_taken(session, transfers, voice);
     const std::uint32_t connection = session.connection();
-    Result<wire::Submitted> submitted =
-        session.ask_for<wire::Submitted>(submission.question(false));
+    Result<wire::Submitted> submitted = submit_or_withdraw(session, submission.question(false));
     if (submitted.ok()) return submitted.value().job;
     // The tree was safe on that connection alone.
     if (session.connection() == connection || tries == most_submits) {

@@ -106,18 +106,6 @@ Status add_folder(Entries& entries, std::vector<artifact::Note>& notes, const st
 
 }  // namespace
 
-bool lies_in_a_folder(std::string_view name) {
-  if (name.empty() || name.find('\0') != name.npos) return false;
-  for (bool more = true; more;) {
-    const std::size_t slash = name.find('/');
-    const std::string_view part = name.substr(0, slash);
-    if (part.empty() || part == "." || part == "..") return false;
-    more = slash != name.npos;
-    if (more) name.remove_prefix(slash + 1);
-  }
-  return true;
-}
-
 Result<DataWish> parse_data(std::string_view text) {
   DataWish wish;
   std::string_view path = text;

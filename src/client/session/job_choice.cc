@@ -114,8 +114,26 @@ std::vector<wire::JobQuery> queries_of(const JobSelector& selector, const JobSco
   }
   std::vector<wire::JobQuery> queries;
   for (const JobSelector::Range& range : selector.ranges)
-    queries.push_back({Which::range, range.first, range.last, true});
+    if (queries.empty() || queries.back().first != range.first || queries.back().last != range.last)
+      queries.push_back({Which::range, range.first, range.last, true});
   return queries;
+}
+
+std::string selector_of(const std::vector<ChosenJob>& jobs) {
+  const auto range = [](std::uint64_t first, std::uint64_t last) {
+    return std::to_string(first) + (first == last ? "" : "-" + std::to_string(last));
+  };
+  std::string text;
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    const std::uint64_t first = jobs[i].job.id.value;
+    while (i + 1 < jobs.size() && !jobs[i].tasks && !jobs[i + 1].tasks &&
+           jobs[i + 1].job.id.value == jobs[i].job.id.value + 1)
+      ++i;
+    text += (text.empty() ? "" : ",") + range(first, jobs[i].job.id.value);
+    if (const auto& tasks = jobs[i].tasks)
+      text += "." + range(tasks->first.value, tasks->last.value);
+  }
+  return text;
 }
 
 wire::ListJobs ask_about(JobId job) { return {{{Which::range, job, job, true}}, false}; }
@@ -123,9 +141,11 @@ wire::ListJobs ask_about(JobId job) { return {{{Which::range, job, job, true}}, 
 Result<std::vector<wire::JobSummary>> list_jobs(Session& session,
                                                 std::vector<wire::JobQuery> queries, bool details) {
   std::map<JobId, wire::JobSummary> jobs;
+  const auto some =
+      queries.begin() + static_cast<std::ptrdiff_t>(std::min(queries.size(), at_a_time));
   std::optional<Error> refused;
   bool complete = false;
-  const wire::ListJobs question{std::move(queries), details};
+  const wire::ListJobs question{{queries.begin(), some}, details};
   const Asked asked = session.ask(
       question,
       [&](wire::Answer&& answer) {
@@ -143,6 +163,11 @@ Result<std::vector<wire::JobSummary>> list_jobs(Session& session,
   Status waited = session.run_until([&] { return complete || refused; });
   if (!waited.ok()) return std::move(waited).error();
   if (refused) return std::move(*refused);
+  if (some != queries.end()) {
+    auto rest = list_jobs(session, {some, queries.end()}, details);
+    if (!rest.ok()) return rest;
+    for (const wire::JobSummary& job : rest.value()) jobs.emplace(job.id, job);
+  }
   std::vector<wire::JobSummary> listed;
   listed.reserve(jobs.size());
   for (auto& [id, job] : jobs) listed.push_back(std::move(job));
@@ -169,8 +194,9 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
       missing.push_back(none_of(word, selector.value(), scope));
     if (scope.missing == nullptr && !missing.empty()) return missing.front();
     for (wire::JobSummary& job : jobs.value()) {
-      for (const auto& tasks : tasks_chosen(selector.value(), job.id))
-        chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
+      const auto ranges = tasks_chosen(selector.value(), job.id);
+      if (ranges.size() > at_a_time) job.failed_tasks = {};  // thousands of copies of thousands
+      for (const auto& tasks : ranges) chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
     }
   }
   if (scope.missing != nullptr) *scope.missing = std::move(missing);

@@ -1,9 +1,14 @@
 #include "gpl/client/session.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cassert>
+#include <csignal>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/spawn.h"
 #include "gpl/wire/codec.h"
 
 namespace gpl::client {
@@ -49,6 +54,11 @@ Asked& Asked::operator=(Asked&& other) noexcept {
 
 void Asked::forget() {
   if (session_ != nullptr) session_->forget(number_);
+}
+
+void Asked::give_up() {
+  forget();
+  if (session_ != nullptr) session_->say(number_, wire::SignalExec{number_, 0});
 }
 
 Session::Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice)
@@ -109,6 +119,33 @@ Error Session::unexpected(const wire::Answer& answer) {
 Status Session::do_it(wire::Question question) {
   Result<wire::Done> done = ask_for<wire::Done>(std::move(question));
   return done.ok() ? success() : Status(std::move(done).error());
+}
+
+void Session::insist(const wire::Question& question) {
+  constexpr unsigned day_seconds = 86400;
+  bool is_done = false;
+  bool is_late = false;
+  const Asked asked = ask(question, [&](wire::Answer&&) { is_done = true; });
+  const posix::Timer limit = loop_->after(silence, [&] { is_late = true; });
+  (void)run_until([&] { return is_done || is_late; });
+  if (is_done) return;
+  if (const pid_t pid = ::fork(); pid != 0)
+    return voice_.complain(
+        "the cluster does not answer: " + (job_ ? name_of_job(*job_) : "the job") +
+        (pid > 0 ? " is cancelled as soon as it does (by process " + std::to_string(pid) + ")"
+                 : " may still run; gpl cancel ends it"));
+  ::setsid();
+  posix::set_process_title("gpl-cancel");
+  posix::close_descriptors_but({});
+  for (const int stream : {0, 1, 2}) ::close(stream);
+  (void)posix::open_missing_stdio();
+  sigset_t none;
+  ::sigemptyset(&none);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  ::alarm(day_seconds);
+  place_.patience = place_.patience_again = seconds(day_seconds);
+  const Result<std::unique_ptr<Session>> own = connect(place_, voice_);
+  ::_exit(own.ok() && own.value()->do_it(question).ok() ? 0 : 1);
 }
 
 Status Session::flush(std::size_t at_most_bytes) {

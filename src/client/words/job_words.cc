@@ -67,8 +67,10 @@ std::string task_words(const wire::JobSummary& job, Instant now) {
   if (job.tasks == 1) return "";
   const std::string rate = rate_words(job, now);
   return std::to_string(job.tasks) + ": " + std::to_string(job.succeeded) + " ended well, " +
-         std::to_string(job.failed) + " failed, " + std::to_string(job.running) + " under way, " +
-         std::to_string(job.waiting) + " waiting" + (rate.empty() ? "" : "; " + rate);
+         std::to_string(job.failed) + " failed, " +
+         (job.cancelled > 0 ? std::to_string(job.cancelled) + " cancelled, " : "") +
+         std::to_string(job.running) + " under way, " + std::to_string(job.waiting) + " waiting" +
+         (rate.empty() ? "" : "; " + rate);
 }
 
 std::string headline(const wire::JobSummary& job, Instant now) {
@@ -183,13 +185,14 @@ std::string state_words(const wire::JobSummary& job) {
     return outcome_in_short(*job.outcome) + of_all;
   }
   if (job.state == "queued" && job.position > 0) return "queued (" + ordinal(job.position) + ")";
-  if (job.tasks == 1 || job.succeeded + job.failed == 0) return printable(job.state);
-  return printable(job.state) + " " + std::to_string(job.succeeded + job.failed) + "/" +
-         std::to_string(job.tasks) + failed_words(job);
+  if (job.tasks == 1 || job.succeeded + job.failed + job.cancelled == 0)
+    return printable(job.state);
+  return printable(job.state) + " " + std::to_string(job.succeeded + job.failed + job.cancelled) +
+         "/" + std::to_string(job.tasks) + failed_words(job);
 }
 
 std::string rate_words(const wire::JobSummary& job, Instant now) {
-  const std::uint64_t done = job.succeeded + job.failed;
+  const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
   if (!job.started_at || done == 0 || now <= *job.started_at || job.outcome) return "";
   const double passed = static_cast<double>((now - *job.started_at).count_ms) / 1000.0;
   const double rate = static_cast<double>(done) / passed;
@@ -204,7 +207,7 @@ std::string rate_words(const wire::JobSummary& job, Instant now) {
 }
 
 std::string progress_words(const wire::JobSummary& job, Instant now) {
-  const std::uint64_t done = job.succeeded + job.failed;
+  const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
   std::string name = job.name;
   if (name.empty() && !job.command.empty())
     name = job.command.front().substr(job.command.front().rfind('/') + 1);
@@ -272,6 +275,8 @@ std::string job_text(const wire::JobSummary& job, Instant now) {
   lines.add("where", printable(joined(job.where, ", ")));
   lines.add("tasks", task_words(job, now));
   if (job.description) add_description(*job.description, lines);
+  if (job.description && job.description->checkpoint)
+    lines.add("checkpoint", printable(job.description->checkpoint->folder + ", " + job.checkpoint));
   if (job.state == "held") lines.add("held", "gpl release " + std::to_string(job.id.value));
   if (job.client_gone && job.state != "ended")
     lines.add("client", "is gone: gpl attach " + std::to_string(job.id.value));
@@ -283,6 +288,12 @@ std::string job_text(const wire::JobSummary& job, Instant now) {
   if (job.kept_files > 0)
     lines.add("kept", format_file_size(job.kept_bytes) + ", " + kept_words(job));
   return headline(job, now) + lines.text();
+}
+
+std::string goes_on_words(JobId job) {
+  const std::string number = std::to_string(job.value);
+  return name_of_job(job) + " goes on: gpl attach " + number + " takes it up, gpl cancel " +
+         number + " ends it";
 }
 
 }  // namespace gpl::client

@@ -1,12 +1,12 @@
 #include "gpl/client/progress_line.h"
 
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdio>
 
+#include "gpl/client/local_terminal.h"
 #include "gpl/client/text_table.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/text.h"
@@ -16,13 +16,6 @@ namespace gpl::client {
 namespace {
 
 constexpr std::size_t bar_width = 20;
-constexpr std::size_t usual_width = 80;
-
-std::size_t width_of_terminal() {
-  winsize size{};
-  return ::ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col
-                                                                           : usual_width;
-}
 
 }  // namespace
 
@@ -36,7 +29,7 @@ std::string progress_bar(double part) {
 }
 
 void ProgressLine::show(std::string words) {
-  words.resize(std::min(words.size(), width_of_terminal() - 1));
+  words = shortened(words, terminal_size(STDERR_FILENO).columns - 1);
   shown_ = true;
   std::fprintf(stderr, "\r%s\x1b[K", words.c_str());
 }
@@ -69,10 +62,10 @@ void TransferLine::show(const std::string& what, std::uint64_t here_bytes,
         format_short(seconds(static_cast<std::int64_t>((all_bytes - here_bytes) / rate + 1))) +
         " left";
   constexpr std::size_t least_words = 10;
-  line_.show(
-      shortened(printable(what),
-                std::max(width_of_terminal(), figures.size() + least_words) - figures.size() - 3) +
-      figures);
+  line_.show(shortened(printable(what), std::max(std::size_t{terminal_size(STDERR_FILENO).columns},
+                                                 figures.size() + least_words) -
+                                            figures.size() - 3) +
+             figures);
 }
 
 }  // namespace gpl::client

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "gpl/client/job_words.h"
@@ -14,6 +15,32 @@ namespace gpl::client {
 namespace {
 
 constexpr std::size_t most_places_shown = 3;
+constexpr std::size_t narrow_width = 70;  ///< below it a column is left out
+
+std::size_t lines_in(const std::string& text, const Screen& screen) {
+  std::size_t count = 0;
+  for (const std::string_view line : split(text, '\n'))
+    count += screen.width ? (shown_width(line) + *screen.width - 1) / *screen.width : !line.empty();
+  return count;
+}
+
+void leave_out_if_narrow(TextTable& table, std::string_view column, const Screen& screen) {
+  if (screen.width.value_or(narrow_width) >= narrow_width) return;
+  const auto at =
+      std::find(table.header.begin(), table.header.end(), column) - table.header.begin();
+  table.header.erase(table.header.begin() + at);
+  for (TextTable::Row& row : table.rows) row.cells.erase(row.cells.begin() + at);
+}
+
+/// In a third of the screen.
+std::string short_text(TextTable table, const Screen& screen, const char* all_are_in) {
+  const std::size_t all = table.rows.size();
+  const std::size_t most = screen.height ? std::max<std::size_t>(*screen.height / 3, 3) - 1 : all;
+  if (all <= most) return all == 0 ? "" : to_text(table, screen.width);
+  table.rows.resize(most - 1);
+  return to_text(table, screen.width) + "and " + std::to_string(all - table.rows.size()) +
+         " more: " + all_are_in + "\n";
+}
 
 /// "31/125 GiB", "0.4/1.9 GiB".
 std::string memory_cell(const wire::PeerSummary& peer) {
@@ -181,7 +208,8 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
     if (with_links) cells.push_back(label_cell(peer.view));
     table.rows.push_back({std::move(cells)});
   }
-  return table.rows.empty() ? "" : to_text(table, screen.width);
+  leave_out_if_narrow(table, "MEMORY", screen);
+  return short_text(std::move(table), screen, "gpl peers");
 }
 
 std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& screen) {
@@ -195,18 +223,47 @@ std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& s
                            printable(job.submitter_name), command},
                           note_of(job, screen.now)});
   }
+  leave_out_if_narrow(table, "BY", screen);
   return table.rows.empty() ? "" : to_text(table, screen.width);
 }
 
-std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen) {
-  std::vector<wire::JobSummary> jobs = status.active;
-  jobs.insert(jobs.end(), status.ended.begin(), status.ended.end());
-  std::string text = cluster_line(status) + peers_text(status.peers, screen);
-  text += jobs.empty() ? "no jobs\n" : jobs_text(jobs, screen);
-  if (status.more_active > 0)
-    text += "and " + std::to_string(status.more_active) +
-            " more that have not ended: gpl status --all --everyone\n";
-  return text;
+std::string held_devices_text(const std::vector<wire::PeerSummary>& peers, const Screen& screen) {
+  TextTable table{{"DEVICE", "HELD BY", "FOR", "MEMORY", "NAME"}, {}, true};
+  for (const wire::PeerSummary& peer : peers) {
+    for (const DeviceHold& hold : peer.view.holds) {
+      const DeviceChoice choice{hold.kind, hold.index, hold.slice};
+      const Accelerator* device = find_device(peer.view.accelerators, choice);
+      table.rows.push_back(
+          {{printable(peer.view.name + " " + shown_name(choice, peer.view.accelerators)),
+            printable(hold.holder), hold.since ? format_short(screen.now - *hold.since) : "-",
+            hold.shared_memory_bytes ? format_memory_size(*hold.shared_memory_bytes) : "all",
+            device != nullptr ? printable(device->name) : "-"}});
+    }
+  }
+  return short_text(std::move(table), screen, "gpl status --running");
+}
+
+/// Where not all fit: those that run, the front of the queue, and a few that have just ended.
+std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen,
+                         const std::string& between) {
+  std::string head = cluster_line(status);
+  if (screen.width) head = wrapped(trimmed(head), 0, *screen.width) + "\n";
+  head += peers_text(status.peers, screen) + between;
+  std::span active(status.active);
+  std::span ended(status.ended);
+  const std::size_t all = active.size() + status.more_active + ended.size() + status.more_ended;
+  if (all == 0) return head + "no jobs\n";
+  for (;;) {
+    std::vector<wire::JobSummary> jobs(active.begin(), active.end());
+    jobs.insert(jobs.end(), ended.begin(), ended.end());
+    std::ranges::sort(jobs, {}, &wire::JobSummary::id);
+    std::string text = head + jobs_text(jobs, screen);
+    if (jobs.size() < all)
+      text += "and " + std::to_string(all - jobs.size()) + " more: gpl status --all --everyone\n";
+    if (!screen.height || jobs.size() <= 1 || lines_in(text, screen) <= *screen.height) return text;
+    auto& longer = ended.size() * 3 > active.size() ? ended : active;
+    longer = longer.first(std::min(longer.size() - 1, *screen.height));
+  }
 }
 
 }  // namespace gpl::client

@@ -32,21 +32,22 @@ std::string all_but_last(const std::vector<std::string>& cells,
   return line;
 }
 
-std::string note_line(const std::string& note) {
-  return "\n" + std::string(note_indent, ' ') + note;
+std::string note_line(const std::string& note, std::size_t width) {
+  return "\n" + std::string(note_indent, ' ') + wrapped(note, note_indent, width);
 }
 
 /// The last cell, cut so that its note fits beside it, or else so that it fits alone.
 std::string last_and_note(const std::string& last, const std::string& note, std::size_t room,
-                          bool may_be_cut) {
+                          std::size_t width, bool may_be_cut) {
   const std::size_t needed = note.empty() ? 0 : gap + shown_width(note);
   const std::size_t wanted = shown_width(last);
   const std::string beside = note.empty() ? "" : std::string(gap, ' ') + note;
   if (wanted + needed <= room) return last + beside;
-  if (!may_be_cut) return note.empty() ? last : last + note_line(note);
+  if (!may_be_cut) return note.empty() ? last : last + note_line(note, width);
   if (room >= needed + std::min(least_shown, wanted))
     return shortened(last, room - needed) + beside;
-  return shortened(last, std::max(room, least_shown)) + (note.empty() ? "" : note_line(note));
+  return shortened(last, std::max(room, least_shown)) +
+         (note.empty() ? "" : note_line(note, width));
 }
 
 }  // namespace
@@ -97,7 +98,10 @@ std::string to_text(const TextTable& table, std::optional<std::size_t> width) {
     const std::size_t taken = shown_width(line);
     std::size_t room = std::string::npos / 2;
     if (width) room = *width > taken ? *width - taken : 0;
-    text += line + last_and_note(row.cells.back(), row.note, room, table.last_may_be_cut) + "\n";
+    text += line +
+            last_and_note(row.cells.back(), row.note, room, width.value_or(room),
+                          table.last_may_be_cut) +
+            "\n";
   }
   return text;
 }

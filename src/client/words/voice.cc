@@ -1,5 +1,6 @@
 #include "gpl/client/voice.h"
 
+#include <termios.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -51,7 +52,9 @@ void Voice::say(std::string_view line) const {
 }
 
 void Voice::complain(std::string_view line) const {
-  (void)posix::write_all(to_, "gpl: " + printable(line) + "\n");
+  termios modes;
+  const bool is_raw = ::tcgetattr(to_, &modes) == 0 && (modes.c_oflag & OPOST) == 0;
+  (void)posix::write_all(to_, "gpl: " + printable(line) + (is_raw ? "\r\n" : "\n"));
 }
 
 std::string printable(std::string_view text) {

@@ -127,6 +127,21 @@ struct Shapes {
   }
 };
 
+Status validate_checkpoint(const JobDescription& job) {
+  if (!job.checkpoint) return success();
+  if (!lies_in_a_folder(job.checkpoint->folder))
+    return invalid_description("checkpoint: " + before_nul(job.checkpoint->folder) +
+                               " is no folder below the job's own: write ckpt, or runs/ckpt");
+  if (job.spec.staging == StagingMode::none)
+    return invalid_description("checkpoint: with no-stage the job's files stay where they are");
+  if (job.checkpoint->every < seconds(1) || job.checkpoint->every > longest_duration)
+    return invalid_description("checkpoint-every: from 1s to " + format_duration(longest_duration));
+  if (tasks_of(job.shape).count() > CheckpointWish::most_tasks)
+    return invalid_description("checkpoint: for at most " +
+                               counted(CheckpointWish::most_tasks, "task") + " of a job");
+  return success();
+}
+
 Error not_a_selector(std::string_view text, std::string_view why) {
   return Error{Code::invalid, "'" + std::string(text) + "' names no job: " + std::string(why)};
 }
@@ -153,6 +168,18 @@ std::optional<JobSelector::Range> parse_range(std::string_view text) {
 }
 
 }  // namespace
+
+bool lies_in_a_folder(std::string_view name) {
+  if (name.empty() || name.find('\0') != name.npos) return false;
+  for (bool more = true; more;) {
+    const std::size_t slash = name.find('/');
+    const std::string_view part = name.substr(0, slash);
+    if (part.empty() || part == "." || part == "..") return false;
+    more = slash != name.npos;
+    if (more) name.remove_prefix(slash + 1);
+  }
+  return true;
+}
 
 Status validate(const JobSpec& spec) {
   const Status checks[] = {validate_command(spec.command), validate_name(spec.name),
@@ -228,6 +255,9 @@ Status validate(const JobDescription& job) {
   Status shape = std::visit(Shapes{}, job.shape);
   if (!shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);
+  if (Status kept = validate_checkpoint(job); !kept.ok()) return kept;
+  if (job.spec.terminal && (is_spread(job) || !job.spec.pass_stdin))
+    return invalid_description("tty: a terminal is for a single task, which reads from it");
   if (job.spec.pass_stdin && is_array)
     return invalid_description("stdin: the tasks of an array cannot share one input");
   if (is_gang(job) && (job.spec.pass_stdin || job.spec.calls || job.max_failures))
@@ -267,6 +297,9 @@ bool JobSelector::takes(JobId job, JobId newest) const {
 Result<JobSelector> parse_job_selector(std::string_view text) {
   if (text == "last") return JobSelector{JobSelector::Kind::last, {}};
   if (text == "all") return JobSelector{JobSelector::Kind::all, {}};
+  if (text.size() > 1 && text[0] == 'L' && is_digit(text[1]))
+    return not_a_selector(
+        text, "it is a local run, which no cluster knows; gpl history, get and forget do");
   JobSelector selector;
   for (const std::string_view each : split(text, ',')) {
     const std::optional<JobSelector::Range> range = parse_range(each);

@@ -180,7 +180,7 @@ Status read_count(const std::string& option, const std::optional<std::string>& v
 Status read_size(const std::string& option, const std::optional<std::string>& value,
                  std::optional<std::uint64_t>& into) {
   if (!value) return success();
-  Result<std::uint64_t> size = parse_size(*value);
+  Result<std::uint64_t> size = parse_memory_size(*value);
   if (!size.ok()) return under_option(option, *value, size.error());
   into = size.value();
   return success();

@@ -266,6 +266,8 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
     effect.changed = false;
     return success();
   }
+  if (std::ranges::count(state.counters.withdrawn, submit.request) > 0)
+    return Error{Code::invalid, "its submitter has withdrawn it"};
   Status fits = check_submit(state, submit.job);
   if (!fits.ok()) return fits;
 
@@ -333,6 +335,54 @@ Status apply(State& state, const command::Hold& hold, Effect& effect) {
 
 Status apply(State& state, const command::Release& release, Effect& effect) {
   return set_held(state, release.job, false, release.at, effect);
+}
+
+Status apply(State& state, const command::Modify& modify, Effect& effect) {
+  if (Status live = check_live(state, modify.job); !live.ok()) return live;
+  const JobDescription& before = *state.jobs.find(modify.job)->description;
+  const auto& [priority, limit, name] = modify.change;
+  JobDescription job = before;
+  if (priority) job.priority = *priority;
+  if (limit) job.spec.time_limit = *limit == Duration{} ? std::nullopt : limit;
+  if (name) job.spec.name = *name;
+  if (Status valid = validate(job); !valid.ok()) return valid;
+  effect.changed = job != before;
+  if (effect.changed)
+    StateChange(state, effect.applied, modify.at).describe_anew(modify.job, std::move(job));
+  return success();
+}
+
+Status apply(State& state, const command::Withdraw& withdraw, Effect& effect) {
+  const auto made = state.index.requests.find(withdraw.request);
+  if (made != state.index.requests.end())
+    return apply(state, command::Cancel{made->second, std::nullopt, withdraw.at}, effect);
+  constexpr std::size_t most_withdrawn = 256;
+  std::vector<RequestId>& withdrawn = state.counters.withdrawn;
+  effect.changed = std::ranges::count(withdrawn, withdraw.request) == 0;
+  if (!effect.changed) return success();
+  if (withdrawn.size() >= most_withdrawn) withdrawn.erase(withdrawn.begin());
+  withdrawn.push_back(withdraw.request);
+  return success();
+}
+
+Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect) {
+  const TaskId task = checkpoint.attempt.task;
+  const PlacedTasks* placed = find_placing(state, checkpoint.attempt.placing());
+  if (placed == nullptr || !has_task(placed->tasks, task))
+    return not_under_way(checkpoint.attempt.placing(), {task, task});
+  const JobRecord& job = *state.jobs.find(placed->job);
+  if (!job.description->checkpoint || checkpoint.tree.size() != 32 || checkpoint.holders.empty())
+    return Error{Code::invalid, "that is no checkpoint of " + name_of_job(job.id)};
+  const command::Checkpoint* latest = job.checkpoint_of(task);
+  effect.changed =
+      latest == nullptr || latest->tree != checkpoint.tree || latest->holders != checkpoint.holders;
+  if (!effect.changed) return success();
+  if (job.tree_of(task) != checkpoint.was)
+    return Error{Code::busy, name_of_job(job.id) + " has a newer checkpoint"};
+  std::vector<command::Checkpoint>& all = state.jobs.write(placed->job).checkpoints;
+  std::erase_if(all, [&](const command::Checkpoint& each) { return each.attempt.task == task; });
+  all.push_back(checkpoint);
+  return success();
 }
 
 Status apply(State& state, const command::Prune& prune, Effect& effect) {

@@ -29,7 +29,7 @@ class Restoring {
   Status operator()(StateCounters counters) {
     if (counted_) return damaged("it has two sets of counters");
     counted_ = true;
-    state_.counters = counters;
+    state_.counters = std::move(counters);
     return success();
   }
   Status operator()(JobsPart part) { return append(state_.jobs, std::move(part.jobs), "jobs"); }
@@ -232,9 +232,10 @@ std::optional<Outcome> ClusterState::outcome_of(JobId id, TaskId task) const {
   return run->outcome;
 }
 
-std::uint32_t ClusterState::retries_of(JobId id, TaskId task) const {
+std::uint32_t ClusterState::try_of(JobId id, TaskId task) const {
+  if (const JobRecord* job = find_job(id); job != nullptr && job->gang) return job->gang->number;
   const RetriedTasks* run = run_of(state_->retried, id, task);
-  return run == nullptr ? 0 : run->count;
+  return run == nullptr ? 1 : 1 + run->count + run->lost;
 }
 
 const PlacedTasks* ClusterState::find_placed(AttemptId id) const { return state_->placed.find(id); }
@@ -263,7 +264,9 @@ std::vector<PeerId> ClusterState::peers() const {
 std::int64_t ClusterState::free_cpus(PeerId id) const {
   const PeerRecord* peer = find_peer(id);
   assert(peer != nullptr);
-  return std::max<std::int64_t>(peer->offer.host.cpus - state_->index.load_of(id).cpus, 0);
+  return std::max<std::int64_t>(peer->offer.host.cpus - state_->index.load_of(id).cpus -
+                                    (peer->offer.others ? peer->offer.others->cpus : 0),
+                                0);
 }
 
 namespace {
@@ -296,6 +299,11 @@ PeerView ClusterState::view_of(PeerId id) const {
   view.unreachable_since = peer->down_at;
   view.cpus_held = as_int(load.cpus);
   view.memory_held_bytes = load.memory_bytes;
+  if (const Boxed<LoadHold>& others = peer->offer.others) {
+    view.cpus_held = as_int(load.cpus + others->cpus);
+    view.memory_held_bytes += others->memory_bytes;
+    view.loads.push_back(*others);
+  }
   for (const HeldClaim& held : load.claims) {
     const DeviceClaim& claim = held.claim;
     const auto share = is_as_offered(claim, peer->offer) ? claim.shared_memory_bytes : std::nullopt;
@@ -312,7 +320,6 @@ PeerView ClusterState::view_of(PeerId id) const {
 }
 
 std::uint64_t ClusterState::epoch() const { return state_->counters.epoch; }
-std::uint32_t ClusterState::feature_level() const { return state_->counters.feature_level; }
 JobId ClusterState::next_job() const { return state_->counters.next_job; }
 AttemptId ClusterState::next_attempt() const { return state_->counters.next_attempt; }
 std::uint64_t ClusterState::digest() const { return state_->counters.digest; }
@@ -375,12 +382,23 @@ Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts) {
   return ClusterState(std::move(state));
 }
 
+const command::Checkpoint* JobRecord::checkpoint_of(TaskId task) const {
+  for (const command::Checkpoint& each : checkpoints)
+    if (each.attempt.task == task) return &each;
+  return gang && task != TaskId{} ? checkpoint_of({}) : nullptr;
+}
+
+const ContentId& JobRecord::tree_of(TaskId task) const {
+  const command::Checkpoint* latest = checkpoint_of(task);
+  return latest != nullptr ? latest->tree : description->tree;
+}
+
 bool operator==(const JobRecord& a, const JobRecord& b) {
   const auto fields = [](const JobRecord& job) {
     return std::tie(job.id, job.request, job.submitter, job.submitted_at, job.held, job.cancelled,
                     job.waiting_count, job.under_way_count, job.ended_count, job.failed_count,
                     job.ended_at, job.overlaps, job.ran_on, job.started_at, job.batch,
-                    job.refused_by, job.gang);
+                    job.refused_by, job.gang, job.checkpoints);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -22,6 +22,9 @@ struct Levels {
   Level operator()(const command::Prune&) const { return 1; }
   Level operator()(const command::SetFeatureLevel&) const { return 1; }
   Level operator()(const command::SetEpoch&) const { return 1; }
+  Level operator()(const command::Modify&) const { return 1; }
+  Level operator()(const command::Withdraw&) const { return 1; }
+  Level operator()(const command::Checkpoint&) const { return 1; }
 };
 
 }  // namespace

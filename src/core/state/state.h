@@ -35,7 +35,9 @@ inline TaskKey key_of(const RetriedTasks& run) { return {run.job, {}, run.tasks.
 // What makes neighbours one, and what becomes of the rest of them.
 inline bool alike(const WaitingTasks&, const WaitingTasks&) { return true; }
 inline bool alike(const EndedTasks& a, const EndedTasks& b) { return a.outcome == b.outcome; }
-inline bool alike(const RetriedTasks& a, const RetriedTasks& b) { return a.count == b.count; }
+inline bool alike(const RetriedTasks& a, const RetriedTasks& b) {
+  return a.count == b.count && a.lost == b.lost;
+}
 inline void absorb(WaitingTasks&, const WaitingTasks&) {}
 inline void absorb(EndedTasks& into, const EndedTasks& other) {
   into.last_at = std::max(into.last_at, other.last_at);

@@ -139,7 +139,8 @@ Status audit_tasks(const State& state, std::map<JobId, Counts>& counts) {
   });
   if (!ended.ok()) return ended;
   return audit_runs(state, state.retried, [&](const RetriedTasks& run) -> Status {
-    if (run.count == 0) return wrong("tasks of " + name_of_job(run.job) + " retried 0 times");
+    if (run.count == 0 && run.lost == 0)
+      return wrong("tasks of " + name_of_job(run.job) + " retried 0 times");
     return success();
   });
 }
@@ -241,6 +242,10 @@ Status audit_fenced(const State& state) {
 }  // namespace
 
 Status audit(const State& state) {
+  for (const JobRecord* job = state.jobs.first(); job != nullptr; job = state.jobs.after(job->id))
+    for (const command::Checkpoint& saved : job->checkpoints)
+      if (!job->description || !job->description->checkpoint || saved.holders.empty())
+        return wrong(name_of_job(job->id) + " has a checkpoint that cannot be");
   Status counters = audit_counters(state.counters);
   if (!counters.ok()) return counters;
   std::set<RequestId> requests;

@@ -199,6 +199,13 @@ void StateChange::hold(JobId job, bool held) {
   review(job);
 }
 
+void StateChange::describe_anew(JobId job, JobDescription description) {
+  JobRecord& record = write_job(job);
+  state_.index.placeable.erase(place_of(record));
+  record.description = std::make_shared<const JobDescription>(std::move(description));
+  review(job);
+}
+
 void StateChange::place(JobId job, const command::Placing& placing) {
   for (const Instant from : waiting_from(state_.waiting, job))
     take_runs(state_.waiting, job, placing.tasks, from);
@@ -323,6 +330,27 @@ Instant try_again_from(Instant now, std::uint32_t tries) {
   return Instant{at - at % step};
 }
 
+/// All of these tasks: neighbours that were tried as often go together.
+std::vector<RetriedTasks> tried_alike(const State& state, JobId job, TaskRange tasks) {
+  std::vector<RetriedTasks> runs;
+  while (tasks.first <= tasks.last) {
+    const RetriedTasks* next = run_from(state.retried, job, tasks.first);
+    RetriedTasks run{job, tasks};
+    if (next != nullptr && next->tasks.first <= tasks.first)
+      run = {job, {tasks.first, std::min(tasks.last, next->tasks.last)}, next->count, next->lost};
+    else if (next != nullptr && next->tasks.first <= tasks.last)
+      run.tasks.last = TaskId{next->tasks.first.value - 1};
+    runs.push_back(run);
+    tasks.first = TaskId{run.tasks.last.value + 1};
+  }
+  return runs;
+}
+
+void note_tries(State& state, const RetriedTasks& run) {
+  take_runs(state.retried, run.job, run.tasks);
+  add_run(state.retried, run);
+}
+
 bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
   if (is_success(outcome) || std::holds_alternative<Cancelled>(outcome)) return false;
   return job.retry_on.empty() || std::find(job.retry_on.begin(), job.retry_on.end(),
@@ -331,32 +359,22 @@ bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
 
 }  // namespace
 
-/// Neighbours that were tried as often go together.
 void StateChange::end_or_try_again(const Part& part, const Outcome& outcome) {
   const JobId job = state_.placed.find(part.placing)->job;
   const std::uint32_t retries = state_.jobs.find(job)->description->retries;
   if (retries == 0 || !is_to_be_retried(*state_.jobs.find(job)->description, outcome) ||
       has_failed_too_often(job))
     return end(part, outcome);
-  for (TaskId first = part.tasks.first; first <= part.tasks.last;) {
-    const RetriedTasks* next = run_from(state_.retried, job, first);
-    const bool is_retried = next != nullptr && next->tasks.first <= first;
-    const std::uint32_t tries = is_retried ? next->count : 0;
-    TaskId last = part.tasks.last;
-    if (is_retried)
-      last = std::min(last, next->tasks.last);
-    else if (next != nullptr && next->tasks.first <= last)
-      last = TaskId{next->tasks.first.value - 1};
-    const Part alike{part.placing, {first, last}};
+  for (RetriedTasks run : tried_alike(state_, job, part.tasks)) {
+    const Part alike{part.placing, run.tasks};
     // The limit on failures may have taken the rest of the placing meanwhile: never what is here.
-    if (tries >= retries) {
+    if (run.count >= retries) {
       end(alike, outcome);
-    } else {
-      take_runs(state_.retried, job, alike.tasks);
-      add_run(state_.retried, RetriedTasks{job, alike.tasks, tries + 1});
-      queue_again(alike, try_again_from(at_, tries + 1));
+      continue;
     }
-    first = TaskId{last.value + 1};
+    ++run.count;
+    note_tries(state_, run);
+    queue_again(alike, try_again_from(at_, run.count));
   }
 }
 
@@ -511,8 +529,12 @@ void StateChange::lose_part(const Part& part, const std::string& why) {
   }
   if (state_.jobs.find(placed.job)->gang) return end_node(part, Lost{why}, false);
   if (has_task(placed.cancelled, part.tasks.first)) return end(part, Cancelled{});
-  if (on_loss == OnLoss::retry) return queue_again(part, {});
-  end(part, Lost{why});
+  if (on_loss != OnLoss::retry) return end(part, Lost{why});
+  for (RetriedTasks run : tried_alike(state_, placed.job, part.tasks)) {
+    ++run.lost;
+    note_tries(state_, run);
+  }
+  queue_again(part, {});
 }
 
 void StateChange::lose(const std::vector<Part>& parts, const std::string& why) {

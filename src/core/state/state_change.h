@@ -30,6 +30,7 @@ class StateChange {
   void add_job(JobRecord job);
   JobRecord& write_job(JobId job);
   void hold(JobId job, bool held);
+  void describe_anew(JobId job, JobDescription description);
 
   /// Tasks that are waiting.
   void place(JobId job, const command::Placing& placing);
@@ -119,6 +120,9 @@ Status apply(State& state, const command::LeasesOver& over, Effect& effect);
 Status apply(State& state, const command::Prune& prune, Effect& effect);
 Status apply(State& state, const command::SetFeatureLevel& set, Effect& effect);
 Status apply(State& state, const command::SetEpoch& set, Effect& effect);
+Status apply(State& state, const command::Modify& modify, Effect& effect);
+Status apply(State& state, const command::Withdraw& withdraw, Effect& effect);
+Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect);
 
 /// Whether the tasks may be placed so.
 Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing);

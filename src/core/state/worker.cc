@@ -77,6 +77,11 @@ void Worker::has(Moment now, const Fence& fence, std::optional<Instant> started_
 
 void Worker::ended(EndedAttempt ended) { known_[ended.fence].ended = std::move(ended); }
 
+void Worker::saved(const Fence& fence) {
+  if (const auto known = known_.find(fence); known != known_.end())
+    known->second.save = Known::Save::over;
+}
+
 void Worker::leader_changed() {
   unanswered_ = 0;
   ask_at_ = {};
@@ -158,11 +163,16 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   std::vector<TaskRange> next;
   std::size_t under_way = 0;
   const TaskId last = placed.tasks.back().last;
+  const bool saves = view.state.find_job(placed.job)->description->checkpoint.has_value();
   for (const TaskRange& range : placed.tasks) {
     for (TaskId task = range.first; task <= range.last;) {
       const auto known = known_.lower_bound(placed.attempt_at(task));
       const bool is_of_it = known != known_.end() && known->first.placing() == placed.name;
       if (is_of_it && known->first.task == task) {
+        if (saves && awaits_saving(known->first, known->second)) {
+          ++task.value;
+          continue;
+        }
         const auto& ended = known->second.ended;
         if (ended && ends.empty()) began_at = ended->started_at;
         if (ended)
@@ -197,12 +207,30 @@ Instant time_of_beginning(const WorkerView& view, const PlacedTasks& placed, Ins
 
 }  // namespace
 
+/// What a lost one has left may be torn.
+bool Worker::awaits_saving(const Fence& fence, Known& known) {
+  if (!known.ended || !known.ended->started_at ||
+      std::holds_alternative<Lost>(known.ended->outcome))
+    return false;
+  if (known.save == Known::Save::not_asked) {
+    known.save = Known::Save::asked;
+    output_.save.push_back(fence);
+  }
+  return known.save == Known::Save::asked;
+}
+
 /// An attempt that has not ended.
 void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const Fence& fence,
                         Known& known, bool is_last) {
   const Moment now = view.clocks.now;
   if (has_task(placed.cancelled, fence.task)) end(now, fence, known);
-  if (!known.started_at || (placed.begun && placed.begun->task == fence.task)) return;
+  if (!known.started_at) return;
+  const std::optional<Duration>& limit =
+      view.state.find_job(placed.job)->description->spec.time_limit;
+  if (const Duration now_has = limit.value_or(Duration{});
+      std::exchange(known.limit, now_has) != now_has)
+    output_.limit.emplace_back(fence, limit);
+  if (placed.begun && placed.begun->task == fence.task) return;
   const Moment due =
       known.seen_at + (is_last ? options_.tell_begun_after : options_.tell_progress_every);
   if (now < due) return wake(due);
@@ -242,16 +270,18 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
 
 void Worker::start(const WorkerView& view, const PlacedTasks& placed,
                    const std::vector<TaskRange>& next, std::size_t under_way) {
-  const JobDescription& job = *view.state.find_job(placed.job)->description;
+  const JobRecord& job = *view.state.find_job(placed.job);
   const std::size_t most = options_.most_ahead;
   // Not one by one: each is a message.
   if (under_way > most / 2) return;
   for (const TaskRange& tasks : next) {
     for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
       if (under_way++ == most) return;
-      known_[placed.attempt_at(task)];
+      known_[placed.attempt_at(task)].limit = job.description->spec.time_limit.value_or(Duration{});
       since_.try_emplace(placed.name.attempt, view.clocks.now);
-      output_.start.push_back({placed.attempt_at(task), placed.job, placed.allocation, job});
+      output_.start.push_back({placed.attempt_at(task), placed.job, placed.allocation,
+                               *job.description, view.state.try_of(job.id, task)});
+      output_.start.back().description.tree = job.tree_of(task);
     }
   }
 }

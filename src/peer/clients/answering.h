@@ -104,6 +104,7 @@ class Answering {
   ClientSession& session() const { return session_; }
   const OpenQuestion& question() const { return question_; }
   Parts& parts() const;
+  const Ticket& ticket() const { return ticket_; }
   void answer(wire::Answer answer);
   void refuse(const Error& error);
   /// Asks these what they know of a job. Told once all have said it, or a second has passed; at

@@ -19,6 +19,8 @@ void wait_for_jobs(ClientSession& session, const OpenQuestion& question, wire::W
 void submit_job(ClientSession& session, const OpenQuestion& question, wire::SubmitJob& asked);
 void rerun_job(ClientSession& session, const OpenQuestion& question, const wire::RerunJob& asked);
 void change_job(ClientSession& session, const OpenQuestion& question, JobId job, Command command);
+void withdraw_job(ClientSession& session, const OpenQuestion& question,
+                  const wire::WithdrawJob& asked);
 void keep_copy(ClientSession& session, const OpenQuestion& question, const wire::KeepCopy& asked);
 void tell_secrets(ClientSession& session, const OpenQuestion& question,
                   const wire::AskSecrets& asked);
@@ -31,6 +33,7 @@ void exec_in_task(ClientSession& session, const OpenQuestion& question, wire::Ex
 // results_answer.cc: what jobs made.
 void tell_results(ClientSession& session, const OpenQuestion& question, wire::AskResults& asked);
 void fetch_file(ClientSession& session, const OpenQuestion& question, wire::FetchFile& asked);
+void forget_job(ClientSession& session, const OpenQuestion& question, const wire::ForgetJob& asked);
 void forget_files(ClientSession& session, const OpenQuestion& question, wire::ForgetFiles& asked);
 
 // status_answer.cc: what is to be known.

@@ -269,6 +269,11 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](const wire::ReleaseJob& asked) {
             change(asked.job, command::Release{asked.job, now()});
           },
+          [&](const wire::ModifyJob& asked) {
+            change(asked.job, command::Modify{asked.job, asked.change, now()});
+          },
+          [&](const wire::WithdrawJob& asked) { withdraw_job(*this, question, asked); },
+          [&](const wire::ForgetJob& asked) { forget_job(*this, question, asked); },
           [&](wire::Follow& asked) { follow_job(*this, question, asked); },
           [&](wire::FollowAttempt& asked) { follow_attempt(*this, question, asked); },
           [&](wire::WaitFor& asked) { wait_for_jobs(*this, question, asked); },

@@ -61,6 +61,7 @@ constexpr std::size_t most_listed_command_bytes = 1000;
 
 constexpr std::size_t most_places_told = 32;
 constexpr std::size_t most_failed_told = 16;
+constexpr std::size_t most_failed_in_detail = 10'000;
 
 /// Neighbours that failed otherwise are one range here.
 void put_failed(std::vector<TaskRange>& ranges, TaskRange tasks) {
@@ -104,11 +105,24 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
   summary.where.push_back("and " + std::to_string(more) + " more");
 }
 
-void tell_failed_tasks(const ClusterState& state, wire::JobSummary& summary) {
+void tell_failed_tasks(const ClusterState& state, std::size_t most, wire::JobSummary& summary) {
   for (const EndedTasks& run : state.ended(summary.id)) {
-    if (summary.failed_tasks.size() == most_failed_told) return;
-    if (run.outcome != Outcome(Exited{0})) put_failed(summary.failed_tasks, run.tasks);
+    if (std::holds_alternative<Cancelled>(run.outcome))
+      summary.cancelled += run.tasks.count();
+    else if (run.outcome != Outcome(Exited{0}) && summary.tasks > 1 &&
+             summary.failed_tasks.size() < most)
+      put_failed(summary.failed_tasks, run.tasks);
   }
+  summary.failed -= summary.cancelled;
+}
+
+std::string checkpoint_words(const ClusterState& state, const command::Checkpoint& latest,
+                             Instant now) {
+  std::vector<std::string> names;
+  for (const PeerId id : latest.holders)
+    if (const PeerRecord* peer = state.find_peer(id)) names.push_back(peer->offer.name);
+  return format_short(now - latest.at) + " ago, on " +
+         (names.empty() ? "peers that are gone" : in_words(names));
 }
 
 void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNotes& notes,
@@ -137,7 +151,8 @@ void tell_waiting(const ClusterState& state, const JobRecord& job, Instant now,
 void tell_gang(const ClusterState& state, const JobRecord& job, wire::JobSummary& summary) {
   summary.tasks = 1;
   summary.failed_tasks.clear();
-  for (std::uint64_t* count : {&summary.running, &summary.succeeded, &summary.failed})
+  for (std::uint64_t* count :
+       {&summary.running, &summary.succeeded, &summary.failed, &summary.cancelled})
     *count = std::min<std::uint64_t>(*count, 1);
   summary.waiting = summary.running > 0 || job.has_ended() ? 0 : 1;
   if (!job.gang || summary.waiting > 0) return;
@@ -197,14 +212,18 @@ bool is_blocked(const ClusterState& state, const JobRecord& job) {
 /// What one walk over the jobs tells.
 struct Overview {
   std::size_t active = 0;
+  std::uint64_t submitted_lately = 0;
+  std::uint64_t ended_lately = 0;
   std::vector<QueuePlace> off_the_queue;        ///< held or blocked, none of it under way
   std::vector<std::pair<Instant, JobId>> ends;  ///< the most recent, newest first
 };
 
-Overview look_over(const ClusterState& state) {
+Overview look_over(const ClusterState& state, Instant now) {
   Overview seen;
   state.for_each_job([&](const JobRecord& job) {
+    if (now - job.submitted_at < seconds(60)) ++seen.submitted_lately;
     if (job.has_ended()) {
+      if (now - *job.ended_at < seconds(60)) ++seen.ended_lately;
       seen.ends.emplace_back(*job.ended_at, job.id);
       return;
     }
@@ -348,7 +367,13 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.left_out_bytes = notes.left_out_bytes;
   summary.client_gone = notes.client_gone;
   if (context.details) summary.description = *job->description;
-  if (job->failed_count > 0 && summary.tasks > 1) tell_failed_tasks(state, summary);
+  if (job->failed_count > 0)
+    tell_failed_tasks(state, context.details ? most_failed_in_detail : most_failed_told, summary);
+  if (job->description->checkpoint)
+    summary.checkpoint = !job->checkpoints.empty()
+                             ? "saved " + checkpoint_words(state, job->checkpoints.back(), now)
+                             : "not saved";
+  if (!notes.unsaved.empty()) summary.checkpoint += "; the last try failed: " + notes.unsaved;
   if (job->has_ended())
     tell_end(state, *job, notes, summary);
   else if (job->under_way_count > 0)
@@ -391,7 +416,10 @@ wire::ClusterStatus cluster_status(const ClusterState& state, const ListingConte
             [](const wire::PeerSummary& a, const wire::PeerSummary& b) {
               return std::tie(a.view.name, a.id) < std::tie(b.view.name, b.id);
             });
-  const Overview seen = look_over(state);
+  const Overview seen = look_over(state, now);
+  status.submitted_lately = seen.submitted_lately;
+  status.ended_lately = seen.ended_lately;
+  status.more_ended = state.job_count() - seen.active - seen.ends.size();
   list_active(state, seen, context, now, status);
   for (const auto& [at, job] : seen.ends)
     status.ended.push_back(summarise(state, job, context, now));

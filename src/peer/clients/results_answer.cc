@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "peer/clients/answers.h"
+#include "peer/output/loose_files.h"
 
 namespace gpl::peer {
 namespace {
@@ -13,7 +14,8 @@ constexpr Duration patience = seconds(5);  // with a peer that is just being sta
 constexpr Duration patience_of_attached = seconds(60);
 constexpr Duration ask_again_after = milliseconds(500);
 
-/// Once the job has ended: first what is here, then what others have that ran it.
+/// Once the job has ended, unless it is asked at once: first what is here, then what others have
+/// that ran it.
 class ResultsAnswer : public Answering {
  public:
   ResultsAnswer(ClientSession& session, OpenQuestion question, wire::AskResults asked)
@@ -39,6 +41,8 @@ class ResultsAnswer : public Answering {
   bool has_ended_for_us(const ClusterState& state) const;
   bool all_collected();
   void take_here();
+  void look_elsewhere();
+  bool takes_a_part() const;
   void find_workers();
   void found(const Notes& notes);
   void gather();
@@ -60,15 +64,32 @@ class ResultsAnswer : public Answering {
   std::optional<Instant> kept_until_;
   std::optional<Error> failed_;
   std::optional<Moment> not_collected_since_;
+  bool was_refused_ = false;  ///< by a peer that is there
 };
 
 void ResultsAnswer::look() {
   const ClusterState* state = parts().consensus->state();
   if (!looks_ || state == nullptr || !parts().attempts->complete()) return;
-  if (!has_ended_for_us(*state) || !all_collected()) return;
+  if (has_ended_for_us(*state) ? !all_collected() : !asked_.so_far) return;
   looks_ = false;
   give_up_at_ = parts().loop.now() + (asked_.attached ? patience_of_attached : patience);
-  take_here();
+  list_loose_files(parts(), asked_.job, ticket(), [this](const auto& files) {
+    if (!files.ok()) return refuse(files.error());
+    keep(std::nullopt, files.value(), std::nullopt);
+    take_here();
+    look_elsewhere();
+  });
+}
+
+/// A checkpoint is there for when the machine that ran the job is not.
+bool ResultsAnswer::takes_a_part() const {
+  const JobRecord* job = parts().known_job(asked_.job);
+  return asked_.so_far && !was_refused_ && job != nullptr && !job->checkpoints.empty();
+}
+
+void ResultsAnswer::look_elsewhere() {
+  const ClusterState* state = session().state_for(question());
+  if (state == nullptr) return;
   const std::vector<Fence> attempts = parts().attempts->of(asked_.job);
   for (const Fence& fence : attempts) {
     const LocalAttempt& attempt = *parts().attempts->find(fence);
@@ -79,6 +100,10 @@ void ResultsAnswer::look() {
     if (peer != nullptr && !(peer->down_at && was_replaced)) workers_.insert(attempt.ran_on);
   }
   const JobRecord* job = state->find_job(asked_.job);
+  if (job != nullptr)
+    for (const command::Checkpoint& saved : job->checkpoints)
+      for (const PeerId holder : saved.holders)
+        if (parts().mesh->is_up(holder)) workers_.insert(holder);
   // What tasks of an array make is with whoever ran them, and no copy of their output says so.
   const bool is_home = job != nullptr && job->submitter.peer == parts().identity.peer &&
                        !is_spread(*job->description);
@@ -122,10 +147,19 @@ void ResultsAnswer::take_here() {
 void ResultsAnswer::keep(std::optional<PeerId> from, const std::vector<wire::ResultFile>& files,
                          std::optional<Instant> until) {
   auto& far_files = session().far_files[asked_.job];
+  const JobRecord* job = parts().known_job(asked_.job);
   for (const wire::ResultFile& file : files) {
+    // A checkpoint says all about its folder as of its try: what earlier ones had there is gone.
+    const command::Checkpoint* saved =
+        job != nullptr && !job->gang ? job->checkpoint_of(file.task) : nullptr;
+    if (saved != nullptr && file.attempt < saved->attempt &&
+        job->description->checkpoint->covers(file.path))
+      continue;
     const std::pair place(file.task, file.path);
     const auto known = newest_.find(place);
-    if (known != newest_.end() && file.attempt < known->second.attempt) continue;
+    if (known != newest_.end() && std::tie(file.attempt, file.mtime_ns) <=
+                                      std::tie(known->second.attempt, known->second.mtime_ns))
+      continue;
     newest_[place] = file;
     if (from)
       far_files[place] = *from;
@@ -183,6 +217,7 @@ void ResultsAnswer::told(PeerId peer, const Result<wire::Answer>& said) {
   awaited_.erase(peer);
   const auto* results = said.ok() ? std::get_if<wire::Results>(&said.value()) : nullptr;
   const auto* refused = said.ok() ? std::get_if<wire::Refused>(&said.value()) : nullptr;
+  if (refused != nullptr) was_refused_ = true;
   if (results != nullptr) {
     keep(peer, results->files, results->kept_until);
   } else {
@@ -197,8 +232,9 @@ void ResultsAnswer::told(PeerId peer, const Result<wire::Answer>& said) {
 
 void ResultsAnswer::gathered() {
   if (!awaited_.empty()) return;
-  if (failed_) return refuse(*failed_);
+  if (failed_ && (newest_.empty() || !takes_a_part())) return refuse(*failed_);
   wire::Results results;
+  if (failed_) results.lacking = failed_->message;
   results.kept_until = kept_until_;
   for (auto& [place, file] : newest_) results.files.push_back(std::move(file));
   answer(std::move(results));
@@ -212,14 +248,37 @@ std::optional<PeerId> far_file(const ClientSession& session, JobId job, TaskId t
   return at == files->second.end() ? std::nullopt : std::optional(at->second);
 }
 
-void read_here(ClientSession& session, const OpenQuestion& question, const wire::FetchFile& asked) {
-  session.parts().results->read(
-      asked.job, asked.task, asked.path, asked.offset, asked.size_bytes,
-      session.guarded([&session, question](Result<wire::FilePiece> piece) {
-        if (!piece.ok()) return session.refuse(question, piece.error());
-        session.answer(question, std::move(piece).value());
-      }));
-}
+/// Of a file that is not here, and that this session has not told of: whoever has it.
+class FileAnswer : public Answering {
+ public:
+  FileAnswer(ClientSession& session, OpenQuestion question, wire::FetchFile asked)
+      : Answering(session, std::move(question)), asked_(std::move(asked)) {
+    asked_.size_bytes = std::min(asked_.size_bytes, wire::piece_limit_bytes);
+  }
+
+  void begin() override {
+    read_job_file(parts(), asked_, ticket(), [this](Result<wire::FilePiece> piece) {
+      if (piece.ok()) return answer(std::move(piece).value());
+      if (session().caller().is_peer || piece.error().code != Code::not_found ||
+          parts().results->newest_with(asked_.job, asked_.task, asked_.path))
+        return refuse(piece.error());
+      ask_others(piece.error());
+    });
+  }
+
+ private:
+  void ask_others(const Error& why_not_here) {
+    parts().far->ask_in_turn<wire::FilePiece>(
+        parts().mesh->up(), asked_,
+        guarded([this, why_not_here](PeerId peer, Result<wire::FilePiece> piece) {
+          if (!piece.ok()) return refuse(why_not_here);
+          session().far_files[asked_.job][{asked_.task, asked_.path}] = peer;
+          answer(std::move(piece).value());
+        }));
+  }
+
+  wire::FetchFile asked_;
+};
 
 /// Each peer is told of what it has; this one of the rest.
 class ForgetAnswer : public Answering {
@@ -265,28 +324,97 @@ class ForgetAnswer : public Answering {
   std::optional<Error> failed_;
 };
 
+/// Here, and then on all others.
+class ForgetJobAnswer : public Answering {
+ public:
+  ForgetJobAnswer(ClientSession& session, OpenQuestion question, wire::ForgetJob asked)
+      : Answering(session, std::move(question)), asked_(asked) {}
+
+  void begin() override {
+    std::vector<Fence> unsorted;
+    if (!parts().attempts->complete() || !parts().trees->is_restored())
+      return answer(wire::Again{});
+    for (const Fence& fence : parts().attempts->of(asked_.job))
+      if (const LocalAttempt& attempt = *parts().attempts->find(fence);
+          attempt.outcome && attempt.ran_on == PeerId{} && !attempt.collected) {
+        if (!attempt.not_collected) return answer(wire::Again{});
+        unsorted.push_back(fence);
+      }
+    parts().results->forget_all(asked_.job, std::move(unsorted),
+                                guarded([this](const Status& gone) {
+                                  gone.ok() ? free_the_rest() : refuse(gone.error());
+                                }));
+  }
+
+ private:
+  void free_the_rest() {
+    std::vector<ContentId> trees;
+    if (const JobRecord* job = parts().known_job(asked_.job)) {
+      if (asked_.everything) trees = trees_of(*job->description);
+      for (const command::Checkpoint& saved : job->checkpoints) trees.push_back(saved.tree);
+    }
+    if (asked_.everything)
+      for (const Fence& fence : parts().attempts->of(asked_.job)) parts().ended->discard(fence);
+    parts().trees->free(asked_.job, std::move(trees), guarded([this] {
+                          session().caller().is_peer ? answer(wire::Done{}) : ask_others();
+                        }));
+  }
+
+  void ask_others() {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    std::vector<PeerId> others = state->peers();
+    std::erase(others, parts().identity.peer);
+    ask_each(parts().mesh->up(), asked_, patience_of_attached, [this, others](const Said& said) {
+      for (const PeerId peer : others) {
+        const auto its = said.find(peer);
+        if (its == said.end() && parts().mesh->is_up(peer)) return answer(wire::Again{});
+        if (its != said.end() && !std::holds_alternative<wire::Done>(its->second))
+          return answer(its->second);
+        if (its == said.end() && may_keep_some(peer))
+          return refuse(Error{
+              Code::not_found,
+              parts().names.of(peer) + " cannot be reached now, and keeps what it has of it"});
+      }
+      answer(wire::Done{});
+    });
+  }
+
+  bool may_keep_some(PeerId peer) const {
+    const JobRecord* job = parts().known_job(asked_.job);
+    return job != nullptr && (is_spread(*job->description) || !job->checkpoints.empty() ||
+                              parts().known_state()->try_of(job->id, {}) > 1 ||
+                              job->ran_on == parts().names.of(peer));
+  }
+
+  wire::ForgetJob asked_;
+};
+
 }  // namespace
 
 void tell_results(ClientSession& session, const OpenQuestion& question, wire::AskResults& asked) {
   if (session.may_change(question, asked.job)) session.work_on<ResultsAnswer>(question, asked);
 }
 
-/// Of a file that this session has not told of: whoever has it.
 void fetch_file(ClientSession& session, const OpenQuestion& question, wire::FetchFile& asked) {
   if (!session.may_change(question, asked.job)) return;
   if (const auto peer = far_file(session, asked.job, asked.task, asked.path))
     return session.hand_on(question, *peer, std::move(asked));
-  Parts& parts = session.parts();
-  if (session.caller().is_peer || parts.mesh->up().empty() ||
-      parts.results->newest_with(asked.job, asked.task, asked.path))
-    return read_here(session, question, asked);
-  parts.far->ask_in_turn<wire::FilePiece>(
-      parts.mesh->up(), asked,
-      session.guarded([&session, question, asked](PeerId peer, Result<wire::FilePiece> piece) {
-        if (!piece.ok()) return read_here(session, question, asked);
-        session.far_files[asked.job][{asked.task, asked.path}] = peer;
-        session.answer(question, std::move(piece).value());
-      }));
+  session.work_on<FileAnswer>(question, std::move(asked));
+}
+
+void forget_job(ClientSession& session, const OpenQuestion& question,
+                const wire::ForgetJob& asked) {
+  const JobRecord* job = session.job_for(question, asked.job, true);
+  if (job == nullptr) return;
+  if (job->has_ended()) return session.work_on<ForgetJobAnswer>(question, asked);
+  // Its client may have been told of its end before the log was.
+  const std::vector<Fence> here = session.parts().attempts->of(asked.job);
+  if (session.caller().is_peer ||
+      (!here.empty() && foreseen_end(*session.parts().consensus->state(), *job,
+                                     session.parts().attempts->find(here.back()))))
+    return session.answer(question, wire::Again{});
+  session.refuse(question, Error{Code::unsupported, "it has not ended: gpl cancel --wait ends it"});
 }
 
 void forget_files(ClientSession& session, const OpenQuestion& question, wire::ForgetFiles& asked) {

@@ -32,6 +32,7 @@ wire::JobNotes sum_of(wire::JobNotes one, const wire::JobNotes& other) {
     one.kept_until = other.kept_until;
   one.left_out_bytes = std::max(one.left_out_bytes, other.left_out_bytes);
   one.client_gone = one.client_gone || other.client_gone;
+  if (one.unsaved.empty()) one.unsaved = other.unsaved;
   if (!one.started_at) one.started_at = other.started_at;
   return one;
 }
@@ -52,6 +53,7 @@ wire::JobNotes notes_here(const Parts& parts, JobId job, bool details) {
   notes.kept_files = usage.files;
   notes.kept_bytes = usage.bytes;
   notes.kept_until = usage.kept_until;
+  notes.unsaved = parts.checkpoints->trouble_of(job);
   notes.client_gone = parts.watch->is_client_gone(job);
   // Before the keeper has told what there is it may be anything: who asks for it waits for that.
   notes.has_output = !parts.attempts->complete() || !parts.attempts->of(job).empty();
@@ -125,7 +127,8 @@ class ListAnswer : public Answering {
     };
     wire::JobList list;
     const std::size_t most = details_ ? detailed_jobs_an_answer : jobs_an_answer;
-    for (; next_ < jobs_.size() && list.jobs.size() < most; ++next_) {
+    constexpr std::size_t ranges_like_a_job = 2000;
+    for (std::size_t taken = 0; next_ < jobs_.size() && taken < most; ++next_) {
       const JobRecord* job = state.find_job(jobs_[next_]);
       if (job == nullptr) continue;
       // Variables and folders of somebody else's are nobody's business.
@@ -133,6 +136,8 @@ class ListAnswer : public Answering {
           details_ && (session().has_every_right() || is_own(*job, session().submitter()));
       list.jobs.push_back(summarise(state, job->id, context, posix::wall_clock()));
       tell_foreseen(parts(), state, *job, list.jobs.back());
+      list.jobs.back().is_own = is_own(*job, session().submitter());
+      taken += 1 + list.jobs.back().failed_tasks.size() / ranges_like_a_job;
     }
     tell_positions(state, list.jobs);
     list.last = told_all_ = next_ == jobs_.size();

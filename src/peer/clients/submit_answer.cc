@@ -183,7 +183,7 @@ void submit_job(ClientSession& session, const OpenQuestion& question, wire::Subm
   session.work_on<SubmitAnswer>(question, std::move(asked));
 }
 
-/// The tree is kept for as long as the job is known.
+/// The tree is kept for as long as the job is known, unless a person has freed it.
 void rerun_job(ClientSession& session, const OpenQuestion& question, const wire::RerunJob& asked) {
   const JobRecord* job = session.job_for(question, asked.job, true);
   if (job == nullptr) return;
@@ -199,8 +199,26 @@ void rerun_job(ClientSession& session, const OpenQuestion& question, const wire:
                             Error{Code::not_found, name_of_job(asked.job) + " has no such tasks"});
     array->tasks = *asked.tasks;
   }
+  // The new one is the asker's, and must not name paths that a later rerun would take from there.
+  if (!is_own(*job, session.submitter())) again.job.spec.data = again.job.spec.stage = {};
   again.job.after.clear();  // it has ended otherwise than they can ask, or they have ended
   session.work_on<SubmitAnswer>(question, std::move(again), job->submitter.peer);
+}
+
+/// Only who has drawn a request's id knows it.
+void withdraw_job(ClientSession& session, const OpenQuestion& question,
+                  const wire::WithdrawJob& asked) {
+  Consensus& consensus = *session.parts().consensus;
+  if (const auto job = consensus.state() != nullptr ? consensus.state()->find_request(asked.request)
+                                                    : std::nullopt)
+    if (session.job_for(question, *job, true) == nullptr) return;
+  const command::Withdraw word{asked.request, posix::wall_clock()};
+  // The kernel would deliver it once a link that is cut is back.
+  if (consensus.withdraw(asked.request)) session.parts().mesh->drop_stuck_links();
+  consensus.propose(word, session.guarded([&session, question](const Result<Applied>& applied) {
+    session.answer(question,
+                   applied.ok() ? wire::Answer(wire::Done{}) : not_applied(applied.error()));
+  }));
 }
 
 void keep_copy(ClientSession& session, const OpenQuestion& question, const wire::KeepCopy& asked) {

@@ -42,6 +42,7 @@ struct Mesh::State : MeshBase {
   void close();
   using Link = MeshLink;
   void set_epoch(std::uint64_t epoch);
+  void drop_stuck_links();
   Link* find(std::uint64_t number);
   Link* find_up(PeerId peer);
   bool is_greeting(const PeerDialer::Goal& goal) const;
@@ -162,6 +163,8 @@ std::string Mesh::shown_address() const {
   if (shown.host.empty()) shown.host = "localhost";
   return net::to_text(shown);
 }
+
+void Mesh::drop_stuck_links() { state_->drop_stuck_links(); }
 
 void Mesh::forget(PeerId peer) {
   state_->book.forget(peer);
@@ -684,6 +687,7 @@ void Mesh::State::tick() {
     if (link == nullptr) continue;
     link->silence.count_ms += passed.count_ms;
     if (link->silence >= options.pace.dead_after) {
+      link->connection->give_up_unsent();
       drop(number);
     } else if (link->silence >= options.pace.ping_after) {
       link->send(wire::Ping{});
@@ -692,6 +696,14 @@ void Mesh::State::tick() {
   }
   discovery_.check(far_peers());
   if (!links_.empty()) arm_tick();
+}
+
+void Mesh::State::drop_stuck_links() {
+  const auto all = linked;
+  for (const auto& [peer, number] : all)
+    if (Link* link = find(number);
+        link != nullptr && link->silence > seconds(1) && link->connection->give_up_unsent())
+      drop(number);
 }
 
 void Mesh::State::save() {

@@ -104,6 +104,8 @@ class Mesh {
   std::string shown_address() const;
   /// A peer that has left or was forgotten: its addresses are not kept.
   void forget(PeerId peer);
+  /// Those that are silent and have bytes on their way, with these bytes. They are made anew.
+  void drop_stuck_links();
   /// The cluster was taken over: links are made anew, with those that know it.
   void set_epoch(std::uint64_t epoch);
 

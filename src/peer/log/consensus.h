@@ -84,6 +84,8 @@ class Consensus {
   void propose(Command command, Done done) {
     propose_together({std::move(command)}, std::move(done));
   }
+  /// See Proposals::withdraw.
+  bool withdraw(const RequestId& request) { return proposals_.withdraw(request); }
   /// As one entry of the log; `done` is told what the first of them did.
   void propose_together(std::vector<Command> commands, Done done);
   /// Whoever leads how far the log is. It may be lost.

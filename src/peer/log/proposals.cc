@@ -189,16 +189,27 @@ void Proposals::propose_waiting(Moment now) {
 
 /// They all have the same patience: the first to come is the first to go.
 void Proposals::expire(Moment now) {
-  while (!pending_.empty() && pending_.begin()->second.until <= now) {
-    const auto first = pending_.begin();
-    const auto [from, to] = placed_.equal_range(first->second.index);
-    for (auto at = from; at != to; ++at) {
-      if (at->second != first->first) continue;
-      placed_.erase(at);
-      break;
-    }
-    finish(first, nobody_leads());
+  while (!pending_.empty() && pending_.begin()->second.until <= now)
+    give_up(pending_.begin(), nobody_leads());
+}
+
+void Proposals::give_up(Place place, Error why) {
+  const auto [from, to] = placed_.equal_range(place->second.index);
+  const auto own =
+      std::find_if(from, to, [&](const auto& each) { return each.second == place->first; });
+  if (own != to) placed_.erase(own);
+  finish(place, std::move(why));
+}
+
+bool Proposals::withdraw(const RequestId& request) {
+  const std::size_t before = pending_.size();
+  for (auto next = pending_.begin(); next != pending_.end();) {
+    const auto place = next++;
+    const auto* submit = std::get_if<command::Submit>(&place->second.commands.front());
+    if (submit != nullptr && submit->request == request)
+      give_up(place, {Code::busy, "it was withdrawn"});
   }
+  return pending_.size() < before;
 }
 
 void Proposals::fail(const Error& error) {

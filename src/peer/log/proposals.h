@@ -45,6 +45,8 @@ class Proposals {
   /// known.
   void restored(Moment now, raft::Index index, raft::Term term);
   void tick(Moment now);
+  /// Its submit is not proposed again; it may be in some log already. Whether it was under way.
+  bool withdraw(const RequestId& request);
   /// All of them fail.
   void fail(const Error& error);
 
@@ -80,6 +82,7 @@ class Proposals {
   void again(Moment now, Pending& pending, bool at_once);
   void finish(Place place, Result<Applied> result);
   void expire(Moment now);
+  void give_up(Place place, Error why);
   void look_again(Moment at);
 
   PeerId self_;

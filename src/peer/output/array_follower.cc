@@ -62,7 +62,8 @@ void ArrayFollower::open_more() {
 wire::FollowAttempt ArrayFollower::question_for(const LocalAttempt& attempt) const {
   const auto had = [&](wire::OutputStream stream) {
     const auto at = from_.find({attempt.task, attempt.fence.attempt, stream});
-    return at == from_.end() ? std::uint64_t{0} : at->second;
+    return first_wanted(parts_, question_, attempt.fence, stream,
+                        at == from_.end() ? 0 : at->second);
   };
   return {attempt.fence,
           question_.job,

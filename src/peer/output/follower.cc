@@ -77,7 +77,8 @@ std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& 
   const bool exited = std::holds_alternative<Exited>(*attempt->outcome) ||
                       std::holds_alternative<Signalled>(*attempt->outcome);
   const bool again = description.retries > 0 && *attempt->outcome != Outcome{Exited{0}};
-  if (!alone || !exited || again || description.on_loss == OnLoss::retry) return std::nullopt;
+  if (!alone || !exited || again || description.on_loss == OnLoss::retry || description.checkpoint)
+    return std::nullopt;
   return attempt->outcome;
 }
 
@@ -130,7 +131,7 @@ bool Follower::begin_next() {
   tellings_before_ = attempt->tellings;
   const auto had = [&](wire::OutputStream stream) {
     const auto at = from_.find({current_.attempt, stream});
-    return at == from_.end() ? std::uint64_t{0} : at->second;
+    return first_wanted(parts_, question_, current_, stream, at == from_.end() ? 0 : at->second);
   };
   stream_.emplace(parts_, window_,
                   wire::FollowAttempt{current_, question_.job, task_, had(wire::OutputStream::out),

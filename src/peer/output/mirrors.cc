@@ -329,7 +329,8 @@ bool Mirrors::put_away(Copy& copy) {
   while (!copy.backlog.empty()) {
     wire::Output& piece = copy.backlog.front();
     output.pass_over(piece.at.stream, std::exchange(piece.skipped_bytes, 0));
-    const std::size_t put = output.put(piece.at.stream, piece.data, around_.loop.now());
+    const std::size_t put =
+        output.put(piece.at.stream, piece.data, around_.loop.now(), piece.written_at);
     copy.taken_bytes += put;
     piece.data.erase(0, put);
     if (!piece.data.empty()) break;

@@ -25,9 +25,6 @@ std::size_t stream_index(OutputStream stream) { return static_cast<std::size_t>(
 const char* stream_file(OutputStream stream) {
   return stream == OutputStream::out ? "stdout" : "stderr";
 }
-OutputStream other(OutputStream stream) {
-  return stream == OutputStream::out ? OutputStream::err : OutputStream::out;
-}
 
 }  // namespace
 
@@ -142,20 +139,64 @@ void OutputFeed::grew(std::uint64_t out_bytes, std::uint64_t err_bytes, bool end
 }
 
 bool OutputFeed::has_more(const Stream& stream) const {
-  return stream.position < stream.size || (ended_ && stream.skipped > 0);
+  return stream.ahead || stream.position < stream.size || (ended_ && stream.skipped > 0);
 }
 
 Result<std::optional<wire::Output>> OutputFeed::next(std::size_t max_bytes) {
   if (max_bytes == 0) return std::optional<wire::Output>();
-  for (const OutputStream which : {turn_, other(turn_)}) {
-    while (has_more(streams_[stream_index(which)])) {
+  for (const OutputStream which : attempt::KeptOutput::streams) {
+    for (Stream& stream = streams_[stream_index(which)]; !stream.ahead && has_more(stream);) {
       Result<std::optional<wire::Output>> piece = read(which, max_bytes);
-      if (piece.ok() && !piece.value()) continue;
-      turn_ = other(which);
-      return piece;
+      if (!piece.ok()) return piece;
+      stream.ahead = std::move(piece).value();
     }
   }
-  return std::optional<wire::Output>();
+  if (!streams_[0].ahead && !streams_[1].ahead) return std::optional<wire::Output>();
+  find_turn();
+  for (const OutputStream which : attempt::KeptOutput::streams) {
+    const std::size_t i = stream_index(which);
+    if (streams_[i].ahead && !marks_.empty() && given(which) < marks_.front().from[i])
+      return std::optional(
+          cut(streams_[i], std::min(max_bytes, marks_.front().from[i] - given(which))));
+  }
+  return std::optional(cut(streams_[streams_[0].ahead ? 0 : 1], max_bytes));
+}
+
+std::uint64_t OutputFeed::given(OutputStream which) const {
+  const Stream& stream = streams_[stream_index(which)];
+  return stream.ahead ? stream.ahead->at.offset + stream.given : stream.position;
+}
+
+/// Without marks (a power loss, a full disk) all is one turn.
+void OutputFeed::find_turn() {
+  if (!times_.valid())
+    times_.reset(::openat(folder_.get(), "times", O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  for (;; marks_.pop_front()) {
+    if (marks_.empty()) {
+      std::array<attempt::OutputMark, 256> more;
+      const ssize_t got = ::pread(times_.get(), more.data(), sizeof more,
+                                  static_cast<off_t>(marks_read_ * sizeof more[0]));
+      if (got > 0)
+        marks_.assign(more.begin(), more.begin() + static_cast<std::size_t>(got) / sizeof more[0]);
+      marks_read_ += marks_.size();
+    }
+    if (marks_.empty() || given(OutputStream::out) < marks_.front().from[0] ||
+        given(OutputStream::err) < marks_.front().from[1])
+      return;
+    written_at_ = marks_.front().at;
+  }
+}
+
+wire::Output OutputFeed::cut(Stream& stream, std::uint64_t most) {
+  wire::Output& all = *stream.ahead;
+  wire::Output piece{all.at, {}, std::exchange(all.skipped_bytes, 0), written_at_};
+  piece.at.offset += stream.given;
+  const bool is_rest = all.data.size() - stream.given <= most;
+  piece.data =
+      is_rest && stream.given == 0 ? std::move(all.data) : all.data.substr(stream.given, most);
+  stream.given = is_rest ? 0 : stream.given + most;
+  if (is_rest) stream.ahead.reset();
+  return piece;
 }
 
 Result<std::optional<wire::Output>> OutputFeed::read(OutputStream which, std::size_t max_bytes) {
@@ -232,6 +273,16 @@ Status OutputFeed::check_folder() const {
 
 bool OutputFeed::drained() const {
   return ended_ && !has_more(streams_[0]) && !has_more(streams_[1]);
+}
+
+std::uint64_t first_wanted(const Parts& parts, const wire::Follow& asked, const Fence& attempt,
+                           OutputStream stream, std::uint64_t had) {
+  struct stat file;
+  if (had > 0 || !asked.last_bytes ||
+      ::stat((parts.attempt_folder(attempt) + "/" + stream_file(stream)).c_str(), &file) != 0)
+    return had;
+  const auto size = static_cast<std::uint64_t>(file.st_size);
+  return size - std::min(size, *asked.last_bytes);
 }
 
 AttemptStream::AttemptStream(Parts& parts, OutputWindow& window, const wire::FollowAttempt& asked)

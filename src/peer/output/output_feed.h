@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 
+#include "gpl/attempt/kept_output.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
@@ -82,6 +83,8 @@ class OutputWindow {
  public:
   /// How much more may be sent now.
   std::size_t room() const {
+    constexpr std::size_t most_pieces = 4096;  // each may have one byte
+    if (on_the_way_.size() >= most_pieces) return 0;
     return used_ < wire::follow_window_bytes ? wire::follow_window_bytes - used_ : 0;
   }
   /// This piece was sent.
@@ -117,7 +120,7 @@ class OutputFeed {
   /// The keeper's Grew. Older news than is known changes nothing.
   void grew(std::uint64_t out_bytes, std::uint64_t err_bytes, bool ended);
 
-  /// The next piece, of at most `max_bytes` and piece_bytes, of either stream in turn; nothing
+  /// The next piece, of at most `max_bytes` and piece_bytes, in the order of the writing; nothing
   /// while there is none. `data` is empty only where a stream ends in what was dropped.
   /// Code::not_found: the folder has gone; io: less is there than the keeper said, or it cannot be
   /// read.
@@ -132,6 +135,8 @@ class OutputFeed {
     std::uint64_t size = 0;     // as the keeper said
     std::uint64_t skipped = 0;  // passed over and not told yet
     posix::Fd file;
+    std::optional<wire::Output> ahead;  // read, and given up to `given`
+    std::size_t given = 0;
   };
   bool has_more(const Stream& stream) const;
   /// Nothing when it has only passed over what was given up.
@@ -139,14 +144,24 @@ class OutputFeed {
   Result<std::string> read_file(wire::OutputStream which, std::size_t bytes);
   Status open(wire::OutputStream which);
   Status check_folder() const;
+  std::uint64_t given(wire::OutputStream which) const;
+  void find_turn();
+  wire::Output cut(Stream& stream, std::uint64_t most);
 
   std::string path_;
   wire::Position at_;              ///< of a piece
   std::array<Stream, 2> streams_;  // by OutputStream
   bool ended_ = false;
-  wire::OutputStream turn_ = wire::OutputStream::out;  // who is asked first
+  posix::Fd times_;
+  std::uint64_t marks_read_ = 0;
+  std::deque<attempt::OutputMark> marks_;  ///< to come: the first one ends the present turn
+  Instant written_at_;                     ///< of that turn
   posix::Fd folder_;
 };
+
+/// Where who asks so begins with a stream of an attempt, having it up to `had`.
+std::uint64_t first_wanted(const Parts& parts, const wire::Follow& asked, const Fence& attempt,
+                           wire::OutputStream stream, std::uint64_t had);
 
 /// The output of one attempt here on its way to one follower. While there is one, the keeper says
 /// how it grows, and drops nothing that an attached follower has not been given.

@@ -59,27 +59,6 @@ bool has_path(const KeptResults& kept, const std::string& path) {
   return at != kept.files.end() && at->path == path;
 }
 
-/// At most `size_bytes` of the file, from `offset` on; of a link its target. Code::not_found, io.
-Result<wire::FilePiece> read_result(const std::string& path, std::uint64_t offset,
-                                    std::uint32_t size_bytes) {
-  struct stat status;
-  if (::lstat(path.c_str(), &status) != 0)
-    return posix::io_error("cannot look at the result " + path);
-  if (S_ISLNK(status.st_mode)) {
-    const auto target = artifact::read_link(AT_FDCWD, path.c_str());
-    if (!target) return Error{Code::not_found, "the result " + path + " has gone"};
-    return wire::FilePiece{*target, true};
-  }
-  const posix::Fd file = open_opening_up(path, status.st_mode);
-  if (!file.valid()) return posix::io_error("cannot open the result " + path);
-  std::optional<std::string> data;
-  if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) >= 0)
-    data = posix::read_bytes(file.get(), size_bytes);
-  if (!data) return posix::io_error("cannot read the result " + path);
-  return wire::FilePiece{*std::move(data),
-                         offset + size_bytes >= static_cast<std::uint64_t>(status.st_size)};
-}
-
 /// Removes these, each of an attempt's "files/" and by its path there, and the folders that this
 /// leaves empty. What is not there is no error.
 Status remove_results(const std::vector<std::pair<std::string, std::string>>& results) {
@@ -95,6 +74,28 @@ Status remove_results(const std::vector<std::pair<std::string, std::string>>& re
 }
 
 }  // namespace
+
+Result<wire::FilePiece> read_result(const std::string& path, std::uint64_t offset,
+                                    std::uint32_t size_bytes) {
+  struct stat status;
+  if (::lstat(path.c_str(), &status) != 0)
+    return posix::io_error("cannot look at the result " + path);
+  if (S_ISLNK(status.st_mode)) {
+    const auto target = artifact::read_link(AT_FDCWD, path.c_str());
+    if (!target) return Error{Code::not_found, "the result " + path + " has gone"};
+    return wire::FilePiece{*target, true};
+  }
+  const posix::Fd file = open_opening_up(path, status.st_mode);
+  if (!file.valid()) return posix::io_error("cannot open the result " + path);
+  std::optional<std::string> data;
+  if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) >= 0)
+    data = posix::read_bytes(file.get(), size_bytes);
+  if (!data || ::fstat(file.get(), &status) != 0)
+    return posix::io_error("cannot read the result " + path);
+  const bool is_last = data->size() < size_bytes ||
+                       offset + size_bytes >= static_cast<std::uint64_t>(status.st_size);
+  return wire::FilePiece{*std::move(data), is_last, posix::to_ns(status.st_mtim), status.st_ino};
+}
 
 Results::Results(Pool& pool, std::string attempts_folder, Emptied emptied,
                  std::function<bool()> short_of_space)
@@ -243,6 +244,23 @@ void Results::forget(JobId job, TaskId task, const std::vector<std::string>& pat
                   for (const Fence& fence : emptied) emptied_(fence);
                   if (done) done(std::move(status));
                 });
+}
+
+void Results::forget_all(JobId job, std::vector<Fence> unsorted, Done done) {
+  std::vector<std::string> folders;
+  for (const Fence& fence : unsorted)
+    folders.push_back(AttemptFolder::path_of(attempts_folder_, fence) + "/work");
+  for (const auto& [fence, kept] : jobs_[job]) unsorted.push_back(fence);
+  for (const Fence& fence : unsorted) folders.push_back(files_of(attempts_folder_, fence));
+  jobs_.erase(job);
+  removals_.ask(
+      [folders] {
+        Status status = success();
+        for (const std::string& folder : folders)
+          if (Status gone = posix::remove_tree_at(AT_FDCWD, folder); !gone.ok()) status = gone;
+        return status;
+      },
+      std::move(done), Pool::Length::lengthy);
 }
 
 void Results::sweep(const std::function<bool(JobId)>& is_old) {

@@ -24,6 +24,11 @@ struct KeptResults {
   Instant kept_until;                   ///< at least, for people: a date decides nothing
 };
 
+/// At most `size_bytes` of the file, from `offset` on; of a link its target. Blocks.
+/// Code::not_found, io.
+Result<wire::FilePiece> read_result(const std::string& path, std::uint64_t offset,
+                                    std::uint32_t size_bytes);
+
 /// For listings.
 struct ResultUsage {
   std::uint64_t files = 0;
@@ -69,6 +74,10 @@ class Results {
   /// Removes these of all attempts at the task; what is not kept is no error. At once they are not
   /// listed any more. `done` may be empty.
   void forget(JobId job, TaskId task, const std::vector<std::string>& paths, Done done);
+  /// All of it, with what the `unsorted` attempts have: a full disk has kept that from being
+  /// collected.
+  void forget_all(JobId job, std::vector<Fence> unsorted, Done done);
+
   /// Where space is short, removes what is of an old job, oldest first, until it is not.
   void sweep(const std::function<bool(JobId)>& is_old);
 

@@ -63,6 +63,19 @@ void JobTrees::pin(JobId job, const ContentId& tree) {
   });
 }
 
+void JobTrees::free(JobId job, std::vector<ContentId> trees, std::function<void()> done) {
+  std::erase_if(trees, [&](const ContentId& tree) {
+    const auto pins = pinned_.find(tree);
+    if (pins == pinned_.end() || pins->second.erase(job) == 0) return true;
+    parts_.pins->unpin(job_pin(job, tree));
+    if (!pins->second.empty()) return true;
+    pinned_.erase(pins);
+    return false;
+  });
+  trees.empty() ? done()
+                : parts_.data->collect(DataSets::Need::limits, std::move(done), std::move(trees));
+}
+
 void JobTrees::release_after_pins(std::uint64_t pin) {
   parts_.pins->then([this, pin] { parts_.pulls->release(pin); });
 }
@@ -97,6 +110,10 @@ void JobTrees::unpin_ended(const ClusterState& state,
     std::erase_if(entry.second, [&](JobId id) {
       const JobRecord* job = state.find_job(id);
       if (job != nullptr && !(job->has_ended() && goes(*job))) return false;
+      // A checkpoint may be all that is left of its work.
+      if (job != nullptr &&
+          std::ranges::count(job->checkpoints, entry.first, &command::Checkpoint::tree) > 0)
+        return false;
       if (job == nullptr) parts_.watch->forget(id);
       parts_.pins->unpin(job_pin(id, entry.first));
       return true;

@@ -27,6 +27,8 @@ class JobTrees {
   /// It is whole here, and stays: for some job.
   bool is_pinned(const ContentId& tree) const { return pinned_.contains(tree); }
   void pin(JobId job, const ContentId& tree);
+  /// The job needs these no more: what nobody else does leaves the disk, and then `done` is told.
+  void free(JobId job, std::vector<ContentId> trees, std::function<void()> done);
   /// Sees to it that these of its trees are whole here and pinned for it. `again`: also those that
   /// were, of which something has turned out to be damaged. Given up by `release` of what it
   /// returns, and need not be told then.

@@ -55,6 +55,11 @@ void Assignments::failed(const Fence& attempt, Outcome outcome) {
   look_again();
 }
 
+void Assignments::saved(const Fence& attempt) {
+  worker_.saved(attempt);
+  look_again();
+}
+
 void Assignments::offers(const PeerOffer& offer) {
   worker_.offers(offer);
   look_again();
@@ -78,6 +83,7 @@ void Assignments::renewed(const Renewed& answer) {
 void Assignments::look() {
   const ClusterState* state = parts_.known_state();
   if (state == nullptr) return;
+  parts_.neighbours->settle(*state, parts_.identity.peer);
   worker_.look({{parts_.loop.now(), posix::wall_clock()}, *state, parts_.consensus->applied()});
   again_ = parts_.loop.at(worker_.wake_at(), [this] { look_again(); });
   perform(worker_.take_output());
@@ -99,6 +105,9 @@ void Assignments::perform(WorkerOutput output) {
     parts_.attempts->expect(order.fence, order.job, order.fence.task);
     parts_.preparation->begin(std::move(order));
   }
+  for (const auto& [attempt, time] : output.limit)
+    parts_.keeper->send(wire::to_keeper::Limit{attempt, time});
+  for (const Fence& attempt : output.save) parts_.checkpoints->save_last(attempt);
   if (output.current) parts_.keeper->send(wire::to_keeper::Current{*output.current});
   if (output.ask) parts_.consensus->ask(*output.ask);
   if (output.report.empty()) return;

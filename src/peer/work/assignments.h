@@ -25,6 +25,8 @@ class Assignments {
   void take(const wire::from_keeper::Ended& ended);
   void take(const wire::from_keeper::Listed& listed);
   void keeper_lost();
+  /// See Worker::saved.
+  void saved(const Fence& attempt);
   /// What never came to the keeper.
   void failed(const Fence& attempt, Outcome outcome);
 

@@ -35,6 +35,8 @@ void EndedAttempts::look_at(const Fence& fence) {
       discard(fence);
     return;
   }
+  // Its checkpoint is taken from `work` before the cluster hears of its end.
+  if (job->description->checkpoint && state->find_under_way(fence) != nullptr) return;
   if (!attempt->collected && !collecting_.contains(fence)) collect(*attempt, *job->description);
   if (std::holds_alternative<Array>(job->description->shape)) drop_if_empty(fence);
 }

@@ -33,13 +33,14 @@ class EndedAttempts {
   bool tries_again() const { return again_.pending(); }
   /// Nothing of these is kept for anyone but to be looked at.
   void delivered(const std::vector<Fence>& attempts);
+  /// With its output.
+  void discard(const Fence& fence);
 
  private:
   void collect(const LocalAttempt& attempt, const JobDescription& job);
   void drop_if_empty(const Fence& fence);
   void found(const Fence& fence, Result<std::vector<wire::ResultFile>> files);
   void cleared(const Fence& fence);
-  void discard(const Fence& fence);
 
   Parts& parts_;
   std::size_t most_kept_;

@@ -100,6 +100,7 @@ PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   offer.data = parts_.data->latest();
+  offer.others = parts_.neighbours->taken(offer.host, probed_->host, parts_.loop.now());
   if (disk_full_ && offer.closed.empty()) offer.closed = "its disk is full";
   if (leaving_ && offer.closed.empty()) offer.closed = "it leaves the cluster";
   return offer;

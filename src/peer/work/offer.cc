@@ -57,7 +57,7 @@ Result<int> parse_cpus(const std::string& text) {
 }
 
 Result<std::uint64_t> parse_memory(const std::string& text) {
-  Result<std::uint64_t> size = parse_size(text);
+  Result<std::uint64_t> size = parse_memory_size(text);
   if (!size.ok()) return Error{size.error().code, "--memory: " + size.error().message};
   if (size.value() == 0) return Error{Code::invalid, "--memory 0: no job can run in that"};
   return size;

@@ -142,6 +142,10 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
 }
 
 void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets) {
+  const std::optional<PeerOffer>& machine = parts_.lender->probed();
+  if (!parts_.neighbours->claim(starting_.at(attempt).order, machine ? machine->host : HostFacts(),
+                                parts_.loop.now()))
+    return put_off(attempt, true);
   if (const AttemptOrder& order = starting_.at(attempt).order; is_gang(order.description)) {
     const std::optional<wire::GangPlan> plan = gang_plan_of(parts_, order);
     if (!plan) return put_off(attempt, true);
@@ -166,9 +170,11 @@ void Preparation::bring(const Fence& attempt, Bringing& bringing) {
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   // This peer may just have begun; and what is of no job any more is ended soon.
   if (job == nullptr) return put_off(attempt);
-  bringing.tree = job->description->tree;
+  bringing.tree = job->tree_of(attempt.task);
+  if (const auto& wish = job->description->checkpoint) bringing.checkpoint = wish->folder;
   std::vector<ContentId> trees = trees_of(*job->description);
   std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
+  if (bringing.tree != job->description->tree) trees.push_back(bringing.tree);
   const bool is_short =
       std::holds_alternative<Array>(job->description->shape) || job->description->spec.calls;
   bringing.pin = parts_.trees->bring(
@@ -195,7 +201,8 @@ void Preparation::stage(const Fence& attempt, const Bringing& bringing, bool is_
            }),
       !bringing.can_overlay ? Overlay::never
       : is_short            ? Overlay::unless_shared
-                            : Overlay::gladly);
+                            : Overlay::gladly,
+      bringing.checkpoint);
 }
 
 /// Else once: after room was made, and with what the store has found damaged fetched anew.

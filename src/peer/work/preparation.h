@@ -48,6 +48,7 @@ class Preparation {
     std::optional<std::uint64_t> pin;  ///< that it comes under
     bool can_overlay = false;
     bool failed_once = false;
+    std::string checkpoint = {};  ///< its folder
   };
 
   /// Calls `next` with the attempt's entry in `all` if it is still there, when something is done.

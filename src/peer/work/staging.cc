@@ -53,6 +53,21 @@ Result<artifact::Digest> digest_of_tree(const ContentId& tree) {
   return *id;
 }
 
+/// Nothing when it is not in the store any more.
+std::optional<artifact::Manifest> manifest_of(const artifact::ChunkStore& store,
+                                              const std::optional<ContentId>& tree) {
+  if (!tree) return std::nullopt;
+  if (tree->empty()) return artifact::Manifest();
+  const Result<artifact::Digest> id = digest_of_tree(*tree);
+  Result<artifact::Manifest> manifest = id.ok() ? store.tree(id.value()) : id.error();
+  return manifest.ok() ? std::optional(std::move(manifest).value()) : std::nullopt;
+}
+
+const artifact::TreeEntry* find_entry(const std::optional<artifact::Manifest>& tree,
+                                      const std::string& path) {
+  return tree ? tree->find(path) : nullptr;
+}
+
 constexpr std::uint64_t most_shared_bytes = std::uint64_t{256} << 20U;
 constexpr std::size_t most_shared_entries = 20'000;
 
@@ -155,39 +170,19 @@ bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
 
 /// An upper layer also has what was only opened for writing, such as a database that was read. What
 /// cannot be told stays, as a result.
-void drop_unchanged(const artifact::ChunkStore& store, const AttemptFolder& attempt,
-                    const ContentId& tree) {
-  const Result<artifact::Digest> id = digest_of_tree(tree);
-  if (!id.ok() || ::faccessat(attempt.descriptor(), AttemptFolder::overlay_name, F_OK, 0) != 0)
-    return;
-  const Result<artifact::Manifest> manifest = store.tree(id.value());
+void drop_unchanged(const AttemptFolder& attempt, const std::optional<artifact::Manifest>& tree) {
+  if (::faccessat(attempt.descriptor(), AttemptFolder::overlay_name, F_OK, 0) != 0) return;
   const Result<artifact::MadeFiles> upper = artifact::made_files(attempt.work_path(), {});
-  if (!manifest.ok() || !upper.ok()) return;
-  const std::vector<artifact::TreeEntry>& all = manifest.value().entries;
+  if (!upper.ok()) return;
   for (const artifact::Entry& file : upper.value().files) {
-    const auto was = std::lower_bound(all.begin(), all.end(), file.path,
-                                      [](const artifact::TreeEntry& entry,
-                                         const std::string& path) { return entry.path < path; });
+    const artifact::TreeEntry* was = find_entry(tree, file.path);
     const auto facts = [](const auto& entry) {
-      return std::tie(entry.path, entry.type, entry.mode, entry.size_bytes, entry.mtime_ns);
+      return std::tie(entry.type, entry.mode, entry.size_bytes, entry.mtime_ns);
     };
     const std::string path = attempt.work_path() + "/" + file.path;
-    if (was != all.end() && facts(*was) == facts(file) && has_content(path, *was))
+    if (was != nullptr && facts(*was) == facts(file) && has_content(path, *was))
       ::unlink(path.c_str());
   }
-}
-
-// How the tree's files lay in `work` when the command began. Nothing when that is not known any
-// more: they were collected from the store, and the attempt's end is told late.
-std::optional<std::vector<artifact::Entry>> staged_entries(const artifact::ChunkStore& store,
-                                                           const attempt::StagedMark& mark) {
-  if (!mark.tree) return std::nullopt;
-  if (mark.tree->empty()) return std::vector<artifact::Entry>();
-  const Result<artifact::Digest> id = digest_of_tree(*mark.tree);
-  if (!id.ok()) return std::nullopt;
-  const Result<artifact::Manifest> manifest = store.tree(id.value());
-  if (!manifest.ok()) return std::nullopt;
-  return entries_of(manifest.value());
 }
 
 /// `copy`: the tree, where its copy can be another attempt's now.
@@ -206,10 +201,13 @@ Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
     if (!mark.value() && without_tree) mark = std::optional(attempt::StagedMark{ContentId(), 0});
     // Without it the command had not begun, and has made nothing.
     if (mark.value()) {
-      drop_unchanged(store, attempt, mark.value()->tree.value_or(""));
-      const std::optional<std::vector<artifact::Entry>> staged =
-          staged_entries(store, *mark.value());
-      const artifact::StartMark start{mark.value()->changed_ns, staged ? &*staged : nullptr};
+      const std::optional<artifact::Manifest> tree = manifest_of(store, mark.value()->tree);
+      drop_unchanged(attempt, tree);
+      const auto staged = tree ? std::optional(entries_of(*tree)) : std::nullopt;
+      const artifact::StartMark start{
+          mark.value()->changed_ns, staged ? &*staged : nullptr, [&](const artifact::Entry& file) {
+            return !has_content(attempt.work_path() + "/" + file.path, *tree->find(file.path));
+          }};
       const Result<bool> is_as_staged = attempt.collect(start);
       if (!is_as_staged.ok()) return is_as_staged.error();
       if (is_as_staged.value() && can_be_shared(*staged)) copy = *mark.value()->tree;
@@ -233,6 +231,21 @@ Result<std::vector<wire::ResultFile>> result_files(const AttemptFolder& attempt,
   if (!entries.ok()) return entries.error();
   std::vector<wire::ResultFile> files;
   for (const artifact::Entry& entry : entries.value()) files.push_back(result_file(entry, task));
+  return files;
+}
+
+Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& store,
+                                                  const std::string& path, TaskId task) {
+  const Result<AttemptFolder> folder = AttemptFolder::open(path);
+  const auto mark = folder.ok() ? folder.value().staged() : folder.error();
+  if (!mark.ok()) return mark.error();
+  const attempt::StagedMark began = mark.value().value_or(attempt::StagedMark());
+  const std::vector<artifact::Entry> staged =
+      entries_of(manifest_of(store, began.tree).value_or(artifact::Manifest()));
+  const auto made = artifact::made_files(folder.value().work_path(), {began.changed_ns, &staged});
+  if (!made.ok()) return made.error();
+  std::vector<wire::ResultFile> files;
+  for (const artifact::Entry& entry : made.value().files) files.push_back(result_file(entry, task));
   return files;
 }
 
@@ -277,13 +290,18 @@ void Staging::settle(const Fence& fence) {
   if (found != attempts_.end() && found->second->strand.pending() == 0) attempts_.erase(found);
 }
 
-void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay) {
+void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay,
+                      std::string whole) {
   Attempt& asked = attempt(fence);
   asked.interrupted = std::make_shared<std::atomic<bool>>(false);
   asked.strand.ask(
       [path = AttemptFolder::staged_path_of(attempts_folder_, fence), tree = std::move(tree),
-       interrupted = asked.interrupted, overlay, &store = store_, &unpacked = unpacked_] {
-        return stage(store, unpacked, path, tree, overlay, [&] { return interrupted->load(); });
+       interrupted = asked.interrupted, overlay, whole = std::move(whole), &store = store_,
+       &unpacked = unpacked_] {
+        const bool is_in_tree =
+            !whole.empty() && find_entry(manifest_of(store, tree), whole) != nullptr;
+        return stage(store, unpacked, path, tree, is_in_tree ? Overlay::never : overlay,
+                     [&] { return interrupted->load(); });
       },
       [this, fence, interrupted = asked.interrupted,
        done = std::move(done)](const Result<Files>& staged) {

@@ -26,6 +26,10 @@ namespace gpl::peer {
 Result<std::vector<wire::ResultFile>> result_files(const attempt::AttemptFolder& attempt,
                                                    TaskId task);
 
+/// What the command in the attempt's folder at `path` has made by now. Blocks.
+Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& store,
+                                                  const std::string& path, TaskId task);
+
 /// Fills the work folders of attempts, and gathers what their commands made. What is asked about
 /// one attempt is done in the order asked. Everything may be asked again, also after a crash at any
 /// point: what was done is not done twice.
@@ -57,7 +61,9 @@ class Staging {
 
   /// Makes the tree in a folder that becomes the attempt's (AttemptFolder::staged_path_of). The
   /// tree must be pinned until then.
-  void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never);
+  /// `whole`: a folder that has to lie in `work` with all that is in it; "": none.
+  void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never,
+               std::string whole = {});
   /// The attempt ends before it begins: what is being staged, or was, is removed, and not told.
   void cancel(const Fence& fence);
 

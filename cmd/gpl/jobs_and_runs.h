@@ -1,0 +1,25 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "commands.h"
+#include "gpl/client/run_folders.h"
+
+namespace gpl::cmd {
+
+/// What is meant where files are: jobs of the cluster, and local runs.
+struct JobsAndRuns {
+  std::vector<client::ChosenJob> jobs;
+  std::vector<client::KeptRun> runs;
+  std::optional<client::RunFolders> folders;  ///< of the runs
+};
+
+bool names_jobs_or_runs(const std::string& word);
+
+/// "L3" is always a local run; without a cluster every word is. Opens the call's session if it
+/// needs one.
+Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words);
+
+}  // namespace gpl::cmd

@@ -1,0 +1,76 @@
+#include "commands.h"
+#include "gpl/core/text.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow modify_rows[] = {
+    {"priority", Kind::value, "N", "Options:", "higher ones go first"},
+    {"time-limit", Kind::value, "DUR",
+     "Options:", "counted from its beginning: 90s, 1h30m, or none"},
+    {"name", Kind::value, "NAME", "Options:", "a name for listings"},
+    everyone_row,
+    {"quiet", Kind::flag, "", "Options:", "say nothing but errors"},
+    peers_row,
+};
+
+constexpr const char* modify_help =
+    R"(Change jobs that wait or run.
+
+  gpl modify 12 --time-limit 8h     it runs, and needs longer
+  gpl modify 13 14 --priority 10
+
+Usage: gpl modify [OPTIONS] JOB...
+
+JOB is a number, 1-3,8, last or all. A time limit that is over already ends the job.
+)";
+
+Result<JobChange> change_of(const ParsedOptions& options) {
+  JobChange change;
+  change.priority = number_in<std::int32_t>(options.last("priority"));
+  if (options.has("priority") && !change.priority)
+    return Error{Code::invalid, "--priority " + in_quotes(options.last("priority")) +
+                                    ": write a whole number, higher goes first"};
+  if (options.has("time-limit")) {
+    const Result<Duration> limit = options.last("time-limit") == "none"
+                                       ? Duration{}
+                                       : parse_duration(options.last("time-limit"));
+    if (!limit.ok()) return Error{Code::invalid, "--time-limit: " + limit.error().message};
+    change.time_limit = limit.value();
+  }
+  if (options.has("name")) change.name = options.last("name");
+  if (change == JobChange())
+    return Error{Code::invalid, "what of it? --priority, --time-limit or --name"};
+  return change;
+}
+
+std::string modify_fault(const ParsedOptions& options) {
+  const Result<JobChange> change = change_of(options);
+  return change.ok() ? "" : change.error().message;
+}
+
+int modify(Call& call) {
+  if (Status whole = require_whole_jobs("modify", call.jobs); !whole.ok())
+    return usage_error("modify", whole.error().message);
+  const JobChange change = change_of(call.options).value();
+  return change_each(
+      *call.session, call.jobs,
+      [&](const client::ChosenJob& job) {
+        return wire::ModifyJob{job.job.id, change};
+      },
+      [](const client::ChosenJob&, const wire::Answer&) {});
+}
+
+}  // namespace
+
+const Command modify_command = {.name = "modify",
+                                .summary = "change priority, time limit or name of jobs",
+                                .run = modify,
+                                .options = modify_rows,
+                                .help = modify_help,
+                                .takes = Takes::job,
+                                .needs = Needs::active_jobs,
+                                .fault = modify_fault,
+                                .tries_each_job = true};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,93 @@
+#include <unistd.h>
+
+#include <csignal>
+
+#include "commands.h"
+#include "gpl/client/local_terminal.h"
+#include "gpl/client/status_table.h"
+#include "gpl/client/text_table.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/signals.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow top_rows[] = {peers_row};
+
+constexpr const char* top_help =
+    R"(Show the cluster as gpl status does, every second, with the devices in use and rates.
+
+  gpl top                           q or Ctrl-C leaves
+  gpl top | cat                     once, where there is no terminal
+
+Usage: gpl top [OPTIONS]
+)";
+
+std::string top_text(const wire::ClusterStatus& status, const client::Screen& screen) {
+  const std::string rates = "jobs in the last minute: " + std::to_string(status.submitted_lately) +
+                            " new, " + std::to_string(status.ended_lately) + " ended\n";
+  return client::cluster_text(status, screen,
+                              client::held_devices_text(status.peers, screen) + rates);
+}
+
+void draw_top(const wire::ClusterStatus& status, Duration age) {
+  const auto [rows, columns] = client::terminal_size(STDOUT_FILENO);
+  const std::string text = top_text(status, {posix::wall_clock(), columns, rows - 1}) +
+                           (age > seconds(3) ? "no answer for " + format_short(age) + "; " : "") +
+                           "q leaves";
+  std::string frame;
+  std::size_t row = 0;
+  for (const std::string_view line : split(text, '\n'))
+    if (++row <= rows)
+      frame += "\x1b[" + std::to_string(row) + "H\x1b[K" + client::shortened(line, columns);
+  (void)print(frame + "\x1b[J");
+}
+
+int top(Call& call) {
+  client::Session& session = *call.session;
+  posix::Loop& loop = session.loop();
+  Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!status.ok()) return complain_of_answer(status.error(), session);
+  if (!terminal_width()) return print(top_text(status.value(), {posix::wall_clock(), {}}));
+  bool leaves = false;
+  bool is_due = false;
+  const auto signals =
+      posix::Signals::create(loop, {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH},
+                             [&](int number) { (number == SIGWINCH ? is_due : leaves) = true; });
+  std::optional<client::RawKeys> raw(std::in_place);
+  const auto keys = loop.watch_shared(STDIN_FILENO, posix::Ready::read, [&] {
+    char key = 'q';
+    if (::read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == CINTR || key == CEOF)
+      leaves = true;
+  });
+  (void)print("\x1b[?1049h\x1b[?25l");  // the other screen, no cursor
+  Moment told_at = loop.now();
+  Status waited = success();
+  while (waited.ok() && !leaves) {
+    draw_top(status.value(), loop.now() - told_at);
+    const client::Asked asked = session.ask(wire::AskCluster{}, [&](wire::Answer&& answer) {
+      auto* told = std::get_if<wire::ClusterStatus>(&answer);
+      if (told == nullptr) return;
+      status = std::move(*told);
+      told_at = loop.now();
+      draw_top(status.value(), {});
+    });
+    const posix::Timer next = loop.after(seconds(1), [&] { is_due = true; });
+    waited = session.run_until([&] { return std::exchange(is_due, false) || leaves; });
+  }
+  (void)print("\x1b[?25h\x1b[?1049l");
+  raw.reset();
+  return waited.ok() ? 0 : complain_of(waited.error(), exit_failed);
+}
+
+}  // namespace
+
+const Command top_command = {.name = "top",
+                             .summary = "the same, live",
+                             .run = top,
+                             .options = top_rows,
+                             .help = top_help,
+                             .needs = Needs::cluster};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,445 @@
+#include "gpl/artifact/git_copy.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <filesystem>
+#include <set>
+#include <vector>
+
+#include "gpl/artifact/chunk.h"
+#include "gpl/artifact/git_listing.h"
+#include "gpl/core/job.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::artifact {
+namespace {
+
+constexpr std::size_t most_blob_bytes = std::size_t{16} << 20U;
+constexpr const char* most_commits = "--max-count=20000";
+constexpr std::int64_t git_copy_kept_ms = std::int64_t{24} * 3600 * 1000;
+
+using Words = std::vector<std::string>;
+
+/// Those that are not empty.
+Words pieces_of(std::string_view text, char between = '\n') {
+  Words pieces;
+  for (const std::string_view piece : split(text, between))
+    if (!piece.empty()) pieces.emplace_back(piece);
+  return pieces;
+}
+
+Words with(Words words, const Words& more) {
+  words.insert(words.end(), more.begin(), more.end());
+  return words;
+}
+
+Result<std::string> run_git(const std::string& folder, const Words& words,
+                            std::string_view input = {}) {
+  posix::ToolRun git(git_command(folder, with({"-c", "core.hooksPath=/dev/null"}, words)), input);
+  return answer_of(git);
+}
+
+std::string text_or_none(const Result<std::string>& text) {
+  return text.ok() ? std::string(trimmed(text.value())) : "";
+}
+
+/// All that may be a password or a token goes; ssh needs its user.
+std::string without_secrets(std::string url) {
+  const std::size_t scheme = url.find("://");
+  if (scheme == url.npos) return url;
+  const std::size_t user = scheme + 3;
+  if (const std::size_t at = url.rfind('@', url.find('/', user)); at != url.npos && at >= user) {
+    const bool is_ssh = url.find("ssh") < scheme;
+    const std::size_t from = is_ssh ? std::min(url.find(':', user), at) : user;
+    url.erase(from, at - from + (is_ssh ? 0 : 1));
+  }
+  return url.substr(0, url.find('?'));
+}
+
+/// `git status --porcelain=v2 --branch -z`.
+struct WorkTree {
+  struct Change {
+    std::string path;
+    std::string how;  ///< in the index and in the work tree: ".M"; "??": untracked
+    Words blobs = {};
+    bool travels = false;
+  };
+
+  explicit WorkTree(std::string_view status) {
+    const Words rows = pieces_of(status, '\0');
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+      TextCursor row(rows[i]);
+      if (row.take("# branch.oid ") && !row.next_is('(')) commit = row.rest();
+      if (row.take("? ")) changes.push_back({std::string(row.rest()), "??"});
+      const char kind = rows[i].front();
+      if (kind != '1' && kind != '2' && kind != 'u') continue;
+      Words fields(kind == '1' ? 8 : kind == '2' ? 9 : 10);
+      for (std::string& field : fields) {
+        field = row.take_while([](char c) { return c != ' '; });
+        row.take(' ');
+      }
+      changes.push_back({std::string(row.rest()), fields[1], {fields[6], fields[7]}});
+      is_dirty = true;
+      if (kind == '2') ++i;  // the name that it had
+    }
+  }
+
+  std::string commit;
+  bool is_dirty = false;
+  std::vector<Change> changes;
+};
+
+/// Makes one in a new folder. After the first error nothing more is done.
+class GitCopyMaker {
+ public:
+  /// `is_below`: for a folder below the top. Its work tree is then a stand-in within `.git`.
+  GitCopyMaker(std::string top, const WorkTree& tree, std::string to, bool is_below)
+      : top_(std::move(top)), tree_(tree), to_(std::move(to)), is_below_(is_below) {}
+
+  Status make() {
+    write(GitCopy::sign, "Made by gpl for a job: gpl-run(1), GIT.\n");
+    for (const char* folder : {"/.git/refs", "/.git/objects/pack"})
+      if (status_.ok()) status_ = posix::make_folders(to_ + folder, 0755);
+    const std::string branch = maybe({"symbolic-ref", "-q", "HEAD"});
+    const std::string upstream = maybe({"rev-parse", "--symbolic-full-name", "@{upstream}"});
+    write(".git/HEAD", (branch.empty() ? tree_.commit : "ref: " + branch) + "\n");
+    write(".git/config",
+          std::string("[core]\nrepositoryformatversion = ") +
+              (tree_.commit.size() == 64 ? "1\n[extensions]\nobjectformat = sha256\n" : "0\n"));
+    take_commits(upstream);
+    take_refs(branch, upstream);
+    const bool can_find_renames = take_files();
+    there({"-c", "pack.writeReverseIndex=false", "index-pack", "--stdin"},
+          here({"pack-objects", "-q", "--stdout"},
+               joined({objects_.begin(), objects_.end()}, "\n") + "\n"));
+    write_index();
+    configure(branch, can_find_renames);
+    return status_;
+  }
+
+ private:
+  std::string maybe(const Words& words) const { return text_or_none(run_git(top_, words)); }
+  std::string here(const Words& words, std::string_view input = {}) {
+    return ask(top_, words, input);
+  }
+  void there(const Words& words, std::string_view input = {}) {
+    ask(to_, with({"--git-dir=.git"}, words), input);
+  }
+
+  std::string ask(const std::string& folder, const Words& words, std::string_view input) {
+    Result<std::string> said = status_.ok() ? run_git(folder, words, input) : status_.error();
+    if (said.ok()) return std::move(said).value();
+    status_ = said.error();
+    return "";
+  }
+
+  void write(const std::string& name, std::string_view bytes) {
+    const std::string path = to_ + "/" + name;
+    if (status_.ok()) status_ = posix::make_folders(path.substr(0, path.rfind('/')), 0755);
+    if (!status_.ok()) return;
+    const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+    status_ =
+        file.valid() ? posix::write_all(file.get(), bytes) : posix::io_error("cannot make " + path);
+  }
+
+  /// `describe` and `status` count the commits between two: these, down to where all their ways
+  /// have met.
+  void take_commits(const std::string& upstream) {
+    Words tips = pieces_of(upstream);
+    for (const Words& which : {Words{}, Words{"--tags"}, Words{"--tags", "--match=*[0-9]*"}})
+      if (const std::string tag = maybe(with({"describe", "--abbrev=0"}, which)); !tag.empty())
+        tips.push_back("refs/tags/" + tag);
+    Words forks = {tree_.commit};
+    for (const std::string& tip : tips)
+      for (const std::string& row : pieces_of(
+               maybe({"rev-list", "--boundary", most_commits, tree_.commit + "..." + tip, "--"})))
+        if (row.starts_with('-')) forks.push_back(row.substr(1));
+    Words commits = pieces_of(here({"rev-parse", tree_.commit, tree_.commit + "^@"}));
+    if (commits.size() == 2) commits.pop_back();  // `log` names the parents of a merge
+    if (const std::string base = maybe(with({"merge-base", "--octopus"}, forks)); !base.empty())
+      for (const std::string& row : pieces_of(maybe(
+               with({"rev-list", "--boundary", most_commits, tree_.commit, "^" + base}, tips))))
+        commits.push_back(row.substr(row.starts_with('-') ? 1 : 0));
+    objects_.insert(commits.begin(), commits.end());
+    const bool is_shallow = maybe({"rev-parse", "--is-shallow-repository"}) == "true";
+    std::string shallow;
+    for (const std::string& row : pieces_of(here({"rev-list", "--no-walk", "--parents", "--stdin"},
+                                                 joined(commits, "\n") + "\n"))) {
+      const Words ids = pieces_of(row, ' ');
+      if ((is_shallow && ids.size() == 1) ||
+          !std::all_of(ids.begin(), ids.end(),
+                       [&](const auto& id) { return objects_.contains(id); }))
+        shallow += ids.front() + "\n";
+    }
+    if (!shallow.empty()) write(".git/shallow", shallow);
+  }
+
+  void take_refs(const std::string& branch, const std::string& upstream) {
+    std::string refs;
+    for (const std::string& row :
+         pieces_of(here({"for-each-ref", "--format=%(refname) %(objectname) %(*objectname)"}))) {
+      const Words ref = pieces_of(row, ' ');
+      const bool is_wanted =
+          ref[0] == branch || ref[0] == upstream || ref[0].starts_with("refs/tags/");
+      if (!is_wanted || !objects_.contains(ref.back())) continue;
+      objects_.insert(ref[1]);
+      refs += ref[1] + " " + ref[0] + "\n";
+    }
+    write(".git/packed-refs", refs);
+  }
+
+  /// Whether git has all that it would compare in search of renames.
+  bool take_files() {
+    objects_.insert(maybe({"rev-parse", tree_.commit + "^{tree}"}));
+    for (const std::string& row : pieces_of(here({"ls-tree", "-rdz", tree_.commit}), '\0'))
+      if (TextCursor in(row); in.take("040000 tree "))
+        objects_.emplace(in.take_while(is_alphanumeric));
+    std::string blobs;
+    for (const WorkTree::Change& change : tree_.changes)
+      if (change.travels && !change.blobs.empty()) blobs += joined(change.blobs, "\n") + "\n";
+    for (const std::string& row : pieces_of(here({"cat-file", "--batch-check"}, blobs)))
+      if (const Words is = pieces_of(row, ' ');
+          is.size() == 3 && is[1] == "blob" && number_in<std::size_t>(is[2]) <= most_blob_bytes)
+        objects_.insert(is[0]);
+    bool has_source = false;
+    bool has_all = true;
+    for (const WorkTree::Change& change : tree_.changes) {
+      const bool is_inexact = change.how[0] == 'R' && change.blobs[0] != change.blobs[1];
+      const bool is_source = is_inexact || change.how[0] == 'D';
+      has_source = has_source || is_source;
+      if (is_source && !objects_.contains(change.blobs[0])) has_all = false;
+      if ((is_inexact || change.how[0] == 'A') && !objects_.contains(change.blobs[1]))
+        has_all = false;
+    }
+    return has_all || !has_source;
+  }
+
+  /// What is unchanged here git is told not to look at: it may have stayed here, and would be read
+  /// whole, since a copy's inodes are others.
+  void write_index() {
+    std::set<std::string> changed;
+    for (const WorkTree::Change& change : tree_.changes) {
+      if (change.how[1] == '.') continue;
+      changed.insert(change.path);
+      if (is_below_ && change.how[1] != 'D')
+        write(".git/top/" + change.path + (change.path.ends_with('/') ? "file" : ""),
+              "This stands in for a file of the submitter's.\n");
+    }
+    const std::string index = here({"ls-files", "-sz"});
+    std::string unchanged;
+    for (const std::string& row : pieces_of(index, '\0'))
+      if (const std::string path = row.substr(row.find('\t') + 1);
+          !changed.contains(path) && (is_below_ || !row.starts_with("160000")))
+        unchanged += path + '\0';
+    there({"update-index", "-z", "--index-info"}, index);
+    there({"update-index", "--assume-unchanged", "-z", "--stdin"}, unchanged);
+  }
+
+  void configure(const std::string& branch, bool can_find_renames) {
+    const auto set = [&](const std::string& key, const std::string& value) {
+      there({"config", "--add", key, value});
+    };
+    const std::string of_branch =
+        "branch." + (branch.starts_with("refs/heads/") ? branch.substr(11) : "") + ".";
+    for (const std::string& row :
+         pieces_of(here({"config", "-z", "--get-regexp",
+                         R"(^(remote\..*\.(url|fetch)|branch\..*\.(remote|merge))$)"}),
+                   '\0')) {
+      const std::string key = row.substr(0, row.find('\n'));
+      if (key.starts_with("branch.") && !key.starts_with(of_branch)) continue;
+      const std::string value = row.substr(row.find('\n') + 1);
+      if (key.find("://") == key.npos)
+        set(key,
+            without_secrets(key.ends_with(".url") ? maybe({"ls-remote", "--get-url", "--", value})
+                                                  : value));
+    }
+    set("core.abbrev", std::to_string(maybe({"rev-parse", "--short", tree_.commit}).size()));
+    set("diff.autoRefreshIndex", "false");
+    if (!can_find_renames) set("diff.renames", "false");
+    if (!is_below_) return;
+    if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
+    set("core.worktree", "top");
+  }
+
+  std::string top_;
+  const WorkTree& tree_;
+  std::string to_;
+  bool is_below_;
+  std::set<std::string> objects_;
+  Status status_ = success();
+};
+
+std::int64_t modified_ns(const std::string& path) {
+  struct stat status;
+  return ::stat(path.c_str(), &status) == 0 ? posix::to_ns(status.st_mtim) : 0;
+}
+
+void sweep_git_copies(const std::string& cache) {
+  const Result<posix::Fd> folder = posix::open_folder(cache);
+  const Result<Words> names = folder.ok() ? posix::names_in(folder.value().get()) : folder.error();
+  if (!names.ok()) return;
+  const std::string in = cache + "/";
+  for (const std::string& name : names.value())
+    if (posix::wall_clock().since_epoch_ms - modified_ns(in + name) / 1'000'000 > git_copy_kept_ms)
+      (void)posix::remove_tree_at(folder.value().get(), name);
+}
+
+/// Whether a .gplignore lies in some folder above this path.
+bool has_own_rules(std::filesystem::path path) {
+  while (path.has_relative_path())
+    if (path = path.parent_path(); modified_ns(path / ".gplignore") != 0) return true;
+  return false;
+}
+
+/// Changed files themselves, where they may travel.
+void replace_stand_ins(const WorkTree& tree, const std::string& top, std::vector<Entry>& entries) {
+  for (const WorkTree::Change& change : tree.changes) {
+    const auto entry = std::ranges::find(entries, ".git/top/" + change.path, &Entry::path);
+    struct stat file;
+    if (!change.travels || change.blobs.empty() || entry == entries.end() ||
+        ::lstat((top + change.path).c_str(), &file) != 0 || !S_ISREG(file.st_mode) ||
+        static_cast<std::size_t>(file.st_size) > most_blob_bytes)
+      continue;
+    *entry = entry_of(entry->path, file);
+    entry->source = top + change.path;
+  }
+}
+
+auto place_in(Selection& selection, const std::string& path) {
+  return std::lower_bound(
+      selection.entries.begin(), selection.entries.end(), path,
+      [](const Entry& entry, const std::string& other) { return entry.path < other; });
+}
+
+bool is_selected(Selection& selection, const std::string& path) {
+  const auto at = place_in(selection, path);
+  return at != selection.entries.end() && at->path == path;
+}
+
+Status list_below(const std::string& root, const std::string& path, std::vector<Entry>& entries) {
+  struct stat status;
+  if (::lstat((root + path).c_str(), &status) != 0)
+    return posix::io_error("cannot look at " + root + path);
+  entries.push_back(entry_of(path, status));
+  if (!S_ISDIR(status.st_mode)) {
+    entries.back().source = root + path;
+    return success();
+  }
+  const Result<posix::Fd> folder = posix::open_folder(root + path);
+  const Result<Words> names = folder.ok() ? posix::names_in(folder.value().get()) : folder.error();
+  if (!names.ok()) return names.error();
+  const std::string in = path + "/";
+  for (const std::string& name : names.value())
+    if (Status listed = list_below(root, in + name, entries); !listed.ok()) return listed;
+  return success();
+}
+
+}  // namespace
+
+GitCopy::GitCopy(const std::string& folder) : top_(work_tree_above(folder).value_or("")) {
+  if (top_.empty()) return;
+  prefix_ = (folder + "/").substr(top_.size());
+  std::string common = top_ + ".git";
+  if (modified_ns(common + "/config") == 0)
+    common =
+        text_or_none(run_git(top_, {"rev-parse", "--path-format=absolute", "--git-common-dir"}));
+  const std::string settings =
+      text_or_none(posix::read_file_at(AT_FDCWD, common + "/config", most_blob_bytes));
+  key_ = folder + settings + std::to_string(modified_ns(common + "/packed-refs")) +
+         std::to_string(modified_ns(common + "/refs/tags"));
+  std::error_code none;
+  for (std::filesystem::recursive_directory_iterator tag(common + "/refs/tags", none), end;
+       tag != end; tag.increment(none))
+    if (tag->is_directory(none)) key_ += std::to_string(modified_ns(tag->path()));
+  posix::Command status =
+      git_command(top_, {"status", "--porcelain=v2", "--branch", "-z", "--ignore-submodules=dirty",
+                         prefix_.empty() ? "-uno" : "-unormal"});
+  // Filters that the repository itself names are programs of whoever made it.
+  const std::string lower = to_lower(settings);
+  if (lower.empty() || lower.find("filter") != lower.npos || lower.find("include") != lower.npos ||
+      lower.find("worktree") != lower.npos) {
+    const Words rows = pieces_of(
+        text_or_none(run_git(
+            top_, {"config", "-z", "--show-scope", "--name-only", "--get-regexp", R"(^filter\.)"})),
+        '\0');
+    for (std::size_t i = 0; i + 1 < rows.size(); i += 2)
+      if (rows[i] != "global" && rows[i] != "system")
+        status.argv.insert(status.argv.begin() + 1, "--config-env=" + rows[i + 1] + "=GPL_NOTHING");
+    status.environment.insert(status.environment.begin(), "GPL_NOTHING=");
+  }
+  status_.emplace(status);
+}
+
+/// Whether one of them is dirty.
+Result<bool> GitCopy::add_submodules(Selection& selection, const std::string& cache_folder,
+                                     const std::string& at) const {
+  bool is_dirty = false;
+  if (modified_ns(top_ + ".gitmodules") == 0) return is_dirty;
+  for (const std::string& row :
+       pieces_of(text_or_none(run_git(
+                     top_, {"config", "-z", "-f", ".gitmodules", "--get-regexp", R"(\.path$)"})),
+                 '\0')) {
+    const std::string path = row.substr(row.find('\n') + 1);
+    if (!lies_in_a_folder(path) || !path.starts_with(prefix_) ||
+        !is_work_tree(AT_FDCWD, top_ + path + "/"))
+      continue;
+    const std::string place = at + path.substr(prefix_.size());
+    if (!is_selected(selection, place) || place_in(selection, place)->type != EntryType::directory)
+      continue;
+    const Result<Head> head = GitCopy(top_ + path).add_to(selection, cache_folder, place + "/");
+    if (!head.ok()) return head.error();
+    is_dirty = is_dirty || head.value().is_dirty;
+  }
+  return is_dirty;
+}
+
+Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& cache_folder,
+                                      const std::string& at) {
+  if (!status_) return Head{};
+  // Where git does not answer, the selection says so.
+  const std::string status = text_or_none(answer_of(*status_));
+  WorkTree tree(status);
+  Head head{tree.commit, tree.is_dirty};
+  if (tree.commit.empty() || selection.entries.empty() || is_selected(selection, at + ".git"))
+    return head;
+  const Result<bool> dirty_below = add_submodules(selection, cache_folder, at);
+  if (!dirty_below.ok()) return dirty_below.error();
+  head.is_dirty = head.is_dirty || dirty_below.value();
+  for (WorkTree::Change& change : tree.changes) {
+    // Of what is gone, or outside of the folder, the selection cannot say whether it may.
+    const bool is_there = change.path.starts_with(prefix_) && modified_ns(top_ + change.path) != 0;
+    change.travels = is_there ? is_selected(selection, at + change.path.substr(prefix_.size()))
+                              : !has_own_rules(top_ + change.path);
+    key_ += change.travels ? '+' : '-';
+  }
+  const std::string kept = cache_folder + "/" + digest_of(key_ + status).hex();
+  if (::utimensat(AT_FDCWD, kept.c_str(), nullptr, 0) != 0) {
+    sweep_git_copies(cache_folder);
+    if (Status made = posix::make_folders(cache_folder, 0700); !made.ok()) return made.error();
+    std::string fresh = kept + ".XXXXXX";
+    if (::mkdtemp(fresh.data()) == nullptr) return posix::io_error("cannot make " + fresh);
+    const Status made = GitCopyMaker(top_, tree, fresh, !prefix_.empty()).make();
+    // Another process may have been quicker.
+    if (!made.ok() || ::rename(fresh.c_str(), kept.c_str()) != 0)
+      (void)posix::remove_tree_at(AT_FDCWD, fresh);
+    if (!made.ok()) return made.error();
+  }
+  std::vector<Entry> entries;
+  if (Status listed = list_below(kept + "/", ".git", entries); !listed.ok()) return listed.error();
+  std::sort(entries.begin(), entries.end(),
+            [](const Entry& a, const Entry& b) { return a.path < b.path; });
+  if (!prefix_.empty()) replace_stand_ins(tree, top_, entries);
+  for (Entry& entry : entries) entry.path.insert(0, at);
+  selection.entries.insert(place_in(selection, at + ".git/"), entries.begin() + 1, entries.end());
+  selection.entries.insert(place_in(selection, at + ".git"), entries.front());
+  return head;
+}
+
+}  // namespace gpl::artifact

@@ -1,0 +1,117 @@
+#include "client/run/log_lines.h"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "gpl/client/job_words.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::client {
+namespace {
+
+constexpr std::size_t longest_log_line = std::size_t{1} << 20U;
+
+/// "2026-03-01 14:03:59.250".
+std::string time_stamp(Instant at) {
+  if (at <= Instant()) return "time unknown           ";
+  return local_time(at, Shown::second) + "." +
+         std::to_string(1000 + at.since_epoch_ms % 1000).substr(1);
+}
+
+}  // namespace
+
+void LogLines::take(const wire::Output& output) {
+  const auto [entry, is_new] =
+      streams_.try_emplace({output.at.task, output.at.attempt, output.at.stream});
+  Stream& stream = entry->second;
+  std::string_view data = output.data;
+  const std::uint64_t end = output.at.offset + data.size();
+  if (end < stream.at.offset) return;
+  if (output.at.offset < stream.at.offset) data.remove_prefix(stream.at.offset - output.at.offset);
+  stream.at = output.at;
+  stream.at.offset = end;
+  if (wish_.only && *wish_.only != output.at.stream) return;
+  if (is_new) stream.was_cut = output.at.offset > output.skipped_bytes;
+  if (output.skipped_bytes > 0) {
+    if (!stream.open.empty()) end_line(stream);
+    voice_.say(skipped_words(output.skipped_bytes));
+  }
+  stream.written_at = output.written_at;
+  stream.piece = ++pieces_;
+  while (!data.empty()) {
+    const std::size_t length = std::min(data.find('\n'), data.size());
+    stream.open += data.substr(0, length);
+    if (length < data.size() || stream.open.size() >= longest_log_line) end_line(stream);
+    data.remove_prefix(std::min(length + 1, data.size()));
+  }
+  // A bar may be written over for days.
+  if (const std::size_t over = stream.open.rfind('\r', stream.open.find_last_not_of('\r'));
+      over != std::string::npos && !wish_.targets.of_gang)
+    stream.open.erase(0, over);
+  if (holds_) return;
+  release();
+  if (wish_.follow && !stream.open.empty() && voice_.shows_progress())
+    bar_.show(shown(stream).value_or(""));
+}
+
+std::optional<std::string> LogLines::shown(const Stream& stream) const {
+  if (wish_.since && stream.written_at != Instant() && stream.written_at < *wish_.since)
+    return std::nullopt;
+  TextCursor line(stream.open);
+  std::vector<std::string> tag;
+  if (wish_.names_job) tag.push_back(std::to_string(wish_.job.value));
+  if (wish_.targets.tags_tasks) tag.push_back(std::to_string(stream.at.task.value));
+  if (const std::string& rank = wish_.targets.only_rank; !rank.empty()) {
+    if (!line.take("[" + rank + "] ")) return std::nullopt;
+  } else if (wish_.targets.of_gang && line.take('[')) {
+    tag.emplace_back(line.take_while(is_alphanumeric));
+    line.take("] ");
+  }
+  return (wish_.timestamps ? time_stamp(stream.written_at) + " " : "") +
+         (tag.empty() ? "" : "[" + joined(tag, ".") + "] ") + last_state(line.rest());
+}
+
+void LogLines::end_line(Stream& stream) {
+  if (const std::optional<std::string> line = shown(stream)) {
+    lines_.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
+    ++stream.lines;
+  }
+  stream.open.clear();
+  if (holds_ && lines_.size() > *wish_.tail) lines_.erase(lines_.begin());
+}
+
+std::vector<wire::Position> LogLines::positions() const {
+  std::vector<wire::Position> all;
+  for (const auto& [key, stream] : streams_) all.push_back(stream.at);
+  return all;
+}
+
+bool LogLines::has_tail() const {
+  return std::all_of(streams_.begin(), streams_.end(), [&](const auto& each) {
+    return !each.second.was_cut || each.second.lines > *wish_.tail;
+  });
+}
+
+void LogLines::release() {
+  holds_ = false;
+  while (!lines_.empty() && error_ == 0) {
+    const wire::OutputStream which = lines_.begin()->second.first;
+    std::string text;
+    for (; !lines_.empty() && lines_.begin()->second.first == which; lines_.erase(lines_.begin()))
+      text += lines_.begin()->second.second;
+    bar_.clear();
+    if (!posix::write_all(which == wire::OutputStream::out ? wish_.targets.out : wish_.targets.err,
+                          text)
+             .ok())
+      error_ = errno;
+  }
+}
+
+void LogLines::finish() {
+  for (auto& [key, stream] : streams_)
+    if (!trimmed(last_state(stream.open)).empty()) end_line(stream);
+  release();
+}
+
+}  // namespace gpl::client

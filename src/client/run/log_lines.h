@@ -1,0 +1,54 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "gpl/client/job_log.h"
+#include "gpl/client/progress_line.h"
+
+namespace gpl::client {
+
+/// Output as whole lines, chosen and marked as a LogWish says. With a tail they are held back until
+/// `release`. Its writes block.
+class LogLines {
+ public:
+  /// They outlive it. `bar` shows a line that is not ended yet.
+  LogLines(const LogWish& wish, ProgressLine& bar, const Voice& voice)
+      : wish_(wish), bar_(bar), voice_(voice), holds_(wish.tail.has_value()) {}
+
+  void take(const wire::Output& output);
+  std::vector<wire::Position> positions() const;
+  /// No stream was begun so late that it may have more of the last lines.
+  bool has_tail() const;
+  void release();
+  /// Lines that are not ended are taken as they are.
+  void finish();
+  /// The errno value of a write; 0: none has failed.
+  int error() const { return error_; }
+
+ private:
+  struct Stream {
+    wire::Position at;
+    std::string open;  ///< line
+    Instant written_at;
+    bool was_cut = false;  ///< at its beginning
+    std::size_t lines = 0;
+    std::uint64_t piece = 0;  ///< the number of its last one
+  };
+
+  std::optional<std::string> shown(const Stream& stream) const;
+  void end_line(Stream& stream);
+
+  const LogWish& wish_;
+  ProgressLine& bar_;
+  const Voice& voice_;
+  bool holds_;
+  std::map<std::tuple<TaskId, AttemptId, wire::OutputStream>, Stream> streams_;
+  std::multimap<std::uint64_t, std::pair<wire::OutputStream, std::string>> lines_;  ///< by piece
+  std::uint64_t pieces_ = 0;
+  int error_ = 0;
+};
+
+}  // namespace gpl::client
