@@ -56,6 +56,10 @@ if(GPL_TESTS)
 endif()
 if(GPL_FUZZ)
   add_subdirectory(tests/fuzz)
+  # No fuzz target reaches these, and what guides a fuzzer costs time in every test.
+  foreach(target gpl_raft gpl_attempt gpl_gang gpl_peer gpl_client gpl_sim)
+    target_compile_options(${target} PRIVATE -fno-sanitize=fuzzer-no-link)
+  endforeach()
 endif()
 add_subdirectory(man)
 

@@ -7,6 +7,8 @@ function(gpl_layer name)
   target_include_directories(gpl_${name} PUBLIC "${CMAKE_SOURCE_DIR}/include" "${CMAKE_SOURCE_DIR}/src")
   if(ARG_FAST AND CMAKE_BUILD_TYPE STREQUAL "Release")
     target_compile_options(gpl_${name} PRIVATE -O2)
+  elseif(ARG_FAST AND GPL_FUZZ)  # with sanitizers, to optimise the others takes longer than their tests
+    target_compile_options(gpl_${name} PRIVATE -O1)
   endif()
   foreach(layer IN LISTS ARG_DEPENDS)
     target_link_libraries(gpl_${name} PUBLIC gpl_${layer})
