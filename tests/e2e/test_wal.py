@@ -10,7 +10,7 @@ from conftest import ROOT
 from wal_writer import Segment, entry, hard_state, mark, snapshot, snapshot_name, xxh64
 
 NO_COMMANDS = b"\x01\x90"  # in the format of the log's commands, version 1: an empty list
-EMPTY_STATE = b"\x01\x92\x00\x95\x01\x01\x00\x01\x00"  # the counters of a state in which nothing was ever done
+EMPTY_STATE = b"\x01\x92\x00\x96\x01\x01\x00\x01\x00\x90"  # the counters of a state in which nothing was ever done
 
 
 def small_log():
