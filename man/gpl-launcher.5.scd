@@ -21,7 +21,7 @@ about the whole gang. Ctrl-C cancels it; SIGUSR1 and SIGUSR2 go to the command o
 
 All get MASTER_ADDR, MASTER_PORT, GPL_NODE_RANK, GPL_NUM_NODES, GPL_NODES (addresses, with commas), GPL_HOSTFILE,
 GLOO_SOCKET_IFNAME, NCCL_SOCKET_IFNAME and, without InfiniBand, UCX_NET_DEVICES;
-the nodes are added to no_proxy. What *--env* sets stays.
+where a proxy is set, the nodes are added to no_proxy. What *--env* sets stays.
 
 # LAUNCHERS
 
@@ -31,6 +31,8 @@ ranks are left to the launcher and the script. So it is behind env, time, nice, 
 *plain*
 	Any other program: run once on each node, or *--ranks-per-node* times, with RANK, WORLD_SIZE, LOCAL_RANK,
 	LOCAL_WORLD_SIZE and NODE_RANK. A job with *--framework jax* also gets what jax.distributed.initialize() reads.
+	Between CPUs, JAX exchanges arrays at the address of each machine's own name, and no variable changes that:
+	/etc/hosts must not give 127.0.1.1 for it.
 
 *torchrun*
 	Also python -m torch.distributed.run. Run on each node, with a rank for each GPU; it needs no arguments.

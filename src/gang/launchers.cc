@@ -194,6 +194,16 @@ void put_in_front(posix::Command& command, const std::string& name, const std::s
   if (rest != "*") set_variable(command, name, rest.empty() ? first : first + between + rest);
 }
 
+// Only where there is one: JAX warns of no_proxy too.
+void go_past_proxies(posix::Command& command, const std::string& hosts) {
+  const auto is_about_proxy = [](std::string_view entry) {
+    const std::string_view name = entry.substr(0, entry.find('='));
+    return name.ends_with("_proxy") || name.ends_with("_PROXY");
+  };
+  if (std::ranges::none_of(command.environment, is_about_proxy)) return;
+  for (const char* name : {"no_proxy", "NO_PROXY"}) put_in_front(command, name, hosts, ',');
+}
+
 /// What the job has set itself stays.
 posix::Command with_settings(posix::Command command, const Settings& settings,
                              const Values& values) {
@@ -328,7 +338,7 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   values["python_wrapper"] = is_direct ? "gpl-python" : "";
   posix::Command& base = work.shell;
   put_in_front(base, "PATH", folder, ':');
-  for (const char* name : {"no_proxy", "NO_PROXY"}) put_in_front(base, name, values["hosts"], ',');
+  go_past_proxies(base, values["hosts"]);
   if (posix::value_in(base.environment, "OMP_NUM_THREADS") == std::to_string(plan.cpus))
     set_variable(base, "OMP_NUM_THREADS", std::to_string(std::max(plan.cpus / per_node, 1U)));
   const Settings settings = settings_of(plan, row.launcher);

@@ -143,6 +143,7 @@ def test_gromacs(lab):
 
 def test_what_jax_reads_is_set_only_for_it_and_other_batch_systems_are_out_of_the_way(lab):
     first = lab[0]
+    assert not [line for line in lines_of(first, "--nodes", "2", "--", "env") if "_proxy=" in line.lower()]  # JAX would warn
     first.write_config('forward_env = ["SLURM_*", "PMI_*", "*_proxy"]\n')
     first.env.update(Venv(first.home / "venv").install("jax", "0.4.30").active(first), SLURM_JOB_ID="1", PMI_RANK="1", no_proxy="a")
     (first.work / "j.py").write_text("""from os import environ as e
