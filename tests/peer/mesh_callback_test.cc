@@ -88,7 +88,8 @@ TEST_CASE("who asks for a connection gets one on which it is the one that asks")
   asker.say(hello_of(9, 77, there.port()));
   scene.until([&] { return one.mesh->is_up(PeerId{9}); });
   asker.say(wire::CallBack{});
-  scene.until([&] { return one.clients.size() == 1 && there.hands.size() == 2; });
+  asker.say(wire::CallBack{});  // which does not end the first
+  scene.until([&] { return one.clients.size() == 2 && there.hands.size() == 3; });
   CHECK(one.clients[0].session.purpose == auth::Purpose::callback);
 }
 
@@ -112,7 +113,7 @@ TEST_CASE("what nobody waits for, or comes from somebody else, is nobody's conne
   CHECK(one.clients.empty());
 }
 
-TEST_CASE("one that does not connect is an error in the end, told to who asked last") {
+TEST_CASE("one that does not connect is an error in the end, told to all who asked") {
   Scene scene;
   Member& one = scene.member(1);
   one.options.pace.connects_within = milliseconds(100);
@@ -124,7 +125,27 @@ TEST_CASE("one that does not connect is an error in the end, told to who asked l
   REQUIRE_FALSE(second->ok());
   CHECK(second->error().code == Code::not_found);
   CHECK(second->error().message.find("did not connect when asked to") != std::string::npos);
-  CHECK_FALSE(first.has_value());
+  REQUIRE(first.has_value());
+  CHECK_FALSE(first->ok());
+}
+
+TEST_CASE("two who dial one peer at once, for output and for files, get a connection each") {
+  Scene scene;
+  Member& one = scene.member(1);
+  Member& two = scene.member(2);
+  one.start();
+  two.start({at_port(one.port())});
+  scene.until_all_linked();
+  std::vector<std::unique_ptr<Dialling>> ends;
+  for (int turn = 0; turn < 2; ++turn) {
+    dial(one, two.id(), ends);
+    dial(two, one.id(), ends);
+  }
+  scene.until([&] { return one.clients.size() == 2 && two.clients.size() == 2; });
+  for (const auto& end : ends) {
+    scene.until([&] { return end->has_value(); });
+    CHECK((*end)->ok());
+  }
 }
 
 }  // TEST_SUITE("mesh callback")

@@ -91,9 +91,8 @@ class Mesh {
   const wire::LinkHello* hello_of(PeerId peer) const;
   std::optional<net::PeerAddress> address_of(PeerId peer) const;
   /// A connection of its own to a linked peer, on which this side asks: dialled for Purpose::relay,
-  /// or, where that peer has dialled the link, made by it when asked to: Purpose::callback. One at
-  /// a time: what was asked for before, of the same peer, is not told any more. Code::not_found,
-  /// errors of SecureDialer.
+  /// or, where that peer has dialled the link, made by it when asked to: Purpose::callback. Those
+  /// to one peer are made in turn. Code::not_found, errors of SecureDialer.
   using Dialled = std::function<void(Result<net::SecureSocket>)>;
   void dial(PeerId peer, Dialled done);
 

@@ -9,10 +9,16 @@ SideDialer::SideDialer(MeshBase& mesh, LinkOf link_of,
     : mesh_(mesh), link_of_(std::move(link_of)), client_(std::move(client)) {}
 
 void SideDialer::dial(PeerId peer, Mesh::Dialled done) {
+  if (const auto earlier = diallings_.find(peer); earlier != diallings_.end())
+    return earlier->second.askers.push_back(std::move(done));
+  begin(peer, {std::move(done)});
+}
+
+void SideDialer::begin(PeerId peer, std::deque<Mesh::Dialled> askers) {
   MeshLink* const link = link_of_(peer);
   const Duration within = mesh_.options.pace.connects_within;
-  Dialling& dialling = diallings_[peer] = {};
-  dialling.done = std::move(done);
+  Dialling& dialling = diallings_[peer];
+  dialling.askers = std::move(askers);
   if (link != nullptr && link->dialled) {
     dialling.dialer.emplace(
         mesh_.loop, link->address, mesh_.options.call(auth::Purpose::relay), within,
@@ -33,7 +39,11 @@ void SideDialer::dial(PeerId peer, Mesh::Dialled done) {
 
 void SideDialer::ended(PeerId peer, Result<net::SecureSocket> result) {
   const auto node = diallings_.extract(peer);
-  node.mapped().done(std::move(result));
+  std::deque<Mesh::Dialled>& askers = node.mapped().askers;
+  const Mesh::Dialled done = std::move(askers.front());
+  askers.pop_front();
+  if (!askers.empty()) begin(peer, std::move(askers));
+  done(std::move(result));
 }
 
 void SideDialer::called_back(net::SecureSocket socket) {
@@ -47,7 +57,10 @@ void SideDialer::called_back(net::SecureSocket socket) {
 void SideDialer::call_back(const MeshLink& link) {
   if (!link.dialled) return;
   const PeerId peer = link.hello->peer;
-  call_backs_.erase(peer);
+  if (call_backs_.contains(peer)) {
+    asked_again_.insert(peer);
+    return;
+  }
   call_backs_.emplace(
       peer,
       net::SecureDialer(
@@ -55,6 +68,8 @@ void SideDialer::call_back(const MeshLink& link) {
           mesh_.options.pace.connects_within,
           mesh_.weakly([this, peer, name = link.hello->name](Result<net::SecureSocket> result) {
             call_backs_.erase(peer);
+            if (asked_again_.erase(peer) > 0)
+              if (const MeshLink* const still = link_of_(peer)) call_back(*still);
             if (!result.ok())
               return mesh_.note_once(name + " asks this peer to connect to it, which fails: " +
                                      result.error().message);

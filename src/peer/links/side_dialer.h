@@ -1,8 +1,10 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "gpl/core/id.h"
 #include "gpl/net/secure_socket.h"
@@ -33,10 +35,11 @@ class SideDialer {
 
  private:
   struct Dialling {
-    Mesh::Dialled done;
+    std::deque<Mesh::Dialled> askers;         ///< it is for the first of them
     std::optional<net::SecureDialer> dialer;  ///< none: the other one was asked to connect
     posix::Timer limit;
   };
+  void begin(PeerId peer, std::deque<Mesh::Dialled> askers);
   void ended(PeerId peer, Result<net::SecureSocket> result);
 
   MeshBase& mesh_;
@@ -44,6 +47,7 @@ class SideDialer {
   std::function<void(net::SecureSocket)> client_;
   std::map<PeerId, Dialling> diallings_;
   std::map<PeerId, net::SecureDialer> call_backs_;
+  std::set<PeerId> asked_again_;  ///< the asker may have its connection before this side knows
 };
 
 }  // namespace gpl::peer

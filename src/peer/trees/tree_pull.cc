@@ -105,6 +105,7 @@ void TreePull::search(std::optional<PeerId> first) {
   searches_ = asks_others_ = true;
   give_up_at_ = site_.loop.now() + limits_.look;
   if (!first) return;
+  std::erase(holders_, *first);  // a silent one is waited for once
   holders_.push_front(*first);
   sources_[*first].has.whole = true;
 }
