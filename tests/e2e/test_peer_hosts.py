@@ -315,10 +315,13 @@ def test_a_pause_of_the_peer_or_its_keeper_is_only_a_pause(peer, who):
 
 
 def forget_everything(peer):
+    # A job's end is told before its temporary folder goes, and only the state folder says where that is.
+    eventually(lambda: not any(peer.place.tmp.iterdir()), 10, "that the last job's temporary folder goes")
     if peer.process and peer.process.poll() is None:
         peer.kill()
     if keeper := peer.keeper():
-        os.kill(keeper, signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):  # without a peer it ends by itself, too
+            os.kill(keeper, signal.SIGKILL)
         eventually(lambda: peer.keeper() is None, 10)
     for folder in peer.place.state.glob("gpl/*"):
         shutil.rmtree(folder)
