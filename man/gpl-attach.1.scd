@@ -18,7 +18,7 @@ Looking harms nothing: SIGINT (Ctrl-C), SIGTERM, SIGQUIT, SIGHUP and a reader th
 goes on; its results stay for *gpl get*. SIGUSR1 and SIGUSR2 go to the job. The standard input of a job with *--stdin*
 stays with the *gpl run* that began it. A job with *--tty* gets all keys, Ctrl-C too: Ctrl-\\ leaves it.
 
-_JOB_ is a number, or *last*: your newest one.
+_JOB_ is a number, a name (*gpl*(1)), or *last*: your newest one.
 
 # OPTIONS
 

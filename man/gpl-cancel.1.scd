@@ -17,7 +17,7 @@ again, whatever its *--retries*.
 Returns at once, as soon as a crash of the peer cannot undo the cancelling; with *--wait*, once the jobs have ended.
 Of a job that had ended before a line says so; that is no failure.
 
-_JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*: those of yours that have not ended. All of
+_JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*: those of yours that have not ended. All of
 them are tried, whatever becomes of the others. Only who submitted a job, and the owner of the peer, can cancel it.
 _JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*).
 

@@ -30,7 +30,7 @@ The first line is the verdict:
 Then a line for each peer with every reason against it: what was asked, what there is, who has it. At last what comes
 nearest. Of a job that runs or has ended, the line says so. The reasons come from the very rules that place jobs.
 
-_JOB_ is a number, or *last*: your newest one. *gpl run --explain* says the same of a job that is not submitted.
+_JOB_ is a number, a name (*gpl*(1)), or *last*: your newest one. *gpl run --explain* says the same of a job that is not submitted.
 
 # OPTIONS
 

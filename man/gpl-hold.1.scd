@@ -14,7 +14,7 @@ gpl-hold - keep jobs from being started
 *gpl hold* keeps jobs that wait from being started, until *gpl release*. What runs of them goes on. A job keeps its
 place by age meanwhile.
 
-_JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*: those of yours that have not ended. All of
+_JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*: those of yours that have not ended. All of
 them are tried, whatever becomes of the others.
 
 # OPTIONS

@@ -12,7 +12,8 @@ gpl-logs - print what a job has written
 
 Prints the job's standard output to standard output and its standard error to standard error, byte for byte, from the
 start. Of a job with several attempts each one's output follows the other's; what an attempt with _--on-loss retry_
-repeats after one that was lost is printed once.
+repeats after one that was lost is printed once. Of a Python function it prints what that printed: its standard output
+holds the answers for its caller, and comes only with *--stdout*.
 
 Both streams come in the order of their writing. Neighbouring lines of the two may change places in a flood, where the job
 opens _/dev/stderr_ anew, and among the ranks of *--nodes*.
@@ -29,7 +30,7 @@ nothing is ever left out: at the cap the job waits, as on any pipe.
 Of an array all tasks are printed, one after the other, each line after its task's number: *[17] done*. _JOB_._TASK_ is
 one of them, printed as it is.
 
-_JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*.
+_JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*.
 
 # OPTIONS
 

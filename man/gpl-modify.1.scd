@@ -10,7 +10,7 @@ gpl-modify - change jobs that wait or run
 
 # DESCRIPTION
 
-_JOB_ is a number, a list (*1-3,8*), *last* or *all*: all of yours that have not ended. Of an array all tasks change.
+_JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* or *all*: all of yours that have not ended. Of an array all tasks change.
 
 # OPTIONS
 
@@ -19,6 +19,7 @@ _JOB_ is a number, a list (*1-3,8*), *last* or *all*: all of yours that have not
 
 *--time-limit* _DUR_
 	Counted from its beginning, also when it runs already: one that is over ends it at once. *none*, or 0s, takes it away.
+	*+*_DUR_ adds to the limit of a job that has one.
 
 *--name* _NAME_
 	A name for listings.

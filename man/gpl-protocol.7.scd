@@ -278,9 +278,10 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	passed over. Answered with input taken, again and again as more is; refused when the job does not run (yet): ask
 	again. More of it may be sent under the number of the first.
 
-*18 exec in task* (job, task?, command...)
+*18 exec in task* (job, task?, command..., reading?)
 	A command within the running attempt: its environment, folder and devices; it ends with the attempt, and with this
-	connection. Answered with output, of task and attempt 0, then exec ended.
+	connection. Answered with output, of task and attempt 0, then exec ended. With _reading_
+	also with input taken: after the first of these it takes send input, of job 0, under its number.
 
 *19 signal exec* (question, signal)
 	To the command of that question. Not answered. Signal 0: the asker has lost interest in that question, which may also
@@ -531,10 +532,10 @@ one tells of them as lost, or of their exits where these were on disk.
 *8 signal* (attempt, number)
 	To the process group of its first process.
 
-*9 input* (attempt, offset, data, end)
-	As in send input. Answered with input taken.
+*9 input* (attempt, offset, data, end, exec?)
+	As in send input; with _exec_, for that command. Answered with input taken.
 
-*10 exec* (attempt, exec, command...)
+*10 exec* (attempt, exec, command..., reading?)
 	As exec in task. _Exec_ is a number that was not used on this connection. At most 64 at a time. Answered with exec
 	grew and exec ended.
 
@@ -570,7 +571,7 @@ one tells of them as lost, or of their exits where these were on disk.
 	So much of each stream is in the attempt's files _stdout_ and _stderr_, which the peer reads itself. _Ended_: they
 	grow no more, and its exit is on disk; told with every ended, watched or not.
 
-*2 input taken* (attempt, offset)
+*2 input taken* (attempt, offset, exec?)
 	As a peer answers it.
 
 *3 ended* (job, task, attempt, forgotten, left nothing)
@@ -813,6 +814,9 @@ terminal?, data...)
 *checkpoint wish* (folder, every)
 
 *terminal size* (rows, columns)
+
+*exec reading* (terminal?, terminal type)
+	The terminal is as a job's, and its type becomes TERM.
 
 *job change* (priority?, time limit?, name?)
 	A time limit of 0 is none.

@@ -20,10 +20,13 @@ for another's job and for a function it gets the files that the old one had. A l
 Secrets are gone with a job: one that had some cannot be run again as it was. Only who submitted a job, and the owner of
 the peer, can run it again.
 
-_JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*: all of yours that the cluster remembers.
+_JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*: all of yours that the cluster remembers.
 _JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*).
 
 # OPTIONS
+
+*--failed*
+	Only those of these jobs that failed, and of arrays only the tasks that did: a job for each run of them.
 
 *--as-it-was*
 	With the files that it had, whatever has become of the folder.

@@ -37,7 +37,7 @@ and ends with it.
 	log and no JSON, and is kept only while the job is. May be repeated.
 
 *--stdin*
-	Passes standard input on. Without it the job reads end of file at once. When this *gpl run* is gone, as with its
+	Also *-i*. Passes standard input on. Without it the job reads end of file at once. When this *gpl run* is gone, as with its
 	machine, the job reads end of file 5 minutes later.
 
 *--tty*
@@ -161,7 +161,8 @@ and ends with it.
 	*jax*, *onnxruntime-gpu*. *torch.cuda*, *jax.rocm* and the like need a build that can drive that kind
 	of device, and such a device. Pre-releases count as any other version: 1.13.0a0 is below 1.13. May be
 	repeated; one environment has to have them all: the job's own (see PYTHON), or without one any of the
-	machine's.
+	machine's. Known are torch, jax, jaxlib, tensorflow, cupy, mlx, onnxruntime, tensorrt, triton, transformers, vllm
+	and numpy; other packages come with the job's environment, and cannot be asked for.
 
 *--integration* _NAME_
 	pytorch, jax, cupy, tensorflow, mlx or onnxruntime: needs that framework, in a build for the kind of *--gpu*. JAX

@@ -13,7 +13,7 @@ gpl-wait - wait until jobs have ended
 Returns once every job has ended, with the exit code that *gpl run* would have had. It goes on when the peer is
 restarted meanwhile.
 
-_JOB_ is a number, a list (*1-3,8*), *last* (your newest one) or *all*: those of yours that have not ended yet. There
+_JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*: those of yours that have not ended yet. There
 may be none of these.
 _JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*).
 

@@ -22,7 +22,7 @@ constexpr const char* cancel_help_head =
 
 Usage: gpl cancel [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all. A job gets SIGTERM, and SIGKILL 10 seconds later.
+JOB is a number, 1-3,8, a name, last or all. A job gets SIGTERM, and SIGKILL 10 seconds later.
 )";
 
 int cancel(Call& call) {

@@ -1,15 +1,20 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdlib>
 #include <utility>
 
 #include "commands.h"
 #include "gpl/client/exec_run.h"
+#include "gpl/client/local_terminal.h"
 
 namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow exec_rows[] = {
+    {"stdin", Kind::flag, "", "Options:", "pass standard input on (-i); else it reads end of file",
+     'i'},
+    {"tty", Kind::flag, "", "Options:", "give it a terminal, for bash, htop, gdb (-t)", 't'},
     {"everyone", Kind::flag, "", "Options:", "last means the newest job of anyone"},
     peers_row,
 };
@@ -18,11 +23,12 @@ constexpr const char* exec_help_head =
     R"(Run a command inside a job that runs: in its folder, with its environment and devices.
 
   gpl exec 12 nvidia-smi
+  gpl exec -t 12 bash
   gpl exec last -- sh -c 'tail -n 3 *.log'
 
 Usage: gpl exec [OPTIONS] JOB[.TASK] [--] COMMAND [ARG...]
 
-JOB is a number or last. The command's standard input is empty; it ends with the job.
+JOB is a number, a name or last. The command ends with the job.
 )";
 constexpr const char* exec_help_tail =
     R"(
@@ -44,6 +50,15 @@ std::string exec_fault(const ParsedOptions& options) {
   return words.size() > 1 ? "" : "no command: gpl exec " + shell_words(words) + " -- COMMAND";
 }
 
+std::optional<wire::ExecReading> reading_of(const ParsedOptions& options) {
+  if (options.has("tty")) {
+    const char* type = std::getenv("TERM");
+    return wire::ExecReading{client::terminal_size(STDIN_FILENO), type != nullptr ? type : "xterm"};
+  }
+  if (options.has("stdin")) return wire::ExecReading{};
+  return std::nullopt;
+}
+
 int exec(Call& call) {
   ::signal(SIGPIPE, SIG_IGN);
   const std::vector<std::string> words = exec_words(call.options.rest);
@@ -58,7 +73,8 @@ int exec(Call& call) {
       *call.session,
       {job.value().job.id,
        job.value().tasks ? std::optional(job.value().tasks->first) : std::nullopt,
-       {words.begin() + 1, words.end()}},
+       {words.begin() + 1, words.end()},
+       reading_of(call.options)},
       targets, call.voice);
   return code.ok() ? code.value() : complain_of(code.error(), exit_failed);
 }

@@ -19,7 +19,7 @@ constexpr const char* explain_help_head =
 
 Usage: gpl explain [OPTIONS] JOB...
 
-JOB is a number or last. gpl run --explain says it of a job that is not submitted.
+JOB is a number, a name or last. gpl run --explain says it of a job that is not submitted.
 )";
 
 int explain_one(Call& call, const wire::JobSummary& job) {

@@ -24,7 +24,7 @@ constexpr const char* forget_help =
 
 Usage: gpl forget [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all (gpl status), or L3, a local run (gpl history).
+JOB is a number, 1-3,8, a name, last or all (gpl status), or L3, a local run (gpl history).
 )";
 
 int forget_jobs(Call& call) {

@@ -17,7 +17,7 @@ constexpr const char* hold_help =
 
 Usage: gpl hold [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all. A job that is held keeps its place by age.
+JOB is a number, 1-3,8, a name, last or all. A job that is held keeps its place by age.
 )";
 
 constexpr const char* release_help =
@@ -28,7 +28,7 @@ constexpr const char* release_help =
 
 Usage: gpl release [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all.
+JOB is a number, 1-3,8, a name, last or all.
 )";
 
 int ask_each(Call& call, const char* command, wire::Question (*question)(JobId)) {

@@ -5,9 +5,13 @@
 namespace gpl::cmd {
 namespace {
 
+bool names_runs(const std::string& word) {
+  return word.starts_with('L') && !client::is_job_name(word);
+}
+
 /// "L1-L3,L8" as "1-3,8".
 Result<JobSelector> selector_of_any(std::string word) {
-  if (word.starts_with('L')) std::erase(word, 'L');
+  if (names_runs(word)) std::erase(word, 'L');
   return parse_job_selector(word);
 }
 
@@ -39,20 +43,27 @@ bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).
 
 Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words) {
   for (const std::string& word : words)
-    if (const Result<JobSelector> selector = selector_of_any(word); !selector.ok())
+    if (const Result<JobSelector> selector = selector_of_any(word);
+        !selector.ok() && !client::is_job_name(word))
       return selector.error();
   const Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return folders.error();
-  if (!std::ranges::all_of(words, [](const std::string& word) { return word.starts_with('L'); })) {
+  if (!std::ranges::all_of(words, names_runs)) {
     auto session = client::find_cluster(cluster_choice(call.options), folders.value(), call.voice);
     if (!session.ok()) return session.error();
     call.session = std::move(session).value();
   }
   std::vector<std::string> of_cluster;
   std::vector<JobSelector> local;
-  for (const std::string& word : words)
-    call.session && !word.starts_with('L') ? of_cluster.push_back(word)
-                                           : local.push_back(selector_of_any(word).value());
+  for (const std::string& word : words) {
+    if (call.session && !names_runs(word)) {
+      of_cluster.push_back(word);
+      continue;
+    }
+    Result<JobSelector> selector = selector_of_any(word);
+    if (!selector.ok()) return selector.error();
+    local.push_back(std::move(selector).value());
+  }
   JobsAndRuns meant;
   if (!of_cluster.empty()) {
     auto jobs =

@@ -57,6 +57,7 @@ client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
   if (job.description) {
     wish.may_repeat = client::may_repeat_itself(*job.description);
     wish.targets.of_gang = is_gang(*job.description);
+    if (job.description->spec.calls) wish.only = wire::OutputStream::err;
   }
   wish.targets.only_rank = options.last("rank");
   wish.targets.tags_tasks = job.tasks > 1 && (!tasks || tasks->count() > 1 || wish.names_job);
@@ -79,6 +80,11 @@ int print_logs(Call& call) {
   if (!code.ok()) return complain_for("logs", code.error(), 1);
   if (code.value() == 0 && (wishes.back().follow || call.jobs.back().job.failed > 0))
     client::say_left_behind(*call.session, wishes.back().job, call.voice);
+  for (const auto& [job, tasks] : call.jobs)
+    if (job.failed > 0 && job.description && job.description->spec.calls &&
+        !call.options.has("stdout"))
+      call.voice.say("what it raised is among its answers: gpl logs --stdout " +
+                     std::to_string(job.id.value));
   return code.value();
 }
 

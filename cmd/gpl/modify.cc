@@ -7,7 +7,7 @@ namespace {
 constexpr OptionRow modify_rows[] = {
     {"priority", Kind::value, "N", "Options:", "higher ones go first"},
     {"time-limit", Kind::value, "DUR",
-     "Options:", "counted from its beginning: 90s, 1h30m, or none"},
+     "Options:", "counted from its beginning: 90s, 1h30m, or none; +1h: so much more"},
     {"name", Kind::value, "NAME", "Options:", "a name for listings"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "say nothing but errors"},
@@ -22,8 +22,10 @@ constexpr const char* modify_help =
 
 Usage: gpl modify [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all. A time limit that is over already ends the job.
+JOB is a number, 1-3,8, a name, last or all. A time limit that is over already ends the job.
 )";
+
+bool adds_time(const ParsedOptions& options) { return options.last("time-limit").starts_with('+'); }
 
 Result<JobChange> change_of(const ParsedOptions& options) {
   JobChange change;
@@ -32,9 +34,10 @@ Result<JobChange> change_of(const ParsedOptions& options) {
     return Error{Code::invalid, "--priority " + in_quotes(options.last("priority")) +
                                     ": write a whole number, higher goes first"};
   if (options.has("time-limit")) {
-    const Result<Duration> limit = options.last("time-limit") == "none"
-                                       ? Duration{}
-                                       : parse_duration(options.last("time-limit"));
+    const Result<Duration> limit =
+        options.last("time-limit") == "none"
+            ? Duration{}
+            : parse_duration(options.last("time-limit").substr(adds_time(options) ? 1 : 0));
     if (!limit.ok()) return Error{Code::invalid, "--time-limit: " + limit.error().message};
     change.time_limit = limit.value();
   }
@@ -49,14 +52,31 @@ std::string modify_fault(const ParsedOptions& options) {
   return change.ok() ? "" : change.error().message;
 }
 
+/// One that has no limit gets none.
+JobChange added_to(const wire::JobSummary& job, JobChange change) {
+  const auto had = job.description ? job.description->spec.time_limit : std::nullopt;
+  change.time_limit = milliseconds(had ? had->count_ms + change.time_limit->count_ms : 0);
+  return change;
+}
+
 int modify(Call& call) {
   if (Status whole = require_whole_jobs("modify", call.jobs); !whole.ok())
     return usage_error("modify", whole.error().message);
   const JobChange change = change_of(call.options).value();
+  if (adds_time(call.options) && !call.jobs.empty()) {
+    auto close =
+        client::choose_jobs(*call.session, {client::selector_of(call.jobs)}, {.details = true});
+    if (!close.ok()) return complain_of_answer(close.error(), *call.session);
+    call.jobs = std::move(close).value();
+    for (const auto& [job, tasks] : call.jobs)
+      if (job.description && !job.description->spec.time_limit)
+        call.voice.say(name_of_job(job.id) + " has no time limit, and gets none");
+  }
   return change_each(
       *call.session, call.jobs,
       [&](const client::ChosenJob& job) {
-        return wire::ModifyJob{job.job.id, change};
+        return wire::ModifyJob{job.job.id,
+                               adds_time(call.options) ? added_to(job.job, change) : change};
       },
       [](const client::ChosenJob&, const wire::Answer&) {});
 }

@@ -22,9 +22,7 @@ Error unknown_option(std::span<const OptionRow> table, const std::string& word) 
   std::string message = "unknown option " + given;
   std::optional<std::string> near = nearest(given, known);
   for (const std::string& option : known)
-    if (!near && ((given.size() > 4 && option.starts_with(given)) ||
-                  (option == "--tty" && (given == "-it" || given == "-i"))))
-      near = option;
+    if (!near && given.size() > 4 && option.starts_with(given)) near = option;
   if (near) {
     message += "; did you mean " + *near + "?";
   }

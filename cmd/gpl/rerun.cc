@@ -9,6 +9,7 @@ namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow rerun_rows[] = {
+    {"failed", Kind::flag, "", "Options:", "only those of them, and of their tasks, that failed"},
     {"as-it-was", Kind::flag, "", "Options:", "with the files and the Python that they had then"},
     {"stage", Kind::list, "PATH", "Options:", "take PATH along too"},
     {"data", Kind::list, "PATH[=NAME]",
@@ -24,11 +25,12 @@ constexpr const char* rerun_help_head =
     R"(Submit jobs again, and print the new numbers.
 
   gpl rerun 14.17                   one task of an array
+  gpl rerun --failed 14             those of its tasks that failed
   gpl rerun $(gpl status -q --failed --since 1h)
 
 Usage: gpl rerun [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, last or all. In the folder where a job was submitted it gets the files,
+JOB is a number, 1-3,8, a name, last or all. In the folder where a job was submitted it gets the files,
 and secrets, as they are now; elsewhere the files that it had.
 )";
 
@@ -134,7 +136,36 @@ void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_
                             job.description->checkpoint->folder + " it goes on from there");
 }
 
+Result<std::vector<client::ChosenJob>> failed_among(std::vector<client::ChosenJob> chosen) {
+  std::vector<client::ChosenJob> failed;
+  for (auto& [job, tasks] : chosen) {
+    if (!client::has_failed(job)) continue;
+    if (job.tasks == 1) {
+      failed.push_back({job, tasks});
+      continue;
+    }
+    std::uint64_t known = 0;
+    for (TaskRange range : std::exchange(job.failed_tasks, {})) {
+      known += range.count();
+      if (tasks) range = {std::max(range.first, tasks->first), std::min(range.last, tasks->last)};
+      if (range.first <= range.last) failed.push_back({job, range});
+    }
+    if (known < job.failed)
+      return Error{
+          Code::unsupported,
+          name_of_job(job.id) +
+              " has too many failed tasks to run them again one by one: leave --failed out"};
+  }
+  return failed;
+}
+
 int rerun(Call& call) {
+  if (call.options.has("failed")) {
+    auto failed = failed_among(std::move(call.jobs));
+    if (!failed.ok()) return complain_for("rerun", failed.error(), 1);
+    call.jobs = std::move(failed).value();
+    if (call.jobs.empty()) call.voice.say("none of them has failed");
+  }
   const Result<Surroundings> around = look_around();
   if (!around.ok()) return complain_of(around.error(), exit_failed);
   const Result<JobRequest> more = read_job(call.options);

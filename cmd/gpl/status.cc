@@ -2,7 +2,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 
 #include "commands.h"
 #include "gpl/client/left_behind.h"
@@ -36,7 +35,7 @@ constexpr const char* status_help_head =
   gpl status 12                     one job: why it waits, where it runs, how it ended
   gpl rerun $(gpl status -q --failed --since 1h)
 
-Usage: gpl status [OPTIONS] [JOB...]      JOB is a number, 1-3,8, last or all
+Usage: gpl status [OPTIONS] [JOB...]      JOB is a number, 1-3,8, a name, last or all
 )";
 
 /// The line that was typed, and the next prompt, are on it too.
@@ -48,12 +47,6 @@ client::Screen screen() {
 
 bool asks_for_state(const ParsedOptions& options) {
   return options.has("failed") || options.has("running") || options.has("queued");
-}
-
-/// A job that a person ended by Ctrl-C has not.
-bool has_failed(const wire::JobSummary& job) {
-  return job.failed > 0 && job.outcome != Outcome(Signalled{SIGINT, false}) &&
-         job.outcome != Outcome(Exited{128 + SIGINT});
 }
 
 bool is_active_as_asked(const wire::JobSummary& job, const ParsedOptions& options) {
@@ -98,7 +91,7 @@ int show_some(client::Session& session, const Call& call) {
   const std::optional<Instant> since = since_of(options).value();
   std::vector<wire::JobSummary> jobs;
   for (auto& [job, tasks] : all.value()) {
-    if (asks_for_state(options) && !(options.has("failed") && has_failed(job)) &&
+    if (asks_for_state(options) && !(options.has("failed") && client::has_failed(job)) &&
         !is_active_as_asked(job, options))
       continue;
     if (options.has("name") && ::fnmatch(options.last("name").c_str(), job.name.c_str(), 0) != 0)

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <csignal>
 #include <utility>
 
 #include "gpl/attempt/guard_runner.h"
+#include "gpl/attempt/terminal.h"
 #include "gpl/core/one_of.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -72,15 +74,23 @@ void AttemptInput::close() {
   pipe_.reset();
 }
 
-AttemptExec::AttemptExec(AttemptSite& site, std::uint64_t number)
-    : site_(site), runner_(site.family), number_(number) {}
+AttemptExec::AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t number)
+    : site_(site), runner_(site.family), attempt_(attempt), number_(number) {}
 
-void AttemptExec::start(const posix::Command& command, int lock) {
+void AttemptExec::start(posix::Command command, const std::optional<wire::ExecReading>& reading,
+                        int lock) {
   program_ = command.argv.front();
+  if (reading && reading->terminal) {
+    has_terminal_ = true;
+    give_terminal(*reading->terminal, command.argv);
+    std::erase_if(command.environment, [](const auto& each) { return each.starts_with("TERM="); });
+    command.environment.push_back("TERM=" + reading->terminal_type);
+  }
   Launch launch;
-  launch.command = command;
+  launch.command = std::move(command);
   launch.locks = {lock};
-  const posix::Fd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  const Result<posix::Fd> input = open_input(reading.has_value());
+  if (!input.ok()) return settle(FailedToStart{0, 125, input.error().message});
   std::array<posix::Fd, 2> write_ends;
   for (std::size_t i = 0; i < pipes_.size(); ++i) {
     Result<posix::Pipe> pipe = posix::make_pipe();
@@ -90,12 +100,34 @@ void AttemptExec::start(const posix::Command& command, int lock) {
     ::fcntl(pipes_[i].get(), F_SETFL, O_NONBLOCK);
     watches_[i] = site_.watch(pipes_[i].get(), posix::Ready::read, [this, i] { read(i); });
   }
-  launch.stdio = {null.get(), write_ends[0].get(), write_ends[1].get()};
+  launch.stdio = {input.value().get(), write_ends[0].get(), write_ends[1].get()};
   if (Status begun = runner_.start(launch); !begun.ok()) {
     return settle(FailedToStart{0, 125, begun.error().message});
   }
   started_ = true;
   link_ = site_.watch(runner_.descriptor(), posix::Ready::read, [this] { take_events(); });
+}
+
+Result<posix::Fd> AttemptExec::open_input(bool is_given) {
+  if (!is_given) return posix::Fd(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  Result<posix::Pipe> pipe = posix::make_pipe();
+  if (!pipe.ok()) return pipe.error();
+  input_.attach(std::move(pipe.value().write));
+  news_.push_back(wire::from_keeper::InputTaken{attempt_, 0, number_});
+  return std::move(pipe.value().read);
+}
+
+bool AttemptExec::put_input(const wire::to_keeper::Input& input) {
+  return input_.put(input.offset, input.data, input.end);
+}
+
+/// The pipe is watched only while something waits for room: with the last of it, it may be closed.
+void AttemptExec::carry_input() {
+  input_room_.cancel();
+  input_.write();
+  if (input_.wanted() >= 0) input_room_ = site_.watch(input_.wanted(), posix::Ready::write, [] {});
+  if (!dropped_ && std::exchange(input_told_, input_.taken()) != input_.taken())
+    news_.push_back(wire::from_keeper::InputTaken{attempt_, input_.taken(), number_});
 }
 
 void AttemptExec::signal(int number) {
@@ -104,6 +136,7 @@ void AttemptExec::signal(int number) {
 
 void AttemptExec::end(Duration grace) {
   if (!give_up_at_) give_up_at_ = now() + grace + take_within;
+  if (has_terminal_) signal(SIGHUP);  // a shell ignores SIGTERM
   if (started_ && !gone_) runner_.end(grace.count_ms);
 }
 
@@ -120,6 +153,7 @@ void AttemptExec::drop() {
 
 void AttemptExec::step() {
   if (over_) return;
+  carry_input();
   if (started_ && !gone_ && runner_.wait_ms() >= 0) take_events();
   const bool room = sent_bytes_ - taken_bytes_ < wire::to_keeper::exec_window_bytes;
   for (std::size_t i = 0; i < pipes_.size(); ++i) {

@@ -56,11 +56,13 @@ class AttemptInput {
 /// own. Its output is handed on at once, as far as the taker keeps up; nobody keeps it.
 class AttemptExec {
  public:
-  AttemptExec(AttemptSite& site, std::uint64_t number);
+  AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t number);
   AttemptExec(const AttemptExec&) = delete;
 
   /// `lock` is held open as long as it has a process.
-  void start(const posix::Command& command, int lock);
+  void start(posix::Command command, const std::optional<wire::ExecReading>& reading, int lock);
+  /// As AttemptInput::put.
+  bool put_input(const wire::to_keeper::Input& input);
   void signal(int number);
   /// The attempt is over: it ends too, and whoever reads its output slowly has only so long.
   void end(Duration grace);
@@ -75,6 +77,8 @@ class AttemptExec {
   std::vector<wire::KeeperToPeer> take_news();
 
  private:
+  Result<posix::Fd> open_input(bool is_given);
+  void carry_input();
   void take_events();
   void read(std::size_t stream);
   void settle(Outcome outcome);
@@ -83,12 +87,17 @@ class AttemptExec {
   AttemptSite& site_;
   GuardRunner runner_;
   posix::Watch link_;  ///< the runner's, while it has something to say
+  Fence attempt_;
   std::uint64_t number_;
   std::string program_;
+  AttemptInput input_;
+  posix::Watch input_room_;
+  std::uint64_t input_told_ = 0;
   std::array<posix::Fd, 2> pipes_;
   std::array<posix::Watch, 2> watches_;  ///< of the pipes
   std::uint64_t sent_bytes_ = 0;
   std::uint64_t taken_bytes_ = 0;
+  bool has_terminal_ = false;
   bool started_ = false;
   bool gone_ = false;  ///< none of its processes is left
   bool dropped_ = false;

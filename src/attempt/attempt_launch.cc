@@ -13,6 +13,7 @@
 
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/attempt/terminal.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -258,9 +259,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
     add_function_variables(*spec.calls, source.asked);
   }
-  if (const auto& size = spec.terminal)
-    words.insert(words.begin(), {"/proc/self/exe", "__terminal", std::to_string(size->rows),
-                                 std::to_string(size->columns)});
+  if (spec.terminal) give_terminal(*spec.terminal, words);
   if (is_gang(job)) words.insert(words.begin(), {"/proc/self/exe", "__node"});
   if (job.has_lines) {
     Result<std::string> line = read_line(

@@ -1,6 +1,7 @@
 #include "gpl/attempt/terminal.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <pty.h>
 #include <sys/ioctl.h>
 #include <sys/wait.h>
@@ -115,6 +116,8 @@ class PseudoTerminal {
   /// A terminal has no end, only Ctrl-D; and that is lost on who changes its modes afterwards.
   void end_keys() {
     keys_.cancel();
+    // The keeper is gone, and nobody has meant it: a shell would run a line that is half typed.
+    if (pollfd out{STDOUT_FILENO, 0, 0}; ::poll(&out, 1, 0) > 0) return;
     if (untyped_.empty()) untyped_ = CEOF;
     type();
     end_again_ = loop_.after(seconds(1), [this] { end_keys(); });
@@ -154,6 +157,11 @@ std::string encode_size(TerminalSize size) {
           static_cast<char>(size.rows),
           static_cast<char>(size.columns >> 8U),
           static_cast<char>(size.columns)};
+}
+
+void give_terminal(TerminalSize size, std::vector<std::string>& words) {
+  words.insert(words.begin(), {"/proc/self/exe", "__terminal", std::to_string(size.rows),
+                               std::to_string(size.columns)});
 }
 
 Result<int> be_terminal(TerminalSize size, std::vector<std::string> words) {

@@ -330,7 +330,7 @@ TEST_CASE("a single job is told whole") {
                        "10 s of SIGTERM)\n"));
   for (const char* line :
        {"  command    python train.py --lr 0.1\n", "  by         ana\n",
-        "  where      lab2 cuda:1\n", "  needs      4 cpus\n", "  time limit  1h30m\n",
+        "  where      lab2 cuda:1\n", "  needs      4 cpus\n", "  time limit 1h30m\n",
         "  retries    3\n", "  on loss    start again elsewhere, after 3m\n",
         "  after      job 7 ended well\n", "  kept       5.1 MB, 2 files kept: gpl get 12\n"})
     CHECK_MESSAGE(text.find(line) != std::string::npos, line);

@@ -264,6 +264,62 @@ def test_what_failed_once_more(one_cpu):
     assert [said(run, "attach", number, code=1) for number in ("11", "12")] == ["then\n"] * 2
 
 
+def test_rerun_takes_the_failed_ones_of_jobs_and_tasks(peer, run):
+    for words in (["--", "true"], ["--", "false"], ["--array", "0-5", "--", "sh", "-c", "exit $((GPL_TASK_ID % 3 * 130))"]):
+        said(run, "submit", *words)
+    run("wait", "all")
+    assert said(run, "rerun", "--failed", "1") == "gpl: none of them has failed\n"
+    assert "gpl: 2,3.1-2,3.4-5 again" in said(run, "rerun", "--failed", "all")
+    assert "gpl: 3.2 again" in said(run, "rerun", "--failed", "3.2-3")
+    run("wait", "all")
+
+
+def test_a_name_is_one_job_and_a_pattern_all_that_match(peer, run):
+    for name in ("Llama", "train", "train"):
+        said(run, "run", "--name", name, "--", "sh", "-c", f"echo {name} | tee made")
+    assert said(run, "logs", "Llama") == "Llama\n"
+    said(run, "get", "Llama", "made")
+    assert (run.work / "made").read_text() == "Llama\n"
+    assert "jobs 2-3 are called 'train'" in said(run, "rerun", "train", code=2)
+    assert "'trian' names no job" in said(run, "cancel", "trian", code=2)
+    said(run, "submit", "--name", "train", "--", "sleep", "600")
+    assert [said(run, "status", "-q", word).split() for word in ("train", "tr*")] == [["4"], ["2", "3", "4"]]
+    said(run, "run", "--name", "tr[a]in", "--", "false", code=1)
+    assert said(run, "status", "-q", "tr[a]in") == "5\n"
+    said(run, "cancel", "train")
+    said(run, "submit", "--name", "tr[b]in", "--", "sleep", "0.5")
+    said(run, "wait", "tr???in", code=1)
+
+
+def test_time_is_added_to_a_limit_and_makes_none(peer, run):
+    for limit in (["--time-limit", "1h"], []):
+        said(run, "submit", *limit, "--", "sleep", "600")
+    for _ in range(2):
+        said(run, "modify", "all", "--time-limit", "+2h")
+    assert " 5h" in said(run, "status", "1") and "limit" not in said(run, "status", "2")
+    said(run, "cancel", "all")
+
+
+def test_the_log_of_a_function_is_what_it_printed(peer, run):
+    said(run, "call", "builtins:print", "hello")
+    assert said(run, "logs", "1") == "hello\n"
+    said(run, "call", "math:log", "0", code=1)
+    assert "gpl logs --stdout 2" in said(run, "logs", "2") and "ValueError" in said(run, "logs", "--stdout", "2")
+
+
+def test_a_shell_inside_a_job_is_hung_up_with_it_and_runs_nothing_half_typed(peer, run):
+    said(run, "submit", "--", "sleep", "600")
+    eventually(lambda: run("exec", "1", "true").returncode == 0, 20)
+    with screen_of(run) as screen:
+        screen.type("gpl exec -t 1 env PS1=the're> ' sh")
+        screen.shows("there>")
+        screen.keys("-l", f"touch {run.base}/half")
+        screen.shows("/half")
+        said(run, "cancel", "1")
+        assert "hung up" in screen.shows("[129] here>")
+    assert not (run.base / "half").exists()
+
+
 def test_each_task_has_its_checkpoint_and_counts_its_tries(peer, run):
     run.bash("mkdir -p runs/ckpt; touch runs/ckpt/staged; for i in $(seq 300); do echo > $i; done")
     script = "cd runs/ckpt; [ $GPL_ATTEMPT != 2 ] || rm staged; touch $GPL_TASK_ID.$GPL_ATTEMPT; [ $GPL_ATTEMPT = 3 ] && echo *"

@@ -4,6 +4,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import time
 
 import pytest
@@ -131,6 +132,27 @@ def test_a_terminal_through_a_second_peer(lab):
         elsewhere.keys("o", "and elsewhere", "Escape", ":wq", "Enter")
         eventually((three.work / "text").exists, 20)
     assert (three.work / "text").read_text().endswith("x\ntyped in the dark\nand elsewhere\n")
+
+
+def test_a_command_inside_a_job_reads_its_own_input_or_has_a_terminal(lab):
+    one = lab[0]
+    client = one.start("run", "--on", "lab2", "--stdin", "--", "cat", stdin=subprocess.PIPE)
+    eventually(lambda: one("exec", "1", "true").returncode == 0, 20)
+    much = os.urandom(6_000_000)
+    for data in (b"", much):
+        assert one("exec", "-i", "1", "cat", input=data).stdout == data
+    assert one("exec", "-i", "1", "head", "-c", "5", input=much).stdout == much[:5]
+    with screen_of(one) as screen:
+        screen.type("TERM=vt220 gpl exec -it 1 env PS1=the're> ' bash --norc")
+        screen.shows("there>")
+        screen.resize(70, 40)
+        screen.type("until [ \"$(stty size)\" = '40 70' ]; do sleep 0.1; done; echo $TERM on $(hostname); exit 7")
+        assert "vt220 on lab2" in screen.shows("[7] here>")
+        screen.type("gpl exec -t 1 sh -c 'echo beg\"\"un; sleep 600'")
+        screen.shows("begun")
+        screen.keys("C-\\")
+        screen.shows("[131] here>")
+    assert client.communicate(b"its own", timeout=30)[0] == b"its own"
 
 
 def test_two_users_one_machine(gpl):

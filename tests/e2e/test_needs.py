@@ -186,7 +186,7 @@ def test_every_reason_is_told(machine):
                    "--framework", "no-such-framework", "--on", "elsewhere", "--label", "rack=a", "--", "true")
     assert told.returncode == 1
     for words in ("3 asked", "9999 asked", "memory: ", "framework 'no-such-framework' not installed",
-                  "not elsewhere", "label rack=a"):
+                  "or not seen: gpl looks only for torch", "not elsewhere", "label rack=a"):
         assert words in told.stdout.decode()
 
 

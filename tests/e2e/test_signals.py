@@ -71,10 +71,11 @@ def test_a_second_interrupt_kills_and_leaves_with_130(run):
 
 
 def test_term_may_come_twice_without_harm(run):
-    job = start_ready(run, "trap 'echo caught' TERM; echo ready; sleep 0.7 & wait; wait; exit 2")
+    job = start_ready(run, f"trap 'echo caught' TERM; echo ready; until [ -e {run.base}/over ]; do sleep 0.1; done; exit 2")
     job.terminate()
     assert job.stdout.readline() == b"caught\n"
     job.terminate()
+    (run.base / "over").touch()
     assert finish(job)[0] == 2
 
 

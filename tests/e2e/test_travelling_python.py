@@ -166,6 +166,23 @@ def test_environments_of_the_worker_are_there_at_once_and_have_a_python(pair):
     assert b"not found" in laptop("run", "--environment", box.home / "none", "--", "true").stderr
 
 
+def test_a_look_at_the_machine_takes_back_no_environment_that_was_added_meanwhile(pair):
+    laptop, box = pair
+    first, second = (Venv(box.home / version).install("jax", version) for version in "56")
+    serve(laptop, box, Venv(laptop.home / "venv"))
+    out_of(laptop("run", "--environment", "none", "--", "true"))
+    looks = box.home / "looks"
+    box.bash(f"echo 'touch {looks}; while [ -e {looks} ]; do sleep 0.02; done' > {box.bin}/getconf; chmod +x {box.bin}/getconf")
+    for venv in (first, second):
+        out_of(laptop("run", "--environment", venv.root, "--", "true"))
+        eventually(looks.exists, 20, "that the worker looks at its machine")
+    looks.unlink()
+    second.install("another", "1")
+    eventually(looks.exists, 20, "that it looks again")
+    out_of(laptop("run", "--environment", "none", "--framework", "jax==6", "--", "true"))
+    box.bash(f"rm {box.bin}/getconf {looks}")
+
+
 def test_on_the_callers_machine_nothing_travels_and_a_change_since_the_submit_is_said(peer):
     run = peer.place
     venv = Venv(run.home / "venv").install("thing", "1")

@@ -206,7 +206,7 @@ TEST_CASE("numbers and names of values that are too large are refused") {
 
 TEST_CASE("data that is said to be longer than the message is refused") {
   using namespace std::string_literals;
-  CHECK(refusal<PeerToKeeper>("\x01\x92\x09\x94\x93\x01\x02\x03\x00\xc6\xff\xff\xff\xff"
+  CHECK(refusal<PeerToKeeper>("\x01\x92\x09\x95\x93\x01\x02\x03\x00\xc6\xff\xff\xff\xff"
                               "abc"s) ==
         "message to the keeper: field 3 of input: its length is given as 4294967295, and only 3 "
         "bytes are left at byte 9");

@@ -18,6 +18,9 @@ namespace gpl::attempt {
 std::string encode_keys(std::string_view keys);
 std::string encode_size(TerminalSize size);
 
+/// Puts in front of a command the words that call `be_terminal` for it.
+void give_terminal(TerminalSize size, std::vector<std::string>& words);
+
 /// Runs the command on a new pseudo-terminal, which is this process's standard input and output.
 /// Returns its status, as of wait(2).
 Result<int> be_terminal(TerminalSize size, std::vector<std::string> words);

@@ -15,7 +15,7 @@ namespace gpl::client {
 /// with the connection that asked for it. Requires that SIGPIPE is ignored.
 ///
 /// SIGINT, SIGTERM, SIGQUIT, SIGUSR1 and SIGUSR2 are passed on. A second SIGINT, and SIGHUP, end
-/// the command by leaving it.
+/// the command by leaving it; with a terminal SIGQUIT does, too.
 Result<int> exec_in_task(Session& session, const wire::ExecInTask& command,
                          const OutputTargets& targets, const Voice& voice);
 

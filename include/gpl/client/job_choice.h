@@ -33,6 +33,12 @@ inline bool is_waiting(const wire::JobSummary& job) {
   return job.state == "queued" || job.state == "held" || job.state == "blocked";
 }
 
+/// A job that a person ended by Ctrl-C has not.
+bool has_failed(const wire::JobSummary& job);
+
+/// Whether a word for jobs is taken for their --name, or a pattern of such.
+bool is_job_name(const std::string& word);
+
 /// One selector for all of them, which ascend: "3-5,9,14.17".
 std::string selector_of(const std::vector<ChosenJob>& jobs);
 
@@ -67,8 +73,8 @@ Result<std::vector<wire::JobSummary>> list_jobs(Session& session,
                                                 std::vector<wire::JobQuery> queries, bool details);
 
 /// What is meant by the words of a command line, one selector each ("5", "1-3,8", "5.17", "last",
-/// "all"), by id. Code::invalid for what is no selector; Code::not_found when a selector names no
-/// job, with the word. The caller judges who may do what: the peer refuses.
+/// "all", a name), by id. Code::invalid for what is no selector; Code::not_found when a selector
+/// names no job, with the word. The caller judges who may do what: the peer refuses.
 Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<std::string>& words,
                                            const JobScope& scope);
 

@@ -150,6 +150,8 @@ struct ExecInTask {
   JobId job;
   std::optional<TaskId> task;
   std::vector<std::string> command;
+  /// From its first InputTaken on it takes SendInput, of job 0, under the question's number.
+  std::optional<ExecReading> reading = {};
 };
 /// Signal 0: the asker has lost interest; of a command it is ended, and what follows output is told
 /// no more.

@@ -16,6 +16,13 @@
 /// The keeper outlives the peer, and may be of an older gpl: both begin with a hello.
 namespace gpl::wire {
 
+/// How a command beside a task's own reads what its asker sends.
+struct ExecReading {
+  std::optional<TerminalSize> terminal;  ///< as JobSpec::terminal
+  std::string terminal_type;             ///< its TERM
+  friend bool operator==(const ExecReading&, const ExecReading&) = default;
+};
+
 /// The first message of either side.
 struct KeeperHello {
   static constexpr std::size_t may_grow_beyond = 4;
@@ -111,6 +118,7 @@ struct Input {
   std::uint64_t offset = 0;
   std::string data;
   bool end = false;
+  std::optional<std::uint64_t> exec = {};  ///< for that command, and not for the attempt's own
   friend bool operator==(const Input&, const Input&) = default;
 };
 /// A command within a running attempt: its environment, working folder and devices, below its
@@ -120,6 +128,7 @@ struct Exec {
   Fence attempt;
   std::uint64_t exec = 0;
   std::vector<std::string> command;
+  std::optional<ExecReading> reading = {};
   friend bool operator==(const Exec&, const Exec&) = default;
 };
 struct ExecSignal {
@@ -174,6 +183,7 @@ struct Grew {
 struct InputTaken {
   Fence attempt;
   std::uint64_t offset = 0;
+  std::optional<std::uint64_t> exec = {};  ///< as in Input
   friend bool operator==(const InputTaken&, const InputTaken&) = default;
 };
 /// Its exit is on disk (synced). Told of each attempt as it ends, and at a peer's connect of all

@@ -524,11 +524,16 @@ void Keeper::watch_output(const wire::to_keeper::Watch& watch) {
 void Keeper::put_input(const wire::to_keeper::Input& input) {
   KeptAttempt* run = find(input.attempt);
   if (run == nullptr) return;
-  // Answered also when all of it was taken before: what told so may have gone with another peer.
-  input_told_.erase(input.attempt);
-  if (input.offset > run->input().next() || (input.data.empty() && !input.end))
-    tell(wire::from_keeper::InputTaken{input.attempt, run->input().next()});
-  if (run->put_input(input)) return;
+  if (input.exec) {
+    AttemptExec* exec = run->find_exec(*input.exec);
+    if (exec == nullptr || exec->put_input(input)) return;
+  } else {
+    // Answered also when all of it was taken before: what told so may have gone with another peer.
+    input_told_.erase(input.attempt);
+    if (input.offset > run->input().next() || (input.data.empty() && !input.end))
+      tell(wire::from_keeper::InputTaken{input.attempt, run->input().next()});
+    if (run->put_input(input)) return;
+  }
   tell(wire::from_keeper::KeeperNote{"a peer sent more input than may be on its way"});
   peer_->drop();
 }
@@ -543,7 +548,7 @@ void Keeper::start_exec(const wire::to_keeper::Exec& exec) {
   if (run == nullptr) return refuse("there is no such attempt here that runs");
   if (find_exec(exec.exec) != nullptr) return refuse("its number is in use");
   if (count >= most_execs) return refuse("64 such commands run on this machine already");
-  run->exec(exec.exec, exec.command);
+  run->exec(exec);
 }
 
 void Keeper::signal_exec(const wire::to_keeper::ExecSignal& signal) {

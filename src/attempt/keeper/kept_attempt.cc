@@ -39,18 +39,17 @@ bool KeptAttempt::put_input(const wire::to_keeper::Input& input) {
   return taken;
 }
 
-void KeptAttempt::exec(std::uint64_t number, const std::vector<std::string>& command) {
+void KeptAttempt::exec(const wire::to_keeper::Exec& asked) {
   const auto refuse = [&](const char* why) {
-    news_.push_back(wire::from_keeper::ExecEnded{number, FailedToStart{0, 125, why}});
+    news_.push_back(wire::from_keeper::ExecEnded{asked.exec, FailedToStart{0, 125, why}});
   };
   if (!running() || pid() == 0 || ending() || ended())
     return refuse("the attempt does not run (any more)");
-  if (command.empty()) return refuse("no command");
-  auto made = std::make_unique<AttemptExec>(site(), number);
-  made->start(
-      {command, this->command().environment, this->command().working_folder, this->command().view},
-      folder().descriptor());
-  execs_.insert_or_assign(number, std::move(made));
+  if (asked.command.empty()) return refuse("no command");
+  auto made = std::make_unique<AttemptExec>(site(), asked.attempt, asked.exec);
+  made->start({asked.command, command().environment, command().working_folder, command().view},
+              asked.reading, folder().descriptor());
+  execs_.insert_or_assign(asked.exec, std::move(made));
 }
 
 AttemptExec* KeptAttempt::find_exec(std::uint64_t number) {

@@ -28,7 +28,7 @@ class KeptAttempt : public AttemptRun {
   bool put_input(const wire::to_keeper::Input& input);
   /// Whether somebody is attached, and what all of these have of its output.
   void follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes);
-  void exec(std::uint64_t number, const std::vector<std::string>& command);
+  void exec(const wire::to_keeper::Exec& asked);
   AttemptExec* find_exec(std::uint64_t number);
   std::size_t exec_count() const { return execs_.size(); }
   void drop_execs();

@@ -1,5 +1,7 @@
 #include "gpl/client/exec_run.h"
 
+#include <unistd.h>
+
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
@@ -7,6 +9,8 @@
 #include <utility>
 #include <variant>
 
+#include "client/run/input_feed.h"
+#include "gpl/client/local_terminal.h"
 #include "gpl/core/attempt.h"
 #include "gpl/posix/signals.h"
 
@@ -18,10 +22,19 @@ Result<int> exec_in_task(Session& session, const wire::ExecInTask& command,
   std::optional<Error> refused;
   std::optional<int> exit_instead;
   Asked question;
+  std::unique_ptr<LocalTerminal> terminal;
+  const bool has_terminal = command.reading && command.reading->terminal;
+  if (has_terminal) {
+    Result<std::unique_ptr<LocalTerminal>> opened = LocalTerminal::open(session.loop());
+    if (!opened.ok()) return opened.error();
+    terminal = std::move(opened).value();
+  }
+  std::optional<InputFeed> input;
   int interrupts = 0;
   const auto signals = posix::Signals::create(
       session.loop(), {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}, [&](int number) {
-        if (number == SIGHUP || (number == SIGINT && ++interrupts > 1))
+        if (number == SIGHUP || (number == SIGQUIT && terminal) ||
+            (number == SIGINT && ++interrupts > 1))
           exit_instead = 128 + number;
         else
           session.say(question.number(), wire::SignalExec{question.number(), number});
@@ -43,10 +56,15 @@ Result<int> exec_in_task(Session& session, const wire::ExecInTask& command,
   question = session.ask(command, [&](wire::Answer&& answer) {
     if (auto* some = std::get_if<wire::Output>(&answer)) {
       output.take(std::move(*some));
+    } else if (command.reading && std::holds_alternative<wire::InputTaken>(answer)) {
+      if (terminal) terminal->hand_over();
+      if (!input) input.emplace(session, terminal ? terminal->input() : STDIN_FILENO, question);
+      input->told(answer);
     } else if (auto* end = std::get_if<wire::ExecEnded>(&answer)) {
       ended = std::move(end->outcome);
       // A connection that is lost from now on must not ask for it again.
       question.forget();
+      input.reset();
     } else if (const auto* no = std::get_if<wire::Refused>(&answer)) {
       refused = refusal(*no);
     }
@@ -54,6 +72,9 @@ Result<int> exec_in_task(Session& session, const wire::ExecInTask& command,
   // Once it has ended, what it wrote is all here: the connection has nothing more to give.
   Status waited = session.run_until(
       [&] { return exit_instead || refused || (ended ? output.drained() : !connected()); });
+  input.reset();
+  if (terminal && !(ended && std::holds_alternative<Exited>(*ended))) terminal->reset_screen();
+  terminal.reset();
   if (exit_instead) return *exit_instead;
   if (refused) return std::move(*refused);
   if (!waited.ok()) return std::move(waited).error();
@@ -65,6 +86,8 @@ Result<int> exec_in_task(Session& session, const wire::ExecInTask& command,
     voice.complain(failed_to->message);
   if (const auto* lost = std::get_if<Lost>(&*ended))
     voice.complain("the command is lost: " + lost->why);
+  if (has_terminal && *ended == Outcome(Signalled{SIGHUP, false}))
+    voice.say("the terminal was hung up, as it is when " + name_of_job(command.job) + " ends");
   return exit_status(*ended);
 }
 

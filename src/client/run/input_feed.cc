@@ -27,7 +27,17 @@ InputFeed::InputFeed(Session& session, int source, JobId job, std::function<void
       reads_(std::move(reads)),
       seeks_(reads_ != nullptr),
       pause_(first_pause) {
-  Result<posix::Watch> watch = session.loop().watch_shared(source, posix::Ready::read, [this] {
+  begin();
+}
+
+/// It names no job: what comes after the command's end must not become the job's own input.
+InputFeed::InputFeed(Session& session, int source, const Asked& exec)
+    : session_(session), source_(source), exec_(exec.number()), accepted_(true) {
+  begin();
+}
+
+void InputFeed::begin() {
+  Result<posix::Watch> watch = session_.loop().watch_shared(source_, posix::Ready::read, [this] {
     readable_ = true;
     pump();
   });
@@ -52,13 +62,13 @@ std::string_view InputFeed::unconfirmed() const {
 /// one that is not.
 void InputFeed::send_rest() {
   if (retry_.pending() || (sent_ == end() && end_sent_ == ended_)) return;
-  if (question_.number() == 0) {
+  const std::uint32_t number = exec_ != 0 ? exec_ : question_.number();
+  if (number == 0) {
     question_ = session_.ask(
         all_unconfirmed(), [this](wire::Answer&& answer) { told(answer); },
         [this]() -> wire::Question { return all_unconfirmed(); });
   } else if (accepted_) {
-    session_.say(question_.number(),
-                 wire::SendInput{job_, sent_, kept_.substr(sent_ - kept_at_), ended_});
+    session_.say(number, wire::SendInput{job_, sent_, kept_.substr(sent_ - kept_at_), ended_});
     sent_ = end();
     end_sent_ = ended_;
   }

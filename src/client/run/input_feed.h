@@ -23,13 +23,17 @@ class InputFeed {
   /// before, and is told whenever the job has taken some.
   InputFeed(Session& session, int source, JobId job, std::function<void()> gone = {},
             std::function<void()> reads = {});
+  /// To the command of an open ExecInTask that has begun to read; its asker calls `told`.
+  InputFeed(Session& session, int source, const Asked& exec);
   InputFeed(const InputFeed&) = delete;
   InputFeed& operator=(const InputFeed&) = delete;
 
+  void told(const wire::Answer& answer);
+
  private:
+  void begin();
   void pump();
   void read_some();
-  void told(const wire::Answer& answer);
   void send_rest();
   wire::SendInput all_unconfirmed();
   std::string_view unconfirmed() const;
@@ -39,10 +43,11 @@ class InputFeed {
   int source_;
   JobId job_;
   Asked question_;
-  bool accepted_ = false;  // the job takes input: more may be sent before it has this
+  std::uint32_t exec_ = 0;  // the question of another that takes its place
+  bool accepted_ = false;   // the job takes input: more may be sent before it has this
   std::function<void()> gone_;
   std::function<void()> reads_;
-  bool seeks_;        // where the job is
+  bool seeks_ = false;  // where the job is
   std::string kept_;  // from kept_at_ on: from the beginning, for another attempt, if not too much
   std::uint64_t kept_at_ = 0;
   std::uint64_t confirmed_ = 0;  // the job has all before it

@@ -1,7 +1,12 @@
 #include "gpl/client/job_choice.h"
 
+#include <fnmatch.h>
+
 #include <algorithm>
+#include <csignal>
 #include <map>
+
+#include "gpl/core/text.h"
 
 namespace gpl::client {
 namespace {
@@ -32,7 +37,40 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
   return chosen.empty() ? std::vector<std::optional<TaskRange>>{std::nullopt} : chosen;
 }
 
+/// A plain name is one job, so that none is ended or run again for having an old one's name.
+Result<JobSelector> selector_by_name(Session& session, const std::string& name,
+                                     const JobScope& scope) {
+  auto all = list_jobs(session, {{Which::all, {}, {}, scope.everyone}}, false);
+  if (!all.ok()) return all.error();
+  const bool is_pattern = std::ranges::count(all.value(), name, &wire::JobSummary::name) == 0;
+  std::vector<ChosenJob> named;
+  for (wire::JobSummary& job : all.value())
+    if (!job.name.empty() &&
+        (is_pattern ? ::fnmatch(name.c_str(), job.name.c_str(), 0) == 0 : job.name == name))
+      named.push_back({std::move(job), std::nullopt});
+  if (named.empty())
+    return Error{
+        Code::invalid,
+        in_quotes(name) + " names no job: write 5, 1-3,8, 5.17, last or all, or a job's --name"};
+  const auto has_ended = [](const ChosenJob& each) { return each.job.ended_at.has_value(); };
+  if (!is_pattern && !std::ranges::all_of(named, has_ended)) std::erase_if(named, has_ended);
+  if (named.size() > 1 && !is_pattern)
+    return Error{Code::invalid, "jobs " + selector_of(named) + " are called " + in_quotes(name) +
+                                    ": say which, by their numbers"};
+  return parse_job_selector(selector_of(named));
+}
+
 }  // namespace
+
+bool is_job_name(const std::string& word) {
+  return word != "last" && word != "all" && word.find_first_not_of("0123456789,.-L") != word.npos;
+}
+
+bool has_failed(const wire::JobSummary& job) {
+  if (job.tasks > 1 && job.cancelled == 0) return job.failed > 0;
+  return job.failed > 0 && job.outcome != Outcome(Signalled{SIGINT, false}) &&
+         job.outcome != Outcome(Exited{128 + SIGINT});
+}
 
 Status ask_each(Session& session, const std::vector<wire::Question>& questions,
                 const std::function<void(std::size_t, const wire::Answer&)>& told) {
@@ -179,7 +217,8 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
   std::map<std::pair<JobId, std::optional<TaskRange>>, ChosenJob> chosen;
   std::vector<Error> missing;
   for (const std::string& word : words) {
-    Result<JobSelector> selector = parse_job_selector(word);
+    Result<JobSelector> selector =
+        is_job_name(word) ? selector_by_name(session, word, scope) : parse_job_selector(word);
     if (!selector.ok()) return std::move(selector).error();
     Result<std::vector<wire::JobSummary>> jobs =
         list_jobs(session, queries_of(selector.value(), scope), scope.details);

@@ -50,7 +50,7 @@ class Lines {
   void add(const char* subject, const std::string& words) {
     if (words.empty()) return;
     std::string line = std::string("  ") + subject;
-    line.resize(std::max(line.size() + 2, std::size_t{13}), ' ');
+    line.resize(std::max(line.size() + 1, std::size_t{13}), ' ');
     text_ += line + words + "\n";
   }
   const std::string& text() const { return text_; }
@@ -281,10 +281,8 @@ std::string job_text(const wire::JobSummary& job, Instant now) {
   if (job.client_gone && job.state != "ended")
     lines.add("client", "is gone: gpl attach " + std::to_string(job.id.value));
   if (job.left_out_bytes > 0)
-    lines.add("output",
-              format_file_size(job.left_out_bytes) +
-                  " of it were not kept: nobody followed it, and it was over what is kept "
-                  "or the disk was full");
+    lines.add("output", format_file_size(job.left_out_bytes) +
+                            " of it were not kept: it was over what is kept, or the disk was full");
   if (job.kept_files > 0)
     lines.add("kept", format_file_size(job.kept_bytes) + ", " + kept_words(job));
   return headline(job, now) + lines.text();

@@ -52,6 +52,13 @@ std::string environments_looked_at(const PeerView& peer) {
   return counted(count, "environment") + " looked at";
 }
 
+std::vector<std::string> frameworks_looked_for() {
+  std::vector<std::string> names;
+  for (const FrameworkVariant& variant : framework_variants())
+    if (names.empty() || names.back() != variant.framework) names.emplace_back(variant.framework);
+  return names;
+}
+
 // `environment` is the one that comes nearest; nullptr when there is none.
 Reason missing(const FrameworkWish& wish, const PeerView& peer,
                const PythonEnvironment* environment) {
@@ -62,10 +69,15 @@ Reason missing(const FrameworkWish& wish, const PeerView& peer,
   reason.code = ReasonCode::framework_missing;
   reason.subject = wish.shown_name();
   reason.asked = wish.specifiers.to_string();
-  reason.text = "framework '" + wish.name + "' not installed (" + where + ")";
   std::string change = wish.shown_name() + (reason.asked.empty() ? "" : " " + reason.asked);
   change += " is installed";
   if (environment != nullptr && peer.environments.size() > 1) change += " in " + environment->name;
+  static const std::vector<std::string> known = frameworks_looked_for();
+  if (std::ranges::count(known, wish.name) == 0) {
+    where = "or not seen: gpl looks only for " + joined(known, ", ");
+    change = "--framework " + wish.name + " is left out";
+  }
+  reason.text = "framework '" + wish.name + "' not installed (" + where + ")";
   reason.remedies = {{std::move(change), "", 20}};
   return reason;
 }

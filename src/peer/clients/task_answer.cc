@@ -73,15 +73,30 @@ class InputAnswer : public Answering {
 class ExecAnswer : public Answering {
  public:
   ExecAnswer(ClientSession& session, OpenQuestion question, const Fence& attempt,
-             std::vector<std::string> command)
-      : Answering(session, std::move(question)), attempt_(attempt), command_(std::move(command)) {}
+             wire::ExecInTask asked)
+      : Answering(session, std::move(question)), attempt_(attempt), asked_(std::move(asked)) {}
   ~ExecAnswer() override { parts().calls->drop_exec(number_); }
 
   void begin() override {
     number_ = parts().calls->exec(
-        attempt_, std::move(command_),
+        attempt_, std::move(asked_.command),
         {guarded([this](const wire::from_keeper::ExecGrew& grew) { told(grew); }),
-         guarded([this](const Outcome& outcome) { answer(wire::ExecEnded{outcome}); })});
+         guarded([this](const Outcome& outcome) { answer(wire::ExecEnded{outcome}); }),
+         guarded([this](std::uint64_t offset) {
+           input_taken_ = offset;
+           answer(wire::InputTaken{offset});
+         })},
+        asked_.reading);
+  }
+  bool input(wire::SendInput& more) override {
+    if (!asked_.reading) return false;
+    input_given_ += more.data.size();
+    if (input_given_ > input_taken_ + most_input_bytes)
+      refuse(Error{Code::busy, "too much input is on its way"});
+    else
+      parts().keeper->send(
+          wire::to_keeper::Input{attempt_, more.offset, std::move(more.data), more.end, number_});
+    return true;
   }
   void taken(std::uint64_t bytes) override { parts().calls->exec_taken(number_, bytes); }
   void signal(std::int32_t number) override { parts().calls->signal_exec(number_, number); }
@@ -95,7 +110,9 @@ class ExecAnswer : public Answering {
   }
 
   Fence attempt_;
-  std::vector<std::string> command_;
+  wire::ExecInTask asked_;
+  std::uint64_t input_given_ = 0;
+  std::uint64_t input_taken_ = 0;
   std::uint64_t number_ = 0;
   std::array<std::uint64_t, 2> bytes_{};
 };
@@ -126,7 +143,9 @@ void exec_in_task(ClientSession& session, const OpenQuestion& question, wire::Ex
   const std::optional<Fence> attempt = attempt_for(session, question, asked.job, asked.task);
   if (!attempt) return;
   if (asked.command.empty()) return session.refuse(question, Error{Code::invalid, "no command"});
-  session.work_on<ExecAnswer>(question, *attempt, std::move(asked.command));
+  if (asked.reading && asked.reading->terminal_type.find('\0') != std::string::npos)
+    return session.refuse(question, Error{Code::invalid, "TERM has a null byte"});
+  session.work_on<ExecAnswer>(question, *attempt, std::move(asked));
 }
 
 }  // namespace gpl::peer

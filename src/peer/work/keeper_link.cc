@@ -63,10 +63,10 @@ constexpr int starts_noted = 3;
 }  // namespace
 
 std::uint64_t KeeperCalls::exec(const Fence& attempt, std::vector<std::string> command,
-                                ExecTold told) {
+                                ExecTold told, std::optional<wire::ExecReading> reading) {
   const std::uint64_t exec = ++last_exec_;
   execs_.emplace(exec, std::move(told));
-  send_(wire::to_keeper::Exec{attempt, exec, std::move(command)});
+  send_(wire::to_keeper::Exec{attempt, exec, std::move(command), std::move(reading)});
   return exec;
 }
 
@@ -100,7 +100,10 @@ void KeeperCalls::take(const wire::from_keeper::ExecEnded& ended) {
 }
 
 void KeeperCalls::take(const wire::from_keeper::InputTaken& taken) {
-  if (const auto entry = inputs_.find(taken.attempt); entry != inputs_.end()) {
+  if (taken.exec) {
+    if (const auto exec = execs_.find(*taken.exec); exec != execs_.end())
+      exec->second.input_taken(taken.offset);
+  } else if (const auto entry = inputs_.find(taken.attempt); entry != inputs_.end()) {
     const InputTold told = entry->second;
     told(taken.offset);
   }

@@ -24,6 +24,7 @@ class KeeperCalls {
   struct ExecTold {
     std::function<void(const wire::from_keeper::ExecGrew&)> grew;
     std::function<void(const Outcome&)> ended;
+    std::function<void(std::uint64_t offset)> input_taken = {};  ///< of one that reads
   };
   /// How much has been taken. Nothing: the attempt is over, and another one may want it anew.
   using InputTold = std::function<void(std::optional<std::uint64_t> offset)>;
@@ -31,7 +32,8 @@ class KeeperCalls {
   explicit KeeperCalls(Send send) : send_(std::move(send)) {}
 
   /// Returns the exec's number.
-  std::uint64_t exec(const Fence& attempt, std::vector<std::string> command, ExecTold told);
+  std::uint64_t exec(const Fence& attempt, std::vector<std::string> command, ExecTold told,
+                     std::optional<wire::ExecReading> reading = {});
   void exec_taken(std::uint64_t exec, std::uint64_t bytes);
   void signal_exec(std::uint64_t exec, std::int32_t number);
   /// Nobody is told any more; the command is ended.
