@@ -356,6 +356,9 @@ keeper's end  <=  a + d by the keeper's clock
 and nothing runs any more when the task is queued again. Had the keeper counted from b, the answer's way would be
 missing. Renewals are not in the log and cost no sync.
 
+*A peer that finds no leader* when it starts answers after 5 s from its last snapshot, however old. Until it has caught up
+with a leader it throws away no secret, tree or copy of output for its job not being in that state.
+
 *A new leader* has heard nobody. It gives every peer 10 s before it calls one unreachable, and counts every lease
 from when it began to lead (at T; all commands of earlier terms have been applied by then). That covers what former
 leaders answered, also one that was replaced and has not noticed: with each answer goes how long ago, by its clock, it

@@ -28,7 +28,7 @@ folder
 
 A peer keeps what its jobs had for as long as the cluster knows them (a week). Of the rest it drops what was not used
 for 30 days, and the oldest while it has over 10 GiB. When its disk is full it drops all that is neither pinned, nor of
-a job that has not ended, nor of one that was submitted to it.
+a job that has not ended, nor of one that was submitted to it and took no Python environment along.
 
 *rm*
 	Frees the space on every peer, pinned or not, earlier versions too. Refused while a job that has it has not ended.

@@ -551,10 +551,11 @@ one tells of them as lost, or of their exits where these were on disk.
 *14 retire* ()
 	End, once no attempt is live. Not answered.
 
-*15 staged* (attempt, why not, can be shared, lower)
+*15 staged* (attempt, why not, can be shared, lower, errno value)
 	The answer to needs files: they are in the folder _.staged-EPOCH.ATTEMPT.TASK_ beside those of the attempts; or why
 	they cannot be had. _Can be shared_: with attempts that come later, if this one leaves them as they are. _Lower_: instead,
-	a folder that has them, for an overlay; where that fails, the keeper asks again.
+	a folder that has them, for an overlay; where that fails, the keeper asks again. _Errno value_ is not 0 where they
+	may be had later.
 
 *16 take copy* (attempt, tree)
 	It has ended, what it made was taken out of _work_, and the rest is as it was staged: a copy for another one.

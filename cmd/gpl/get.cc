@@ -46,8 +46,8 @@ constexpr const char* get_help_head =
 
 Usage: gpl get [OPTIONS] JOB... [PATTERN...]
 
-JOB is a number, 1-3,8, a name, last or all (gpl status), or L3, a local run (gpl history). Of several,
-each one's files go below a folder with its number. A file named like a job: ./12
+JOB is a number, 1-3,8, a name, last or all (gpl status), or L3, a local run (gpl history).
+Of several, each one's files go below a folder with its number. A file named like a job: ./12
 )";
 
 /// A job of a peer, or a run that no cluster knew.

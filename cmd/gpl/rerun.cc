@@ -30,8 +30,8 @@ constexpr const char* rerun_help_head =
 
 Usage: gpl rerun [OPTIONS] JOB...
 
-JOB is a number, 1-3,8, a name, last or all. In the folder where a job was submitted it gets the files,
-and secrets, as they are now; elsewhere the files that it had.
+JOB is a number, 1-3,8, a name, last or all. In the folder where a job was submitted it gets the
+files, and secrets, as they are now; elsewhere the files that it had.
 )";
 
 Result<std::string> lines_of(client::Session& session, JobId job) {

@@ -534,3 +534,24 @@ def test_contact_lost_for_15_s(later, request):
 
 def test_contact_lost_for_40_s(later, request):
     later[request.node.name].result()
+
+
+def test_a_peer_that_is_back_long_before_the_others_throws_nothing_away(gpl):
+    with machines(gpl, 3) as lab:
+        home = lab[0]
+        cluster(*lab)
+        job = home.start("run", "--on", "lab2", "--", "sh", "-c", f"echo one; until [ -e {home.base}/on ]; do sleep 0.1; done; echo two")
+        assert job.stdout.readline() == b"one\n"
+        home.env["TOKEN"] = "hush"
+        assert home("submit", "--after", "1", "--secret", "TOKEN", "--", "printenv", "TOKEN").stdout == b"2\n"
+        for each in lab:
+            each.worker.kill()
+            each.worker.wait()
+        home.bash(f"find {home.state} -path '*/secrets/*' -exec touch -d yesterday {{}} +", check=True)
+        assert b"no leader" in home.work_on()("status").stdout
+        assert home.bash(f"find {home.state} -path '*/secrets/*'").stdout
+        for each in lab[1:]:
+            each.work_on(wait=False)
+        (home.base / "on").touch()
+        assert (job.communicate(timeout=60)[0], job.returncode) == (b"two\n", 0)
+        assert home("attach", "2").stdout == b"hush\n"

@@ -94,6 +94,37 @@ def test_a_worker_that_cannot_take_the_files_says_why_and_keeps_nothing(gpl, tro
         assert home("run", "--on", "lab2", "--", "cat", "big").stdout == b"small"
 
 
+def test_a_job_whose_worker_fills_up_while_its_files_come_goes_to_another(gpl):
+    with machines(gpl, 2) as (home, worker):
+        small_disk(worker, "100m")
+        cluster(home, worker)
+        home("peers", "drain")
+        eventually(lambda: home("run", "--", "hostname").stdout == b"lab2\n", 20)
+        write_noise(home.work / "big", 30)
+        keeper = worker.bash("pgrep --ns $$ --nslist net -x gpl-keeper").stdout.split()
+        worker.command("kill", "-STOP", *map(int, keeper))
+        job = home.start("run", "--", "hostname")
+        eventually(lambda: b"starting" in worker("status").stdout, 30)
+        worker.bash(f"cd {worker.state}; cat /dev/zero > full; truncate -s -2M full", check=True)
+        worker.command("kill", "-CONT", *map(int, keeper))
+        home("peers", "resume")
+        assert job.communicate(timeout=60)[0] == b"lab1\n"
+
+
+def test_a_result_comes_whole_though_either_peer_is_started_again_meanwhile(gpl):
+    with machines(gpl, 3) as (home, worker, third):
+        cluster(home, worker, third)
+        worker.slow_down("100mbit")
+        job = home.start("run", "--on", "lab2", "--out", "made", "--", "sh", "-c", "head -c 30M /dev/urandom | tee made | md5sum")
+        for mebibytes, machine in ((3, worker), (15, home)):
+            eventually(lambda: home.received_bytes() > mebibytes * MIB, 40)
+            machine.worker.kill()
+            machine.worker.wait()
+            machine.work_on(wait=False)
+        out, err = job.communicate(timeout=60)
+        assert out == home.bash("md5sum < made").stdout, err
+
+
 def test_a_peer_whose_disk_an_upload_fills_refuses_it_and_has_room_again(gpl):
     with machines(gpl, 1) as (home,):
         small_disk(home, "80m")

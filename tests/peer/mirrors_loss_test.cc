@@ -113,6 +113,18 @@ TEST_CASE("an exit that was applied while nobody looked is waited for, too") {
   CHECK_FALSE(is_given_up(scene, fence));
 }
 
+TEST_CASE("a state from before the placing gives nothing up") {
+  MirrorsScene scene;
+  const Fence fence = with_output(scene);
+  const ClusterState behind;
+  scene.state = &behind;
+  scene.mirrors->look_all();
+  scene.mirrors->peer_is_down(MirrorsScene::worker);
+  scene.peer.say(scene.followed(), wire::Refused{125, "not here", {}});
+  scene.followed(2);
+  CHECK_FALSE(is_given_up(scene, fence));
+}
+
 TEST_CASE("a refusal while the log is closed gives nothing up") {
   MirrorsScene scene;
   const Fence fence = with_output(scene);

@@ -62,6 +62,7 @@ struct Staged {
   bool can_be_shared = false;  ///< with attempts that come later: they are few and small
   std::string lower =
       {};  ///< instead: a folder with them that is not to be written to, for an overlay
+  std::int32_t errno_value = 0;  ///< with `why_not`, as of FailedToStart
   friend bool operator==(const Staged&, const Staged&) = default;
 };
 /// An attempt that has ended: what it made was taken out of `work`, and the rest is as it was.

@@ -479,7 +479,7 @@ void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
     return;
   }
   const auto fail = [&](FailedToStart failed) { run->end_as(std::move(failed), {}); };
-  if (!staged.why_not.empty()) return fail({0, 125, staged.why_not});
+  if (!staged.why_not.empty()) return fail({staged.errno_value, 125, staged.why_not});
   if (!staged.lower.empty() && !run->mount(staged.lower)) {
     overlays_from_ = loop_.now() + overlays_again_after;
     return ask_for_files(*run);

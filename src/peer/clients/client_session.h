@@ -93,6 +93,8 @@ class ClientSession {
   ClientTrees trees{*this};
   /// Where files are that were told of, but for those that are here.
   std::map<JobId, std::map<std::pair<TaskId, std::string>, PeerId>> far_files;
+  /// While their peer is away: it is waited for once, and not for each of them.
+  std::optional<Moment> files_given_up_at;
   std::map<Fence, std::uint64_t> input_taken;  ///< bytes of this client's, by each attempt
 
  private:

@@ -255,8 +255,11 @@ class FileAnswer : public Answering {
       : Answering(session, std::move(question)), asked_(std::move(asked)) {
     asked_.size_bytes = std::min(asked_.size_bytes, wire::piece_limit_bytes);
   }
+  ~FileAnswer() override { parts().far->forget(asked_there_); }
 
   void begin() override {
+    if (const auto peer = far_file(session(), asked_.job, asked_.task, asked_.path))
+      return ask(*peer);
     read_job_file(parts(), asked_, ticket(), [this](Result<wire::FilePiece> piece) {
       if (piece.ok()) return answer(std::move(piece).value());
       if (session().caller().is_peer || piece.error().code != Code::not_found ||
@@ -267,17 +270,46 @@ class FileAnswer : public Answering {
   }
 
  private:
+  void ask(PeerId peer) {
+    asked_there_ = parts().far->ask(peer, asked_, [this, peer](Result<wire::Answer> said) {
+      if (!said.ok())
+        return wait_or_refuse(
+            {Code::io, "peer " + parts().names.of(peer) + ": " + said.error().message});
+      session().files_given_up_at.reset();
+      answer(std::move(said).value());
+    });
+  }
+
+  void wait_or_refuse(const Error& why) {
+    std::optional<Moment>& until = session().files_given_up_at;
+    if (!until) until = parts().loop.now() + patience_of_attached;
+    if (parts().loop.now() >= *until) return refuse(why);
+    again_ = parts().loop.after(ask_again_after, [this] { begin(); });
+  }
+
+  /// A client that has come back knows of files from its earlier connection.
+  bool may_be_with_an_unlinked_peer() const {
+    if (session().far_files.contains(asked_.job)) return false;
+    return std::ranges::any_of(parts().attempts->of(asked_.job), [this](const Fence& fence) {
+      const PeerId worker = parts().attempts->find(fence)->ran_on;
+      return worker != PeerId{} && !parts().mesh->is_up(worker);
+    });
+  }
+
   void ask_others(const Error& why_not_here) {
     parts().far->ask_in_turn<wire::FilePiece>(
         parts().mesh->up(), asked_,
-        guarded([this, why_not_here](PeerId peer, Result<wire::FilePiece> piece) {
-          if (!piece.ok()) return refuse(why_not_here);
+        guarded([this, why_not_here, may_come = may_be_with_an_unlinked_peer()](
+                    PeerId peer, Result<wire::FilePiece> piece) {
+          if (!piece.ok()) return may_come ? wait_or_refuse(why_not_here) : refuse(why_not_here);
           session().far_files[asked_.job][{asked_.task, asked_.path}] = peer;
           answer(std::move(piece).value());
         }));
   }
 
   wire::FetchFile asked_;
+  FarSessions::Number asked_there_ = 0;
+  posix::Timer again_;
 };
 
 /// Each peer is told of what it has; this one of the rest.
@@ -398,8 +430,6 @@ void tell_results(ClientSession& session, const OpenQuestion& question, wire::As
 
 void fetch_file(ClientSession& session, const OpenQuestion& question, wire::FetchFile& asked) {
   if (!session.may_change(question, asked.job)) return;
-  if (const auto peer = far_file(session, asked.job, asked.task, asked.path))
-    return session.hand_on(question, *peer, std::move(asked));
   session.work_on<FileAnswer>(question, std::move(asked));
 }
 

@@ -53,7 +53,7 @@ void Consensus::shut() {
   leader_.reset();
   replica_.reset();
   disk_.reset();
-  ready_ = false;
+  ready_ = caught_up_ = false;
 }
 
 Status Consensus::start() {
@@ -158,7 +158,7 @@ void Consensus::stopped(const Error& error) {
   const bool known = failure_.has_value();
   failure_ = error;
   stopping_ = true;
-  ready_ = false;
+  ready_ = caught_up_ = false;
   loop_.at_end_of_turn(ticket_.guard([this, known] {
     if (!std::exchange(stopping_, false)) return;
     shut();
@@ -440,7 +440,7 @@ void Consensus::note_leader(Moment now) {
 /// know yet: then the next that it says counts.
 void Consensus::note_commit(PeerId from, const raft::Message& message) {
   const auto* append = std::get_if<raft::Append>(&message.body);
-  if (ready_ || append == nullptr) return;
+  if (caught_up_ || append == nullptr) return;
   const raft::Node& node = replica_->node();
   if (message.term != node.term() || peer_of(node.leader()) != from) return;
   const bool is_first = heard_term_ != message.term;
@@ -462,19 +462,20 @@ bool Consensus::is_current(Moment now) const {
     return heard_term_ == node.term() && replica_->applied_term() == heard_term_ &&
            replica_->applied_index() >= heard_commit_;
   const raft::Configuration& members = node.configuration();
-  return now >= waits_until() && !(members.voters.empty() && members.learners.empty());
+  return !ready_ && now >= waits_until() && !(members.voters.empty() && members.learners.empty());
 }
 
 void Consensus::note_ready(Moment now) {
-  if (ready_ || ready_coming_ || !is_current(now)) return;
+  if (caught_up_ || ready_coming_ || !is_current(now)) return;
   ready_coming_ = true;
   loop_.at_end_of_turn(ticket_.guard([this] { become_ready(); }));
 }
 
 void Consensus::become_ready() {
   ready_coming_ = false;
-  if (ready_ || !is_current(clock_.now())) return;
+  if (caught_up_ || !is_current(clock_.now())) return;
   ready_ = true;
+  caught_up_ = replica_->node().leader() != raft::NodeId{};
   if (std::exchange(failure_, std::nullopt)) told_.note("the log is open again");
   told_.ready();
   after_event();  // what was proposed meanwhile

@@ -58,7 +58,7 @@ class Consensus {
     std::function<void(const AppliedEntry&)> applied;
     /// `state()` is there: all that the leader had committed when it was heard of first has been
     /// applied, or nobody leads and this is what is known. Told again when the state was replaced
-    /// as a whole. Look at all of it anew.
+    /// as a whole, and when it has caught up after all. Look at all of it anew.
     std::function<void()> ready;
     /// Another leads, or nobody.
     std::function<void()> leader_changed;
@@ -110,6 +110,9 @@ class Consensus {
 
   /// Null until it is ready.
   const ClusterState* state() const;
+  /// Until a leader was heard of, the state is the last snapshot's, however old: nothing is to be
+  /// thrown away for its not being in there.
+  bool has_caught_up() const { return caught_up_; }
   /// Index of the last entry in it. Requires `state`.
   raft::Index applied() const { return replica_->applied_index(); }
   bool leads() const { return replica_ && leader_ && leader_->coordinator().leads(); }
@@ -195,6 +198,7 @@ class Consensus {
   PeerId known_leader_;
   std::optional<Moment> led_since_;
   bool ready_ = false;
+  bool caught_up_ = false;
   bool ready_coming_ = false;
   Moment opened_at_;
   raft::Term heard_term_ = 0;  ///< of the leader whose commit index this is

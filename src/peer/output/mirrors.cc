@@ -16,6 +16,11 @@ constexpr Duration first_patience = milliseconds(20);
 constexpr Duration link_patience = seconds(1);
 constexpr Duration disk_patience = seconds(1);
 
+/// The state is from before its placing, as after a restart, and says nothing of it.
+bool is_yet_to_be_placed(const ClusterState& state, const Fence& fence) {
+  return std::pair(fence.epoch, fence.attempt) >= std::pair(state.epoch(), state.next_attempt());
+}
+
 }  // namespace
 
 std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job, PeerId worker) {
@@ -125,6 +130,7 @@ void Mirrors::look_all() {
   std::vector<Fence> gone;
   std::set<PeerId> gone_peers;
   for (auto& [fence, copy] : copies_) {
+    if (is_yet_to_be_placed(state, fence)) continue;
     if (is_forgotten(state, copy.subject.job)) gone.push_back(fence);
     const PeerRecord* worker = state.find_peer(copy.subject.worker);
     if (worker == nullptr) gone_peers.insert(copy.subject.worker);
@@ -162,7 +168,7 @@ void Mirrors::peer_is_down(PeerId peer) {
   const ClusterState& state = *around_.state();
   const bool is_gone = state.find_peer(peer) == nullptr;
   for (auto& [fence, copy] : copies_) {
-    if (copy.subject.worker != peer) continue;
+    if (copy.subject.worker != peer || is_yet_to_be_placed(state, fence)) continue;
     const bool will_come = copy.reported || is_under_way(fence) || has_told_its_end(state, copy);
     if (is_gone || !will_come) give_up(copy);
   }
@@ -282,7 +288,8 @@ void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
 /// A worker that has not heard of the attempt yet may only be behind. Without a state (the disk is
 /// full) nobody can tell.
 void Mirrors::refused(Copy& copy) {
-  if (around_.state() != nullptr && !is_under_way(copy.subject.fence)) {
+  if (around_.state() != nullptr && !is_under_way(copy.subject.fence) &&
+      !is_yet_to_be_placed(*around_.state(), copy.subject.fence)) {
     copy.over = wire::AttemptOver{};
     copy.stage = Stage::told;
     return;

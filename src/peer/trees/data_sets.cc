@@ -156,10 +156,12 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
   const ClusterState* state = parts_.known_state();
   if (state == nullptr || !parts_.trees->is_restored() || !parts_.attempts->complete())
     return parts_.loop.post(std::move(done));
-  // The peer that took a job in keeps its files for gpl rerun.
+  // The peer that took a job in keeps its files for gpl rerun, but not a whole Python.
   if (need == Need::room)
-    parts_.trees->unpin_ended(
-        *state, [&](const JobRecord& job) { return job.submitter.peer != parts_.identity.peer; });
+    parts_.trees->unpin_ended(*state, [&](const JobRecord& job) {
+      return job.submitter.peer != parts_.identity.peer ||
+             !tree_of(*job.description, DataSet::Kind::python).empty();
+    });
   // Returns those that are not whole any more.
   auto work = [need, unwanted = std::move(unwanted), held = held_, in_use = trees_in_use(*state),
                since = posix::awake_clock(), &store = *parts_.store, &unpacked = *parts_.unpacked] {

@@ -96,11 +96,13 @@ void JobTrees::submitted(const JobRecord& job) {
 void JobTrees::restore(std::vector<std::pair<JobId, ContentId>> trees) {
   pinned_.clear();
   const bool first = !std::exchange(asked_, true);
-  const auto restored = [this](Result<TreePins::OfJobs> whole) {
-    if (!whole.ok()) return parts_.note(whole.error().message);
-    restored_ = true;
-    for (const auto& [job, tree] : whole.value()) pinned_[tree].insert(job);
-  };
+  restored_ = false;
+  const auto restored =
+      [this, are_all = parts_.consensus->has_caught_up()](Result<TreePins::OfJobs> whole) {
+        if (!whole.ok()) return parts_.note(whole.error().message);
+        restored_ = are_all;
+        for (const auto& [job, tree] : whole.value()) pinned_[tree].insert(job);
+      };
   parts_.pins->restore(std::move(trees), !first, restored);
 }
 

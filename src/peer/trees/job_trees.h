@@ -43,7 +43,8 @@ class JobTrees {
   /// These are all that there are, with trees: what is whole here is pinned anew. Pins need not
   /// survive a power loss; those of clients that live stay.
   void restore(std::vector<std::pair<JobId, ContentId>> trees);
-  /// Whether that is done: before, a tree whose pin is not set anew yet could be collected.
+  /// Whether that is done, by a state that has caught up: before, a tree whose pin is not set anew
+  /// yet could be collected.
   bool is_restored() const { return restored_; }
 
   /// Another peer asks for it. The tree stays pinned until the job's own pin takes over.

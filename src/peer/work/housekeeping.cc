@@ -38,6 +38,7 @@ void Housekeeping::look() {
 }
 
 void Housekeeping::drop_old_secrets() {
+  if (!parts_.consensus->has_caught_up()) return;
   const ClusterState& state = *parts_.consensus->state();
   for (const RequestId& request : parts_.secrets->list(secrets_wait)) {
     const auto job = state.find_request(request);

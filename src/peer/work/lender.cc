@@ -88,8 +88,8 @@ void Lender::tell() {
 /// While the disk is full nothing more is taken on, by whomever it would be placed.
 void Lender::look() {
   const auto full = parts_.disk.shortage();
-  if (full.has_value() != disk_full_) {
-    disk_full_ = full.has_value();
+  if (full.has_value() != disk_full_since_.has_value()) {
+    disk_full_since_ = full ? std::optional(parts_.loop.now()) : std::nullopt;
     parts_.note(full ? full->message : "there is space again in " + parts_.state_folder);
   }
   look_at_environments();
@@ -101,7 +101,7 @@ PeerOffer Lender::offer_now() const {
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   offer.data = parts_.data->latest();
   offer.others = parts_.neighbours->taken(offer.host, probed_->host, parts_.loop.now());
-  if (disk_full_ && offer.closed.empty()) offer.closed = "its disk is full";
+  if (disk_full_since_ && offer.closed.empty()) offer.closed = "its disk is full";
   if (leaving_ && offer.closed.empty()) offer.closed = "it leaves the cluster";
   return offer;
 }

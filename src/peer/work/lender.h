@@ -37,6 +37,7 @@ class Lender {
 
   Status set_draining(bool draining);
   bool is_draining() const;
+  std::optional<Moment> disk_full_since() const { return disk_full_since_; }
   /// Nothing new is taken, or again: the peer leaves its cluster.
   void set_leaving(bool leaving);
   bool is_leaving() const { return leaving_; }
@@ -60,7 +61,7 @@ class Lender {
   bool probing_ = false;
   bool stamping_ = false;
   std::int64_t stamp_ = 0;  ///< of the environments, when they were read
-  bool disk_full_ = false;
+  std::optional<Moment> disk_full_since_;
   bool leaving_ = false;
   std::atomic<bool> ends_ = false;  ///< the pool's threads are waited for
   posix::Timer again_;

@@ -1,6 +1,7 @@
 #include "peer/work/preparation.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "gpl/wire/codec.h"
@@ -91,7 +92,7 @@ void Preparation::fail_to_start(const Fence& attempt, Starting& starting, const 
                                 const Error& why) {
   if (tries_again(attempt, why, starting.failed_once)) return;
   starting_.erase(attempt);
-  parts_.assignments->failed(attempt, FailedToStart{0, 125,
+  parts_.assignments->failed(attempt, FailedToStart{is_disk_full_for_long() ? ENOSPC : 0, 125,
                                                     "cannot have the job's " + what + " on " +
                                                         parts_.identity.name + ": " + why.message});
 }
@@ -205,8 +206,15 @@ void Preparation::stage(const Fence& attempt, const Bringing& bringing, bool is_
       bringing.checkpoint);
 }
 
+bool Preparation::is_disk_full_for_long() const {
+  constexpr Duration wait_for_space = seconds(10);
+  const std::optional<Moment> since = parts_.lender->disk_full_since();
+  return since && parts_.loop.now() - *since >= wait_for_space;
+}
+
 /// Else once: after room was made, and with what the store has found damaged fetched anew.
 bool Preparation::tries_again(const Fence& attempt, const Error& why, bool& failed_once) {
+  if (is_disk_full_for_long()) return false;
   if (why.code != Code::busy && !parts_.disk.shortage()) {
     if ((why.code != Code::io && why.code != Code::not_found) || std::exchange(failed_once, true))
       return false;
@@ -225,7 +233,7 @@ void Preparation::fail_to_bring(const Fence& attempt, Bringing& bringing, const 
   bringing_.erase(attempt);
   parts_.keeper->send(wire::to_keeper::Staged{
       attempt, "cannot bring the job's files to " + parts_.identity.name + ": " + why.message,
-      false});
+      false, "", is_disk_full_for_long() ? ENOSPC : 0});
 }
 
 void Preparation::put_off(const Fence& attempt, bool briefly) {

@@ -63,7 +63,9 @@ class Preparation {
   void start(const Fence& attempt, std::vector<wire::Secret> secrets);
   void bring(const Fence& attempt, Bringing& bringing);
   void stage(const Fence& attempt, const Bringing& bringing, bool is_short);
-  /// Not for good where the disk is full: that is not the job's fault, and over by itself.
+  /// What fails then goes back into the queue, for another machine or for later.
+  bool is_disk_full_for_long() const;
+  /// For a while where the disk is full: that is not the job's fault, and may be over by itself.
   bool tries_again(const Fence& attempt, const Error& why, bool& failed_once);
   void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);
   void put_off(const Fence& attempt, bool briefly = false);
