@@ -135,7 +135,7 @@ lock makes taking one atomic; _swept_, touched when old files were last looked f
 machine has been up (_probe/machine_): the week for which files are kept is counted by it, since a date may be wrong.
 
 The temporary folder of a job is in TMPDIR or _/tmp_, since the path of a Unix socket holds 108 bytes, and programs make
-sockets in TMPDIR.
+sockets in TMPDIR. One that a job has left empty goes with a spare folder to the next attempt, if that comes within 2 s.
 
 # PLACING AND EXPLAINING
 
@@ -489,10 +489,32 @@ for nothing. A new peer is told everything that the keeper has.
 
 What a command made is found by the peer: it notes when the private copy was whole, and afterwards moves what is new
 or changed to _files_. Where that is all, and no file that was there has changed, the copy goes back to the keeper. What
-was made stays for a week, and then until space is short. A job is forgotten a week after its end,
-or once 20,000 later ones are remembered, but not while the leader has files of it; so are its outputs. Of attached runs
-that made nothing the newest thousand are kept. These weeks are counted by each peer in time that its machine was up (_peer/work/job_ages_): dates are of several
-machines, any of which may be wrong.
+was made stays for a week, and then until space is short. See HISTORY.
+
+# HISTORY
+
+Of a job that has ended the state keeps a row (*abridged* in _core/job/job_): what it takes to list it, and to find its
+output and files. Its whole description, with variables, Python and calls, is on disk, behind the state in the newest
+snapshot, and each peer has an index of where (_peer/log/job_history_). So it outlives a power loss, and reaches new peers
+as the state does; of a damaged disk see gpl-wal(5). Those of jobs that ended since the snapshot wait in memory, encoded; when
+they are a MiB, and a quarter of its size, the next one is taken. *gpl status JOB* and *gpl rerun* have them read by the thread that
+writes snapshots, and wait while it does.
+
+Ends are numbered in the order of the log. A job is forgotten a week after its end, or once 20,000 others have ended after it,
+but not while the leader has files of it or a job waits for it; its outputs go with it. The leader goes on every 2 s from
+where it had stopped, and once an hour from the start (_peer/work/housekeeping_). Of attached runs that made nothing the newest
+thousand are kept. Weeks are counted by each peer in time that its machine was up (_peer/work/job_ages_): dates are of
+several machines, any of which may be wrong.
+
+*What the loop is spared.* No job, entry of the log or question makes it go over all jobs or pins at once, or sync. The state
+has indexes for what *gpl status* shows; places in the queue are counted up to 10,000; what has to see every job (a list,
+*gpl data rm*, a full disk) takes 500 a turn; ages are counted on another thread. What is left:
+
+- all is looked at once when the state is loaded or replaced, a keeper comes or goes, or a lone peer leaves;
+- once an hour, the jobs that have files or secrets here;
+- all attempts here of one job, when its results are asked for or it is forgotten; the jobs that had a data set that is removed;
+- the peers, to place a job and to count leases;
+- syncs when the log is opened, in a new epoch, and for *gpl peers drain* and *resume*.
 
 # THE PEERS OF A CLUSTER
 

@@ -390,8 +390,9 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	The bytes of one stream from that position on. _Skipped_ bytes before it were dropped while nobody followed. Empty data
 	is for a stream that ends in what was dropped.
 
-*7 task ended* (job, task, attempt, outcome, peer)
-	Its last attempt, and where that ran. All of its output has been told before.
+*7 task ended* (job, task, attempt, outcome, peer, made nothing) _(+)_
+	Its last attempt, and where that ran. All of its output has been told before. _Made nothing_: it is known that there
+	are no results to ask for.
 
 *8 job ended* (job, failed task?, outcome)
 	The failed task of lowest number, and its outcome; else that of the last task. The last answer to follow.
@@ -882,7 +883,7 @@ environment, on, labels..., python?, data...)
 waiting, running, succeeded, failed, outcome?, where..., why, position, kept files, kept bytes, kept until?, left out
 bytes, client gone, description?, failed tasks..., cancelled, checkpoint, is own) _(+)_
 	States: the words queued, held, blocked, starting, running, ended. The position in the queue is from 1, and 0 for what
-	is not queued. _Left out_ is output that was not kept. The description with _details_ alone.
+	is not queued, or behind the first 10,000. _Left out_ is output that was not kept. The description with _details_ alone.
 
 *peer summary* (id, view, state, up at, cpus lent, memory lent, part, address) _(+)_
 	States: the words up, unreachable, draining, drained. _Part_ in the consensus: the words leader, voter, learner, or "".

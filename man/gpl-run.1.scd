@@ -399,7 +399,7 @@ The job does not get the caller's environment, but:
 
 - PATH, LANG and VIRTUAL_ENV of the caller;
 - HOME, USER and SHELL from _/etc/passwd_, or, for a user who is not in it, from the environment;
-- TMPDIR: an empty folder of its own, mode 0700, removed at the end;
+- TMPDIR: an empty folder of its own, mode 0700, removed at the end (one that stayed empty may serve the next job);
 - PYTHONUNBUFFERED=1;
 - GPL_JOB_ID (the number of the job), GPL_TASK_ID (0, or of an array the task's number), GPL_ATTEMPT (the
   task's tries, from 1; lost ones too), GPL_PEER (this machine's name)

@@ -120,7 +120,7 @@ Of a job:
 	queued, held, blocked, starting, running or ended
 
 *why*, *position*
-	what it waits for, in words, and its place in the queue from 1
+	what it waits for, in words, and its place in the queue from 1; null behind the first 10,000
 
 *by*, *uid*
 	who submitted it
@@ -148,7 +148,7 @@ Of a job:
 	what it made and *gpl get* can bring
 
 *left_out_bytes*
-	of its output, which were not kept: see *gpl-logs*(1). Told with _JOB_ only
+	of its output, which were not kept: see *gpl-logs*(1). Told with _JOB_ only, of its last 64 attempts
 
 With _JOB_ also: *asked* as of *gpl run --explain*, *folder*, *no_stage*, *stage*, *out*, *stdin*, *env* (the
 names), *secrets* (the names), *time_limit_ms*, *checkpoint*, *retries*, *on_loss*, *priority* and *after*, a list of {"job",

@@ -263,6 +263,9 @@ Head: "GPL-SNAP" (8 bytes), u32 version (1), u32 length of the configuration, u6
 configuration, u64 xxh64 of all that is before, seed 0.
 
 Part: u64 length (1 to 16 MiB), the bytes, u64 xxh64 of length and bytes, the seed being the part's number from 0.
+First come the parts of the state, then those with the descriptions of ended jobs (gpl-architecture(7), HISTORY). A peer
+that runs reads one of these when it is asked for; what it finds damaged then is left out of the next snapshot, with a line
+in its log, and those jobs cannot be run again from that peer. Restarted before that, it does as with any damaged snapshot.
 
 End: u64 0, u64 number of parts, u64 xxh64 over the checksums of head and parts, in order, and this number.
 

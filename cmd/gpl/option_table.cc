@@ -110,6 +110,9 @@ std::vector<std::string> ParsedOptions::all(std::string_view name) const {
 Result<ParsedOptions> parse_options(std::span<const OptionRow> table,
                                     const std::vector<std::string>& words, OptionPlace place) {
   ParsedOptions parsed;
+  // There is no flag to parse, and to set CLI11 up takes a tenth of a millisecond.
+  if (place == OptionPlace::before_words && !words.empty() && words.front() == "--")
+    return ParsedOptions{{}, words};
   CLI::App app;
   app.set_help_flag();
   if (place == OptionPlace::anywhere) {

@@ -272,18 +272,6 @@ Result<std::vector<artifact::Entry>> AttemptFolder::files() const {
   return std::move(kept).value().files;
 }
 
-Status AttemptFolder::empty_work() const {
-  const Result<posix::Fd> work = posix::open_folder(work_path());
-  if (!work.ok()) return work.error();
-  const Result<std::vector<std::string>> names = posix::names_in(work.value().get());
-  if (!names.ok()) return names.error();
-  for (const std::string& name : names.value()) {
-    Status removed = posix::remove_tree_at(work.value().get(), name);
-    if (!removed.ok()) return removed;
-  }
-  return success();
-}
-
 Status AttemptFolder::remove_work() const { return posix::remove_tree_at(folder_.get(), "work"); }
 
 }  // namespace gpl::attempt

@@ -34,9 +34,8 @@ bool remove_empty(const std::string& path) { return ::rmdir(path.c_str()) == 0; 
 }  // namespace
 
 std::string TempFolder::plan() {
-  const Result<std::uint64_t> drawn = posix::drawn_number();
   // Not longer than need be: sockets are made in it.
-  const std::string name = hex(drawn.ok() ? drawn.value() : 0).substr(4);
+  const std::string name = hex(posix::some_number()).substr(4);
   return base_folder().append("/").append(prefix).append(name);
 }
 

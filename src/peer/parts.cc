@@ -92,6 +92,17 @@ const ClusterState* Parts::known_state() const {
   return state_ready && consensus ? consensus->state() : nullptr;
 }
 
+void Parts::walk_jobs(const Ticket& asker, std::function<void(const JobRecord&)> visit,
+                      std::function<void(bool)> done, JobId after) {
+  const ClusterState* state = known_state();
+  const std::optional<JobId> rest =
+      state != nullptr ? state->visit_jobs(after, visit) : std::nullopt;
+  if (!rest) return done(state != nullptr);
+  loop.post(asker.guard([this, &asker, visit = std::move(visit), done = std::move(done), rest] {
+    walk_jobs(asker, visit, done, *rest);
+  }));
+}
+
 /// Not for long: a peer without a keeper is soon known to be down.
 bool Parts::can_place(const ClusterState& state) const {
   const PeerRecord* self = state.find_peer(identity.peer);

@@ -130,6 +130,7 @@ struct Parts {
   std::unique_ptr<Checkpoints> checkpoints;
   std::unique_ptr<Neighbours> neighbours;
   std::unique_ptr<Lender> lender;
+  Ticket ticket;             ///< for work that goes on when who asked for it is gone
   bool state_ready = false;  ///< all that was committed before this start has been applied
   /// This peer takes the cluster over, whose other voters are gone. Told why not otherwise.
   std::function<Status()> recover;
@@ -143,6 +144,11 @@ struct Parts {
   /// Null until it is `state_ready`.
   const ClusterState* known_state() const;
   const JobRecord* known_job(JobId job) const;
+  /// Shows `visit` every job behind `after`, a step a turn. Then `done`, with whether that was all:
+  /// the state may have gone. Neither is called once `asker` is dropped, which has to stay in
+  /// place.
+  void walk_jobs(const Ticket& asker, std::function<void(const JobRecord&)> visit,
+                 std::function<void(bool)> done, JobId after = {});
   /// A number for the store's pins, which no other client of this process has had.
   std::uint64_t next_client() { return ++last_client_; }
   /// The keeper that the cluster knows of is there to take orders: what is placed without it would

@@ -122,6 +122,7 @@ struct Peer::State {
   void copy_output(const Command& command, const Applied& result);
   void restored();
   void note_ended(JobId job);
+  void note_forgotten(JobId job);
 
   // What has to be done now and then.
   void look_around();
@@ -186,8 +187,10 @@ Status Peer::State::open_store() {
   parts.staging = std::make_unique<Staging>(*parts.pool, *parts.store, *parts.unpacked,
                                             parts.attempts_folder());
   parts.results =
-      std::make_unique<Results>(*parts.pool, parts.attempts_folder(),
-                                [this](const Fence& fence) { parts.ended->delivered({fence}); });
+      std::make_unique<Results>(*parts.pool, parts.attempts_folder(), [this](const Fence& fence) {
+        parts.ended->delivered({fence});
+        parts.ended->look_at(fence);
+      });
   parts.trees = std::make_unique<JobTrees>(parts);
   parts.data = std::make_unique<DataSets>(parts);
   parts.pythons = std::make_unique<JobPythons>(parts);
@@ -304,8 +307,10 @@ Status Peer::State::open_consensus() {
   Consensus::Told told;
   told.applied = [this](const AppliedEntry& entry) { applied(entry); };
   told.ready = [this] { restored(); };
-  told.leader_changed = [this] { parts.assignments->leader_changed(); };
-  told.renewed = [this](const Renewed& answer) { parts.assignments->renewed(answer); };
+  told.leader_changed = [this] { parts.assignments->tell_worker().leader_changed(); };
+  told.renewed = [this](const Renewed& answer) {
+    parts.assignments->tell_worker().renewed(answer);
+  };
   told.note = [this](const std::string& note) { log(note); };
   told.closed = [this](const Error& error) {
     parts.state_ready = false;
@@ -358,10 +363,10 @@ void Peer::State::tell_ready() {
 }
 
 void Peer::State::leave(const std::function<void(Status)>& done) {
-  parts.assignments->leaves(true);
+  parts.assignments->tell_worker().leaves(true);
   parts.consensus->give_up(true, leave_at_most, [this, done](const Status& given_up) {
     done(given_up);
-    if (!given_up.ok()) return parts.assignments->leaves(false);
+    if (!given_up.ok()) return parts.assignments->tell_worker().leaves(false);
     left = true;
     was_whole_cluster = parts.names.count() <= 1 && parts.mesh->up().empty() &&
                         ::access((parts.state_folder + "/peer/peers").c_str(), F_OK) != 0;
@@ -510,13 +515,14 @@ void Peer::State::take(wire::KeeperToPeer message) {
                  [this](const wire::from_keeper::Grew& grew) { parts.attempts->take(grew); },
                  [this](const wire::from_keeper::InputTaken& taken) { parts.calls->take(taken); },
                  [this](const wire::from_keeper::Ended& ended) {
-                   parts.assignments->take(ended);
-                   parts.attempts->take(ended);
+                   parts.attempts->take(ended);  // who waits for it is told before the leader is
+                   if (!ended.forgotten) parts.assignments->tell_worker().ended(ended.attempt);
                    parts.calls->take(ended);
                    parts.ended->look_at(ended.attempt.fence);
                  },
                  [this](const wire::from_keeper::Running& running) {
-                   parts.assignments->take(running);
+                   parts.assignments->tell_worker().has(parts.loop.now(), running.attempt,
+                                                        running.started_at);
                    parts.attempts->take(running);
                  },
                  [this](const wire::from_keeper::ExecGrew& grew) { parts.calls->take(grew); },
@@ -526,7 +532,8 @@ void Peer::State::take(wire::KeeperToPeer message) {
                    parts.preparation->bring_files(needs);
                  },
                  [this](const wire::from_keeper::Listed& listed) {
-                   parts.assignments->take(listed);
+                   parts.assignments->tell_worker().keeper_listed(
+                       life_of(parts.keeper->hello()->instance));
                    parts.attempts->take(listed);
                    parts.news->all_changed();
                    parts.ended->look();
@@ -536,7 +543,7 @@ void Peer::State::take(wire::KeeperToPeer message) {
 
 void Peer::State::keeper_changed(bool connected) {
   if (!connected) {
-    parts.assignments->keeper_lost();
+    parts.assignments->tell_worker().keeper_lost();
     parts.attempts->keeper_lost();
     parts.calls->keeper_lost();
     return;
@@ -565,10 +572,9 @@ void Peer::State::last_client_gone(JobId job) {
 /// that live come back soon; for others a job must not wait.
 void Peer::State::await_clients() {
   come_back = parts.loop.after(clients_come_back, [this] {
-    parts.attempts->for_each([&](const LocalAttempt& attempt) {
-      if (!attempt.outcome && !parts.watch->is_attached(attempt.job))
-        to_keeper(wire::to_keeper::Follow{attempt.fence, false, 0, 0});
-    });
+    for (const Fence& fence : parts.attempts->live())
+      if (!parts.watch->is_attached(parts.attempts->find(fence)->job))
+        to_keeper(wire::to_keeper::Follow{fence, false, 0, 0});
   });
 }
 
@@ -591,10 +597,9 @@ void Peer::State::applied(const Command& command, const Applied& result) {
   copy_output(command, result);
   if (const auto* up = std::get_if<command::PeerUp>(&command))
     parts.names.learn(up->peer, up->offer.name);
-  if (std::holds_alternative<command::Prune>(command)) {
-    parts.trees->unpin_ended(*state, [](const JobRecord&) { return false; });
-    parts.ended->look();
-  }
+  if (const auto* prune = std::get_if<command::Prune>(&command))
+    for (const JobId job : prune->jobs)
+      if (is_forgotten(*state, job)) note_forgotten(job);
   for (const JobId job : result.ended) note_ended(job);
   if (std::holds_alternative<command::PeerUp>(command)) tell_ready();
   if (std::holds_alternative<command::SetEpoch>(command)) note_epoch(state->epoch());
@@ -615,7 +620,6 @@ void Peer::State::copy_output(const Command& command, const Applied& result) {
     parts.mirrors->peer_is_down(forgotten->peer);
     parts.mesh->forget(forgotten->peer);
   }
-  if (std::holds_alternative<command::Prune>(command)) parts.mirrors->look_all();
 }
 
 /// All of the state anew.
@@ -636,8 +640,8 @@ void Peer::State::restored() {
   housekeeping->drop_old_secrets();
   parts.mirrors->look_all();
   parts.news->all_changed();
-  parts.ended->look();
-  parts.assignments->leader_changed();
+  parts.ended->look_at_all();
+  parts.assignments->tell_worker().leader_changed();
   resume_sessions();
   tell_ready();
 }
@@ -650,12 +654,18 @@ void Peer::State::note_ended(JobId id) {
   parts.news->changed(id);
 }
 
+void Peer::State::note_forgotten(JobId job) {
+  parts.trees->forgotten(job);
+  parts.watch->forget(job);
+  parts.ended->forgotten(job);
+}
+
 /// What is begun when something changes is looked for now and then too: then nothing waits for ever
 /// because a change was missed.
 void Peer::State::look_around() {
   look = parts.loop.after(look_around_every, [this] { look_around(); });
   parts.lender->look();
-  if (!parts.ended->tries_again()) parts.ended->look();
+  parts.ended->look();
   parts.checkpoints->look();
   housekeeping->look();
 }

@@ -124,7 +124,9 @@ std::string working_folder() {
 
 User current_user() {
   const uid_t uid = ::geteuid();
-  if (std::optional<User> user = listed_user(uid)) return std::move(*user);
+  static const std::optional<User> first = listed_user(uid);  // each command asks several times
+  if (std::optional<User> user = first && first->uid == uid ? first : listed_user(uid))
+    return std::move(*user);
   return User{uid, from_environment("USER", std::to_string(uid)), from_environment("HOME", "/"),
               from_environment("SHELL", "/bin/sh")};
 }

@@ -25,7 +25,9 @@ constexpr std::string_view damaged_at = " is damaged at offset ";
 constexpr std::string_view newer_at = " was written by a newer gpl: at offset ";
 
 constexpr const char* lock_name = "lock";
-constexpr std::uint64_t zeros_step_bytes = std::uint64_t{1024} * 1024;
+// The page cache holds them in pieces as large as they were written, and every later write and sync
+// goes over all blocks of its piece.
+constexpr std::uint64_t zeros_step_bytes = std::uint64_t{16} * 1024;
 constexpr int every_open = O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK;
 
 bool write_at(int fd, std::string_view bytes, std::uint64_t offset) {

@@ -304,4 +304,22 @@ Result<raft::SnapshotMark> read_snapshot(Disk& disk, std::string_view name,
   return SnapshotReader(disk, name).read(part);
 }
 
+Result<std::string> read_snapshot_part(Disk& disk, const raft::SnapshotMark& mark,
+                                       PartPlace place) {
+  const std::string name = snapshot_name(mark);
+  const std::uint64_t at = SnapshotChain().head(mark).size() + place.offset;
+  Result<std::string> bytes = disk.read(name, at, 8);
+  if (!bytes) return bytes;
+  const std::uint64_t length = bytes.value().size() == 8 ? read_u64(bytes.value(), 0) : 0;
+  if (length > snapshot_part_limit_bytes)
+    return damage(name, at, "the length of a part is over its limit");
+  bytes = disk.read(name, at, length + 16);
+  if (!bytes) return bytes;
+  const std::string_view whole = bytes.value();
+  if (whole.size() != length + 16 ||
+      checksum(whole.substr(0, length + 8), place.number) != read_u64(whole, length + 8))
+    return damage(name, at, "the checksum of a part does not match");
+  return std::string(whole.substr(8, length));
+}
+
 }  // namespace gpl::store

@@ -59,6 +59,7 @@ GPL_TRAVELS(EndedAttempt, "end of an attempt");
 GPL_TRAVELS(AttemptOrder, "order to start");
 GPL_TRAVELS(GangPlan, "plan of a gang");
 GPL_TRAVELS(GangMessage, "message of a gang");
+GPL_TRAVELS(JobDescription, "description of a job");
 GPL_TRAVELS(Command, "command");
 GPL_TRAVELS(std::vector<Command>, "commands");
 GPL_TRAVELS(StatePart, "state part");

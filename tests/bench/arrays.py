@@ -121,7 +121,7 @@ def compare(asked, gpl, slots, loop, program, env, cwd):
     best = statistics.median(taken["posix_spawn loop"])
     for name, times in taken.items():
         each = statistics.median(times)
-        print(f"{os.path.basename(program):8} {name:22} {1 / each:7.0f} a second  {100 * best / each:4.0f} % of the loop")
+        print(f"{program if program == '/bin/true' else 'no libc':9} {name:22} {1 / each:7.0f} a second  {100 * best / each:4.0f} % of the loop")
 
 
 if __name__ == "__main__":

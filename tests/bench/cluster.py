@@ -30,8 +30,9 @@ import time
 
 here = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(here.parent / "e2e"))
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, Node  # noqa: E402
 
+Node.LOG_LEVEL = "trouble"  # as by default, and as Slurm's here: no line for each job
 OWN = "GPL_BENCH_OWN_NAMESPACES"
 SLURM = """\
 ClusterName=bench

@@ -1,6 +1,6 @@
-// peer_submit SOCKET COUNT WINDOW [run]: submits COUNT jobs to a running peer over one connection,
-// WINDOW of them unanswered at a time, and prints how many a second were acknowledged. They are
-// held unless they are to run. peer.py starts the peer.
+// peer_submit SOCKET COUNT WINDOW [run [BYTES]]: submits COUNT jobs to a running peer over one
+// connection, WINDOW of them unanswered at a time, and prints how many a second were acknowledged.
+// They are held unless they are to run, and have a variable of BYTES. peer.py starts the peer.
 
 #include <chrono>
 #include <cstdint>
@@ -12,6 +12,7 @@
 #include "gpl/net/connection.h"
 #include "gpl/net/dialer.h"
 #include "gpl/posix/loop.h"
+#include "gpl/posix/random.h"
 #include "gpl/wire/codec.h"
 
 using namespace gpl;
@@ -20,8 +21,8 @@ namespace {
 
 class Burst {
  public:
-  Burst(posix::Loop& loop, std::uint64_t count, std::uint64_t window, bool held)
-      : loop_(loop), count_(count), window_(window), held_(held) {}
+  Burst(posix::Loop& loop, std::uint64_t count, std::uint64_t window, bool held, std::size_t bytes)
+      : loop_(loop), count_(count), window_(window), held_(held), bytes_(bytes) {}
 
   void adopt(posix::Fd socket) {
     net::ConnectionOptions options;
@@ -57,9 +58,10 @@ class Burst {
   }
   void submit() {
     wire::SubmitJob job;
-    job.request = {0x62656e6368, ++sent_};
+    job.request = {asker_, ++sent_};
     job.job.spec.command = {"/bin/true"};
     job.job.spec.folder = "/";
+    if (bytes_ > 0) job.job.spec.env = {{"BALLAST", std::string(bytes_, 'x')}};
     job.job.held = held_;
     send(static_cast<std::uint32_t>(sent_), std::move(job));
   }
@@ -68,6 +70,8 @@ class Burst {
   std::uint64_t count_;
   std::uint64_t window_;
   bool held_;
+  std::size_t bytes_;
+  std::uint64_t asker_ = posix::some_number();
   std::uint64_t sent_ = 0;
   std::uint64_t acknowledged_ = 0;
   std::optional<net::Connection> connection_;
@@ -76,14 +80,15 @@ class Burst {
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 4 && argc != 5) {
+  if (argc < 4 || argc > 6) {
     std::puts("peer_submit SOCKET COUNT WINDOW: run by peer.py, which starts a peer");
     return 0;
   }
   auto loop = posix::Loop::create();
   if (!loop.ok()) return 1;
   const auto count = std::strtoull(argv[2], nullptr, 10);
-  Burst submitter(*loop.value(), count, std::strtoull(argv[3], nullptr, 10), argc == 4);
+  Burst submitter(*loop.value(), count, std::strtoull(argv[3], nullptr, 10), argc == 4,
+                  argc == 6 ? std::strtoull(argv[5], nullptr, 10) : 0);
   const auto dialer =
       net::Dialer::unix_socket(*loop.value(), argv[1], seconds(5), [&](Result<posix::Fd> socket) {
         if (!socket.ok()) return loop.value()->stop();

@@ -56,6 +56,7 @@ class Vandal {
     pick({&attempt.fence.epoch, &attempt.fence.attempt.value, &attempt.job.value,
           &attempt.fence.task.value});
   }
+  void operator()(DescriptionsPart&) {}  // a state has none
   void operator()(PeersPart& part) { change(one_of(part.peers).id.value); }
 
  private:

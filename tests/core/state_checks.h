@@ -43,6 +43,7 @@ struct Records {
   void take(PlacedPart& part) { append(placed, part.placings); }
   void take(FencedPart& part) { append(fenced, part.attempts); }
   void take(PeersPart& part) { append(peers, part.peers); }
+  void take(DescriptionsPart&) { FAIL("no part of a state"); }
 };
 
 /// Every task is in exactly one of waiting, placed and ended.
@@ -141,6 +142,8 @@ inline void check_index(const ClusterState& state) {
   const ClusterState& other = anew.value();
   REQUIRE(state.digest() == other.digest());
   REQUIRE(state.placeable() == other.placeable());
+  REQUIRE(state.off_the_queue(SIZE_MAX) == other.off_the_queue(SIZE_MAX));
+  REQUIRE(state.ends() == other.ends());
   REQUIRE(state.peers() == other.peers());
   for (const PeerId peer : state.peers()) {
     REQUIRE(state.placed_on(peer) == other.placed_on(peer));

@@ -31,6 +31,8 @@ def own_words(stderr):
 class Node:
     """One peer of a cluster: `node.place` is its machine's user, `node(WORDS...)` a command there."""
 
+    LOG_LEVEL = "info"
+
     def __init__(self, gpl, base, name):
         base.mkdir()
         self.place, self.name, self.process = Place(gpl, base), name, None
@@ -43,8 +45,8 @@ class Node:
         # To a file: a pipe that nobody reads would stop it.
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                [*NAMED, self.name, self.place.gpl, "worker", "--log-level", "info", *options], env=self.place.env,
-                cwd=self.place.base, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                [*NAMED, self.name, self.place.gpl, "worker", "--log-level", self.LOG_LEVEL, *options],
+                env=self.place.env, cwd=self.place.base, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if wait:
             eventually(self.serves, 20, f"that {self.name} serves")
         return self

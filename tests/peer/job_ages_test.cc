@@ -29,10 +29,12 @@ struct AgesScene {
     return job;
   }
   void look(std::int64_t uptime_ms, const std::vector<JobId>& kept = {}) {
-    REQUIRE(ages->look(&cluster.state, kept, {"boot", Instant{uptime_ms}}).ok());
+    REQUIRE(ages->look(cluster.state.freeze(), kept, {"boot", Instant{uptime_ms}}).ok());
   }
   std::size_t prune(const std::vector<JobId>& kept = {}) {
-    if (std::vector<JobId> jobs = ages->forgettable(cluster.state, kept); !jobs.empty())
+    ClusterState::Ends::value_type from;
+    const auto has_files = [&](JobId job) { return std::ranges::count(kept, job) > 0; };
+    if (std::vector<JobId> jobs = ages->forgettable(cluster.state, from, has_files); !jobs.empty())
       cluster.fine(command::Prune{std::move(jobs), cluster.now()});
     return cluster.state.job_count();
   }
@@ -59,11 +61,29 @@ TEST_CASE(
   const JobId oldest = scene.ended(Instant{5});
   for (std::size_t i = 0; i < JobAges::most_remembered; ++i) scene.ended(Instant{5});
   scene.look(0);
-  CHECK(scene.prune({has_files}) == JobAges::most_remembered);
+  CHECK(scene.prune({has_files}) == JobAges::most_remembered + 2);
   CHECK(scene.cluster.state.find_job(runs) != nullptr);
   CHECK(scene.cluster.state.find_job(has_files) != nullptr);
   CHECK(scene.cluster.state.find_job(oldest) == nullptr);
-  CHECK(scene.prune({has_files}) == JobAges::most_remembered);
+  CHECK(scene.prune({has_files}) == JobAges::most_remembered + 2);
+}
+
+TEST_CASE("a long queue makes nobody forget what has ended") {
+  AgesScene scene;
+  scene.ended(Instant{5});
+  for (std::size_t i = 0; i < JobAges::most_remembered; ++i) scene.cluster.add(one_task());
+  CHECK(scene.prune() == JobAges::most_remembered + 1);
+}
+
+TEST_CASE("a long job that has just ended is the latest, whatever its number and its date") {
+  AgesScene scene;
+  const JobId longest = scene.cluster.add(one_task());
+  const JobId oldest = scene.ended(Instant{5});
+  for (std::size_t i = 1; i < JobAges::most_remembered; ++i) scene.ended(Instant{5});
+  scene.cluster.fine(command::Cancel{longest, std::nullopt, Instant{1}});
+  CHECK(scene.prune() == JobAges::most_remembered);
+  CHECK(scene.cluster.state.find_job(longest) != nullptr);
+  CHECK(scene.cluster.state.find_job(oldest) == nullptr);
 }
 
 TEST_CASE("what has just ended stays, also when it was dated before what is old") {

@@ -236,7 +236,7 @@ TEST_CASE("who submitted, and what the peers know, is asked for") {
   CHECK(queued.where.empty());
   CHECK(!queued.description);
   cluster.end(job1, Exited{0});
-  context.details = true;
+  context.whole = &job;
   const JobSummary ended = gpl::peer::summarise(cluster.state, job1, context, later);
   CHECK(ended.started_at == Instant{3});
   CHECK(ended.where == std::vector<std::string>{"lab1"});

@@ -47,8 +47,12 @@ JobDescription held_job() {
 JobSummary summary_of(const Cluster& cluster, JobId job) {
   return gpl::peer::summarise(cluster.state, job, {}, later);
 }
-std::vector<JobId> selected(const Cluster& cluster, const JobQuery& query) {
-  return gpl::peer::select(cluster.state, query, ana);
+std::vector<JobId> selected(const Cluster& cluster, const JobQuery& query,
+                            const Submitter& asker = ana) {
+  gpl::peer::Selection selection(cluster.state, {query}, asker);
+  while (selection.step(cluster.state)) {
+  }
+  return {selection.found().begin(), selection.found().end()};
 }
 gpl::wire::ClusterStatus status_of(const Cluster& cluster) {
   return gpl::peer::cluster_status(cluster.state, {}, later);
@@ -85,7 +89,35 @@ TEST_CASE("all and the last one are the asker's own, unless everyone's are meant
   CHECK(selected(cluster, {Which::all, {}, {}, true}) == std::vector{job1, job2, job3});
   CHECK(selected(cluster, {Which::last, {}, {}, false}) == std::vector{job2});
   CHECK(selected(cluster, {Which::last, {}, {}, true}) == std::vector{job3});
-  CHECK(gpl::peer::select(cluster.state, {Which::last, {}, {}, false}, {"key", {}, 0}).empty());
+  CHECK(selected(cluster, {Which::last, {}, {}, false}, {"key", {}, 0}).empty());
+}
+
+TEST_CASE("many jobs are selected in steps, and the last one in one") {
+  Cluster cluster;
+  for (std::size_t i = 0; i < 2 * gpl::jobs_a_step; ++i) add_of(cluster, ana);
+  gpl::peer::Selection all(cluster.state, {{Which::all, {}, {}, false}}, ana);
+  CHECK(all.step(cluster.state));
+  CHECK(all.found().size() == gpl::jobs_a_step);
+  const JobId meanwhile = add_of(cluster, ana);
+  while (all.step(cluster.state)) {
+  }
+  CHECK(all.found().size() == 2 * gpl::jobs_a_step);
+  gpl::peer::Selection last(cluster.state, {{Which::last, {}, {}, false}}, ana);
+  CHECK_FALSE(last.step(cluster.state));
+  CHECK(last.found() == std::set{meanwhile});
+}
+
+TEST_CASE("what was submitted and has ended in the last minute is counted") {
+  Cluster cluster;
+  for (std::int64_t second = 10; second < 100; second += 10) {
+    gpl::command::Submit submit = cluster.submit(one_task());
+    submit.at = Instant{second * 1000};
+    const JobId job = *cluster.fine(submit).job;
+    if (second < 70) cluster.fine(gpl::command::Cancel{job, {}, Instant{second * 1000 + 15'000}});
+  }
+  cluster.fine(gpl::command::Prune{{job1}, later});
+  CHECK(status_of(cluster).submitted_lately == 5);
+  CHECK(status_of(cluster).ended_lately == 4);
 }
 
 TEST_CASE("active jobs are those that have not ended") {

@@ -275,6 +275,11 @@ std::optional<std::string> Cluster::unsettled() const {
 void Cluster::check_settled() {
   const auto& replica = machines_[leader()]->replica().replica();
   jobs_.settled(replica.node().term(), replica.state(), !workers_.empty());
+  // One that was removed may go at any moment, and what it was asked with it.
+  const auto configuration = replica.node().configuration();
+  for (const auto& machine : machines_)
+    if (machine->is_member() && machine->up() && configuration.contains(machine->id()))
+      jobs_.look_at_history(machine->name(), machine->replica().replica());
 }
 
 }  // namespace gpl::sim

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/store/wal_recovery.h"
 #include "peer/log/replica.h"
 
 namespace gpl::sim {
@@ -37,6 +38,17 @@ bool is_same_from_older(const raft::Restored& older, const raft::Restored& newer
          older.snapshot.index + older.entries.size() == newer.snapshot.index + newer.entries.size();
 }
 
+/// What there was before a snapshot arrived that has yet to take the log's place: nobody was told
+/// of it. Nothing where the newest is no such one.
+std::optional<raft::Restored> before_arrival(SimDisk disk) {
+  const auto found = store::recover(disk, disk.list().value(), {});
+  if (!found.ok() || !found.value().begin_anew) return std::nullopt;
+  std::vector<std::string> names = disk.list().value();
+  std::erase(names, found.value().snapshot_name);
+  auto older = store::recover(disk, names, {});
+  return older.ok() ? std::optional(std::move(older.value().restored)) : std::nullopt;
+}
+
 /// The log before its last batch: older hard state, fewer entries, or older ones in their place.
 bool is_cut_of(const raft::Restored& cut, const raft::Restored& whole) {
   if (cut.snapshot != whole.snapshot || cut.hard_state.term > whole.hard_state.term) return false;
@@ -70,6 +82,8 @@ FlipFinding effect_of_flip(const SimDisk& before, const SimDisk& after,
   if (a.restored == b.restored && a.digest == b.digest) return {FlipEffect::none, "no effect"};
   if (is_same_from_older(b.restored, a.restored))
     return {FlipEffect::none, "an older snapshot and a longer log stand for the same"};
+  if (b.restored == before_arrival(before))
+    return {FlipEffect::none, "it is as before the snapshot arrived"};
   if (a.digest == b.digest && is_cut_of(b.restored, a.restored))
     return {FlipEffect::cut, "cut as torn: " + extent(b) + " is left of " + extent(a)};
   return {FlipEffect::wrong, extent(b) + " is found instead of " + extent(a)};

@@ -65,6 +65,7 @@ void JobChecker::applied(const Command& command, const Applied& result, const Cl
 
 void JobChecker::submitted(const command::Submit& submit, const Applied& result) {
   if (!result.job) return world_.violate("a submit was taken and made no job");
+  descriptions_.try_emplace(*result.job, submit.job);  // two clients may draw one request id
   const auto [known, first] = jobs_.try_emplace(submit.request, *result.job);
   if (!first && pruned_) known->second = *result.job;
   if (known->second != *result.job)
@@ -116,6 +117,23 @@ void JobChecker::leads(const std::string& name, raft::Term term, const ClusterSt
     world_.violate(name + " leads and does not know " + name_of(known.job) +
                    ", which was acknowledged");
     return;
+  }
+}
+
+void JobChecker::look_at_history(const std::string& name, const peer::Replica& member) {
+  std::vector<JobId> jobs;
+  member.state().for_each_job([&](const JobRecord& job) {
+    if (job.is_abridged) jobs.push_back(job.id);
+  });
+  const auto told = std::make_shared<std::optional<peer::JobHistory::Descriptions>>();
+  member.history().read(jobs, [told](peer::JobHistory::Descriptions all) { *told = all; });
+  if (!world_.run_until(world_.now() + millis(60'000), [&] { return told->has_value(); }))
+    return world_.violate(name + " does not read its history");
+  for (const JobId job : jobs) {
+    if (!(*told)->contains(job))
+      world_.violate(name + " has lost the description of " + name_of(job));
+    else if ((*told)->at(job) != descriptions_[job])
+      world_.violate(name + " has another description of " + name_of(job) + " than was submitted");
   }
 }
 

@@ -28,6 +28,9 @@ class JobChecker {
   void leads(const std::string& name, raft::Term term, const ClusterState& state);
   /// All has settled.
   void settled(raft::Term term, const ClusterState& state, bool jobs_end);
+  /// Of each job that a member's state has abridged, its history has what was submitted. Time
+  /// passes.
+  void look_at_history(const std::string& name, const peer::Replica& member);
 
  private:
   void applied(const Command& command, const Applied& result, const ClusterState& state);
@@ -43,6 +46,7 @@ class JobChecker {
     raft::Term term = 0;
   };
   std::map<RequestId, Acknowledged> acknowledged_;
+  std::map<JobId, JobDescription> descriptions_;
   std::set<JobId> ended_;
   std::map<AttemptId, JobId> jobs_placed_;
   std::map<std::pair<JobId, TaskId>, Outcome> outcomes_;

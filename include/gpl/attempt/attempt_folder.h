@@ -133,7 +133,6 @@ class AttemptFolder {
   Status take_staged(const std::string& from) const;
   /// Nothing was changed in `work` since `write_order`, nor was it made just before.
   bool has_untouched_work() const;
-  Status empty_work() const;
   Status remove_work() const;
 
  private:

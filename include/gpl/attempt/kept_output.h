@@ -100,7 +100,6 @@ class KeptOutput {
   void begin_sync() const;
 
   std::uint64_t bytes(Stream stream) const { return of(stream).written; }
-  const SkippedOutput& skipped() const { return skipped_; }
   /// What went wrong, once: for the peer's log.
   std::optional<std::string> take_note();
 

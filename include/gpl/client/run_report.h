@@ -35,6 +35,7 @@ struct RunReport {
   std::optional<std::int64_t> started_ms;  ///< since the epoch
   std::optional<std::int64_t> ended_ms;
   std::optional<attempt::FirstProcessEnded> usage;  ///< not known of another machine's
+  bool made_nothing = false;  ///< as far as is known before its results are asked for
   Results results;
 };
 

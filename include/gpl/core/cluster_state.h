@@ -2,10 +2,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <limits>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gpl/core/attempt.h"
@@ -50,7 +54,7 @@ struct JobRecord {
   JobId id;
   RequestId request;
   Submitter submitter;
-  /// Never null. Shared between versions of the record: it never changes.
+  /// Never null. Shared between versions of the record: it never changes. See `is_abridged`.
   std::shared_ptr<const JobDescription> description;
   Instant submitted_at;
   bool held = false;
@@ -71,6 +75,10 @@ struct JobRecord {
   std::vector<RefusedBy> refused_by;  ///< by peer
   Boxed<GangTry> gang;
   std::vector<command::Checkpoint> checkpoints;  ///< the latest of each task that has one
+  /// Its place in the order in which jobs have ended, which dates do not tell: clocks differ.
+  std::uint64_t end_number = 0;
+  /// It has ended, and `description` is a row: the whole one was handed out (Applied::abridged).
+  bool is_abridged = false;
 
   bool has_ended() const { return ended_at.has_value(); }
   /// What its next try begins with, or null. A node without one of its own has that of node 0.
@@ -182,8 +190,14 @@ struct PeersPart {
   std::vector<PeerRecord> peers;  ///< by id
   friend bool operator==(const PeersPart&, const PeersPart&) = default;
 };
+/// Behind the state in a snapshot, and no part of it: the whole descriptions of jobs that it has
+/// abridged, each encoded by itself (peer/log/job_history).
+struct DescriptionsPart {
+  std::map<JobId, std::string> of_jobs;
+  friend bool operator==(const DescriptionsPart&, const DescriptionsPart&) = default;
+};
 struct StateParts : Alternatives<StateCounters, JobsPart, WaitingPart, EndedPart, RetriedPart,
-                                 PlacedPart, FencedPart, PeersPart> {};
+                                 PlacedPart, FencedPart, PeersPart, DescriptionsPart> {};
 using StatePart = OneOf<StateParts>;
 
 struct FrozenTables;
@@ -196,6 +210,8 @@ class FrozenState {
   std::size_t part_count() const;
   /// Requires index < part_count(). Copies that one part.
   StatePart part(std::size_t index) const;
+  /// In order of id.
+  void for_each_job(const std::function<void(const JobRecord&)>& visit) const;
 
  private:
   // Shared, since it is read by another thread than the one that may go on to drop it.
@@ -219,8 +235,15 @@ struct Applied {
   /// that it ran.
   bool given_up = false;
   std::vector<Overlap> overlaps;  ///< that are known by it
+  /// The whole descriptions of jobs that it ended, of which the state keeps less.
+  std::vector<std::pair<JobId, JobDescription>> abridged = {};
   friend bool operator==(const Applied&, const Applied&) = default;
 };
+
+/// Of jobs that wait, places in the queue are counted so far: it is a walk.
+inline constexpr std::size_t most_places_counted = 10'000;
+/// So many jobs are looked at in one turn of a peer's loop.
+inline constexpr std::size_t jobs_a_step = 500;
 
 struct State;
 
@@ -243,11 +266,20 @@ class ClusterState {
   const JobRecord* find_job(JobId id) const;
   /// The first job with an id larger than this one's, or null: JobId{} begins.
   const JobRecord* job_after(JobId id) const;
-  /// Calls f(const JobRecord&) in order of id.
+  /// The last job with an id that is not larger than this one, or null.
+  const JobRecord* job_up_to(JobId id) const;
+  /// Calls f(const JobRecord&) in order of id. There may be a million: see `visit_jobs`.
   template <class F>
   void for_each_job(F&& f) const {
     for (const JobRecord* job = job_after({}); job != nullptr; job = job_after(job->id)) f(*job);
   }
+  /// The same a step at a time, which a loop can afford: some hundred of those behind `after`.
+  /// Returns where to go on; nothing at the end.
+  std::optional<JobId> visit_jobs(JobId after,
+                                  const std::function<void(const JobRecord&)>& visit) const;
+  /// Of those that have ended: JobRecord::end_number and id, in that order.
+  using Ends = std::set<std::pair<std::uint64_t, JobId>>;
+  const Ends& ends() const;
   std::optional<JobId> find_request(const RequestId& request) const;
   std::size_t job_count() const;
   /// Jobs with tasks to place that are neither held nor blocked by a dependency, in the order in
@@ -256,6 +288,8 @@ class ClusterState {
   /// The first of them behind this place; without one: of all. Nothing when there is none.
   std::optional<QueuePlace> placeable_after(const std::optional<QueuePlace>& place) const;
   bool is_placeable(const QueuePlace& place) const;
+  /// The first so many that are held or blocked, in the same order.
+  std::vector<JobId> off_the_queue(std::size_t at_most) const;
   /// How many of them are in front of this place, counted up to `at_most`.
   std::size_t placeable_before(const QueuePlace& place, std::size_t at_most) const;
   /// Dependencies that have not ended yet. A job with any is blocked.

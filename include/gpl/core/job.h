@@ -186,6 +186,12 @@ std::vector<ContentId> trees_of(const JobDescription& job);
 /// Of its first data set of that kind; "": it has none.
 ContentId tree_of(const JobDescription& job, DataSet::Kind kind);
 
+/// The first words, for a line: 1,000 bytes at most, and "..." where there is more.
+std::vector<std::string> shortened(const std::vector<std::string>& command);
+/// What is needed of a job that has ended, to list it and to find its output and files. Valid if
+/// the job's own is.
+JobDescription abridged(const JobDescription& job);
+
 /// "0-99999%64": the tasks, and how many at a time; "%64" and "0-99" name one of the two.
 struct ArrayText {
   std::optional<TaskRange> tasks;

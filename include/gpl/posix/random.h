@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "gpl/core/result.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 
 namespace gpl::posix {
@@ -19,6 +20,12 @@ inline Result<std::uint64_t> drawn_number() {
     if (got != static_cast<ssize_t>(sizeof number)) number = 0;
   }
   return number;
+}
+
+/// For what only has to differ from that of other processes: by the clock where nothing is drawn.
+inline std::uint64_t some_number() {
+  const Result<std::uint64_t> drawn = drawn_number();
+  return drawn.ok() ? drawn.value() : static_cast<std::uint64_t>(wall_clock().since_epoch_ms);
 }
 
 }  // namespace gpl::posix

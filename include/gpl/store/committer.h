@@ -34,6 +34,16 @@ class Committer {
     };
     submit(lane, Source(std::move(next)), std::move(done));
   }
+  /// Work that changes no file, in the background lane. What it holds is let go of there.
+  void in_background(
+      std::function<void()> work, std::function<void()> done = [] {}) {
+    auto once = [work = std::move(work)]() mutable -> Result<std::optional<Operation>> {
+      std::exchange(work, nullptr)();
+      return std::optional<Operation>();
+    };
+    submit(Lane::background, Source(std::move(once)),
+           [done = std::move(done)](const Status&) { done(); });
+  }
 };
 
 }  // namespace gpl::store

@@ -38,6 +38,16 @@ Committer::Source write_snapshot(const raft::SnapshotMark& mark, PartSource part
 Result<raft::SnapshotMark> read_snapshot(Disk& disk, std::string_view name,
                                          const std::function<Status(std::string_view)>& part);
 
+/// Where a part lies in a snapshot; by default the first.
+struct PartPlace {
+  std::uint64_t number = 0;
+  std::uint64_t offset = 0;  ///< behind the head
+  /// Of the next part, if this one has so many bytes.
+  PartPlace after(std::size_t bytes) const { return {number + 1, offset + bytes + 16}; }
+};
+/// That one part of the snapshot of `mark`, checked. Errors as of `read_snapshot`.
+Result<std::string> read_snapshot_part(Disk& disk, const raft::SnapshotMark& mark, PartPlace place);
+
 /// A snapshot that arrives in pieces (the file's bytes as another node has them). The operations of
 /// `incoming_piece` write it to a temporary name, which offset 0 begins anew; after the last, check
 /// the file with `read_snapshot` under `incoming_name` and then `adopt_incoming` it.

@@ -336,11 +336,13 @@ struct Output {
   Instant written_at = {};          ///< by its worker's clock; 0: not known
 };
 struct TaskEnded {
+  static constexpr std::size_t may_grow_beyond = 5;
   JobId job;
   TaskId task;
   AttemptId attempt;
   Outcome outcome;
-  std::string peer;  ///< where it ran
+  std::string peer;           ///< where it ran
+  bool made_nothing = false;  ///< in any try: there is no need to ask for results
 };
 struct JobEnded {
   JobId job;

@@ -71,8 +71,9 @@ Result<std::string> answer_of(posix::ToolRun& git) {
 
 bool is_work_tree(int folder, const std::string& path) {
   struct stat status {};
-  return ::fstatat(folder, (path + ".git/HEAD").c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0 ||
-         (::fstatat(folder, (path + ".git").c_str(), &status, 0) == 0 && S_ISREG(status.st_mode));
+  return ::fstatat(folder, (path + ".git").c_str(), &status, 0) == 0 &&
+         (S_ISREG(status.st_mode) ||
+          ::fstatat(folder, (path + ".git/HEAD").c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0);
 }
 
 std::optional<std::string> work_tree_above(const std::string& folder) {

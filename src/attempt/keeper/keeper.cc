@@ -31,12 +31,6 @@ constexpr std::size_t most_execs = 64;
 // What forbade one may have been a full disk.
 constexpr Duration overlays_again_after = seconds(60);
 
-std::uint64_t random_number() {
-  if (const Result<std::uint64_t> drawn = posix::drawn_number(); drawn.ok()) return drawn.value();
-  // Before Linux 3.17: no two keepers of a state folder begin in the same millisecond.
-  return static_cast<std::uint64_t>(posix::wall_clock().since_epoch_ms) << 20U;
-}
-
 std::string pid_namespace() {
   std::array<char, 128> name = {};
   return ::readlink("/proc/self/ns/pid", name.data(), name.size() - 1) > 0 ? name.data()
@@ -82,7 +76,8 @@ Result<KeeperBeginning> begin(const std::string& state_folder, int lock) {
   Result<std::unique_ptr<posix::Loop>> loop = posix::Loop::create();
   if (!loop.ok()) return std::move(loop).error();
   const std::string boot = probe::boot_id();
-  const std::string instance = boot + " " + pid_namespace() + " " + std::to_string(random_number());
+  const std::string instance =
+      boot + " " + pid_namespace() + " " + std::to_string(posix::some_number());
   const Result<std::string> before = read_instance(lock);
   if (!before.ok()) return before.error();
   const bool restarted = !before.value().empty() && !before.value().starts_with(boot + " ");
@@ -203,6 +198,7 @@ bool Keeper::is_over() const {
 
 /// After a power failure an order without a beginning is taken for an attempt that was lost.
 void Keeper::leave() {
+  ends_.tidy();
   for (const std::string& path : copies_.drop_idle(std::nullopt))
     (void)posix::remove_tree_at(AT_FDCWD, path);
   for (const std::string& path : beginning_.folders.take_temp_folders())
@@ -230,7 +226,9 @@ void Keeper::step() {
 
 /// What nobody waits for: after all that was told has gone out.
 void Keeper::tidy() {
-  if (attempts_.empty())
+  ends_.tidy();
+  // While a guard waits for the next command, so does an empty temporary folder.
+  if (attempts_.empty() && !guards_end_at_)
     for (std::string& path : beginning_.folders.take_temp_folders())
       removal_.remove_temp_folder(std::move(path));
   for (const std::string& path : copies_.drop_idle(loop_.now()))
@@ -314,6 +312,10 @@ Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order,
     return std::move(room).error();
   Result<AttemptFolder> folder = beginning_.folders.make(order.fence);
   if (!folder.ok()) return std::move(folder).error();
+  // After a pause: a cleaner of /tmp may have come by.
+  if (std::string temp = attempts_.empty() ? folder.value().take_temp_folder() : ""; !temp.empty())
+    posix::is_empty_private_folder(AT_FDCWD, temp) ? folder.value().give_temp_folder(temp)
+                                                   : removal_.remove_temp_folder(temp);
   KeptOutput output =
       KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
   return std::make_unique<KeptAttempt>(site_, order, std::move(folder).value(), std::move(output),
@@ -365,7 +367,7 @@ void Keeper::step_links() {
   }
   hang_up();
   peer_ = std::move(newcomer_);
-  welcome(hello);
+  tell_all();
   for (auto message = messages.begin() + 1; message != messages.end(); ++message) {
     obey(*message);
   }
@@ -378,12 +380,6 @@ void Keeper::hang_up() {
   for (auto& [fence, run] : attempts_) run->drop_execs();
 }
 
-void Keeper::welcome(const wire::KeeperHello&) {
-  tell_all();
-  copies_.ask_again();
-  tell(wire::from_keeper::Listed{});
-}
-
 void Keeper::tell_all() {
   for (auto& [fence, run] : attempts_) {
     const AttemptOrder& order = run->order();
@@ -394,6 +390,8 @@ void Keeper::tell_all() {
     }
   }
   ends_.tell_all();
+  copies_.ask_again();
+  tell(wire::from_keeper::Listed{});
 }
 
 void Keeper::tell(const wire::KeeperToPeer& message) {

@@ -11,7 +11,6 @@
 #include <xxhash.h>
 
 #include "gpl/core/bytes.h"
-#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/random.h"
@@ -95,11 +94,6 @@ Replayed replay_all(std::string_view bytes) {
     all.end += frame->bytes;
   }
   return all;
-}
-
-std::uint64_t draw_seed() {
-  if (const Result<std::uint64_t> drawn = posix::drawn_number(); drawn.ok()) return drawn.value();
-  return static_cast<std::uint64_t>(posix::wall_clock().since_epoch_ms);
 }
 
 Status write_at(int file, std::string_view bytes, std::size_t at) {
@@ -231,7 +225,7 @@ Status KeeperJournal::append(const std::string& frames, std::uint64_t checksum) 
 
 Status KeeperJournal::write_anew() {
   std::string bytes(magic);
-  std::uint64_t checksum = draw_seed();
+  std::uint64_t checksum = posix::some_number();
   append_le(bytes, checksum, number_bytes);
   for (const auto& [fence, kept] : kept_) {
     checksum = append_frame(bytes, kept.payload, checksum);

@@ -68,7 +68,6 @@ class Keeper {
   // The peer.
   void accept(posix::Fd socket);
   void step_links();
-  void welcome(const wire::KeeperHello& hello);
   void tell_all();
   void tell(const wire::KeeperToPeer& message);
   void hang_up();

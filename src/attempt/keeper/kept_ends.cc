@@ -187,14 +187,7 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
   if (KeptAttempt* run = find(fence)) {
     kept.out_bytes = run->output().bytes(wire::OutputStream::out);
     kept.err_bytes = run->output().bytes(wire::OutputStream::err);
-    if (exit.left_nothing) {
-      AttemptFolder folder = run->take_folder();
-      folder.give_temp_folder(run->take_temp_folder());
-      if (!keeper_.beginning.folders.take_back(folder)) {
-        keeper_.removal.remove_temp_folder(folder.take_temp_folder());
-        remove_folder(fence);
-      }
-    }
+    if (exit.left_nothing) emptied_.push_back(std::move(keeper_.attempts.at(fence)));
   }
   if (const auto found = inherited_.find(fence); found != inherited_.end()) {
     const AttemptFolder& folder = found->second.folder;
@@ -207,6 +200,16 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
   keeper_.attempts.erase(fence);
   keeper_.copies.forget(fence);
   keeper_.taken_out(fence);
+}
+
+void KeptEnds::tidy() {
+  for (const std::unique_ptr<KeptAttempt>& run : std::exchange(emptied_, {})) {
+    AttemptFolder folder = run->take_folder();
+    folder.give_temp_folder(run->take_temp_folder());
+    if (keeper_.beginning.folders.take_back(folder)) continue;
+    keeper_.removal.remove_temp_folder(folder.take_temp_folder());
+    remove_folder(run->order().fence);
+  }
 }
 
 void KeptEnds::keep_again() {

@@ -46,6 +46,8 @@ class KeptEnds {
   void has_ended(const Fence& fence, Outcome outcome, bool others_follow);
   /// Writes and tells what is due.
   void step();
+  /// After that has gone out: folders in which nothing was left become spare ones.
+  void tidy();
   std::optional<Moment> wake_at(Moment now) const;
   /// Not all ends are on disk yet.
   bool is_busy() const { return !inherited_.empty() || !unkept_.empty(); }
@@ -95,7 +97,8 @@ class KeptEnds {
   Moment began_at_;
   std::map<Fence, Inherited> inherited_;
   std::map<Fence, Kept> kept_;
-  std::vector<KeeperJournal::Exit> ended_;  ///< to be kept
+  std::vector<KeeperJournal::Exit> ended_;             ///< to be kept
+  std::vector<std::unique_ptr<KeptAttempt>> emptied_;  ///< until `tidy`
   std::optional<Moment> keep_ends_at_;
   std::map<Fence, KeeperJournal::Exit> unkept_;  ///< whose exit could not be written yet
   std::optional<Moment> keep_again_at_;

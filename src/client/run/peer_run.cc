@@ -321,6 +321,7 @@ void Attendance::told(wire::Answer&& answer) {
   } else if (auto* output = std::get_if<wire::Output>(&answer)) {
     transfers_->stop();
     queue_.reset();
+    looks_after_end_ = 0;  // it is only much
     if (terminal_) terminal_->hand_over();
     output_.take(std::move(*output));
   } else if (auto* task = std::get_if<wire::TaskEnded>(&answer)) {
@@ -438,6 +439,7 @@ RunReport Attendance::report() const {
   if (task_) {
     report.attempt = task_->attempt;
     report.peer = task_->peer;
+    report.made_nothing = task_->made_nothing;
   }
   if (ended_) report.outcome = ended_->outcome;
   report.exit_status = exit_status();
@@ -487,6 +489,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
   const JobSpec& spec = attachment.spec;
   // Without a private copy the results are where they were made.
   if (spec.staging == StagingMode::none) return results;
+  if (report.made_nothing && spec.outputs.empty()) return results;
   // It may be much, or the peer waits for who ran it.
   posix::Timer told = session.loop().after(seconds(5), [&] {
     voice.say("what " + name_of_job(report.job) +

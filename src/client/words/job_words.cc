@@ -275,6 +275,7 @@ std::string job_text(const wire::JobSummary& job, Instant now) {
   lines.add("where", printable(joined(job.where, ", ")));
   lines.add("tasks", task_words(job, now));
   if (job.description) add_description(*job.description, lines);
+  if (!job.description && job.state == "ended") lines.add("missing", printable(job.why));
   if (job.description && job.description->checkpoint)
     lines.add("checkpoint", printable(job.description->checkpoint->folder + ", " + job.checkpoint));
   if (job.state == "held") lines.add("held", "gpl release " + std::to_string(job.id.value));

@@ -281,6 +281,36 @@ Status validate(const JobDescription& job) {
   return success();
 }
 
+std::vector<std::string> shortened(const std::vector<std::string>& command) {
+  std::vector<std::string> words;
+  std::size_t left = 1000;
+  for (const std::string& word : command) {
+    const bool whole = word.size() < left;
+    words.push_back(whole ? word : word.substr(0, left) + "...");
+    if (!whole) break;
+    left -= std::max<std::size_t>(word.size(), 1);
+  }
+  return words;
+}
+
+JobDescription abridged(const JobDescription& job) {
+  JobDescription row;
+  row.spec.command = shortened(job.spec.command);
+  row.spec.name = job.spec.name;
+  row.spec.staging = job.spec.staging;
+  row.spec.folder = job.spec.folder;
+  row.spec.time_limit = job.spec.time_limit;
+  row.spec.secrets = job.spec.secrets;
+  if (job.spec.calls) row.spec.calls.emplace();
+  row.requirement.data = job.requirement.data;
+  row.shape = job.shape;
+  if (auto* gang = std::get_if<Gang>(&row.shape)) gang->own = {};
+  row.tree = job.tree;
+  row.has_lines = job.has_lines;
+  row.checkpoint = job.checkpoint;
+  return row;
+}
+
 bool JobSelector::takes(JobId job, JobId newest) const {
   switch (kind) {
     case Kind::last:

@@ -201,7 +201,6 @@ std::string nearest_miss(const std::vector<PeerAnswer>& peers) {
   return nearest == nullptr ? "" : describe_miss(*nearest);
 }
 
-constexpr std::size_t most_counted = 100'000;
 constexpr std::size_t most_peers_named = 4;
 
 // The first few, and how many there are beside them.
@@ -289,8 +288,8 @@ std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
 
 std::string words_in_front(std::size_t count) {
   if (count == 0) return "";
-  return "; " + std::string(count == most_counted ? "at least " : "") + counted(count, "job") +
-         (count == 1 ? " is" : " are") + " in front";
+  return "; " + std::string(count == most_places_counted ? "at least " : "") +
+         counted(count, "job") + (count == 1 ? " is" : " are") + " in front";
 }
 
 // Since when the only job that has what is asked for has it.
@@ -352,7 +351,7 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
                      const std::vector<PeerView>& views, Instant now, JobExplanation& result) {
   Explanation& explanation = result.explanation;
   const QueuePlace place{job.description->priority, job.id};
-  const std::size_t in_front = state.placeable_before(place, most_counted);
+  const std::size_t in_front = state.placeable_before(place, most_places_counted);
   result.position = in_front + 1;
   if (state.placings_left(job.id) == 0) {
     explanation.verdict = Verdict::waiting;

@@ -49,6 +49,7 @@ class Restoring {
     return append(state_.fenced, std::move(part.attempts), "fenced attempts");
   }
   Status operator()(PeersPart part) { return append(state_.peers, std::move(part.peers), "peers"); }
+  Status operator()(const DescriptionsPart&) { return success(); }
 
   bool counted() const { return counted_; }
 
@@ -107,6 +108,21 @@ const JobRecord* ClusterState::find_job(JobId id) const { return state_->jobs.fi
 
 const JobRecord* ClusterState::job_after(JobId id) const { return state_->jobs.after(id); }
 
+const JobRecord* ClusterState::job_up_to(JobId id) const { return state_->jobs.at_or_before(id); }
+
+std::optional<JobId> ClusterState::visit_jobs(
+    JobId after, const std::function<void(const JobRecord&)>& visit) const {
+  for (std::size_t count = 0; count < jobs_a_step; ++count) {
+    const JobRecord* job = job_after(after);
+    if (job == nullptr) return std::nullopt;
+    visit(*job);
+    after = job->id;
+  }
+  return after;
+}
+
+const ClusterState::Ends& ClusterState::ends() const { return state_->index.ends; }
+
 std::optional<JobId> ClusterState::find_request(const RequestId& request) const {
   const auto found = state_->index.requests.find(request);
   if (found == state_->index.requests.end()) return std::nullopt;
@@ -115,12 +131,19 @@ std::optional<JobId> ClusterState::find_request(const RequestId& request) const 
 
 std::size_t ClusterState::job_count() const { return state_->jobs.size(); }
 
-std::vector<JobId> ClusterState::placeable(std::size_t at_most) const {
+static std::vector<JobId> first_of(const std::set<QueuePlace>& all, std::size_t at_most) {
   std::vector<JobId> jobs;
-  const auto& all = state_->index.placeable;
   for (auto at = all.begin(); at != all.end() && jobs.size() < at_most; ++at)
     jobs.push_back(at->job);
   return jobs;
+}
+
+std::vector<JobId> ClusterState::placeable(std::size_t at_most) const {
+  return first_of(state_->index.placeable, at_most);
+}
+
+std::vector<JobId> ClusterState::off_the_queue(std::size_t at_most) const {
+  return first_of(state_->index.off_the_queue, at_most);
 }
 
 std::optional<QueuePlace> ClusterState::placeable_after(
@@ -368,6 +391,10 @@ StatePart FrozenState::part(std::size_t index) const {
   return part;
 }
 
+void FrozenState::for_each_job(const std::function<void(const JobRecord&)>& visit) const {
+  for (const auto& part : tables_->jobs) std::ranges::for_each(part->records, visit);
+}
+
 Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts) {
   auto state = std::make_unique<State>();
   Restoring restoring(*state);
@@ -398,7 +425,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
     return std::tie(job.id, job.request, job.submitter, job.submitted_at, job.held, job.cancelled,
                     job.waiting_count, job.under_way_count, job.ended_count, job.failed_count,
                     job.ended_at, job.overlaps, job.ran_on, job.started_at, job.batch,
-                    job.refused_by, job.gang, job.checkpoints);
+                    job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

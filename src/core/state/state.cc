@@ -65,6 +65,13 @@ void StateIndex::add_live(const JobRecord& job) {
 void StateIndex::end(const JobRecord& job) {
   for (const Dependency& dependency : job.description->after)
     dependents.erase({dependency.job, job.id});
+  take_from_queue(job);
+  ends.emplace(job.end_number, job.id);
+}
+
+void StateIndex::take_from_queue(const JobRecord& job) {
+  placeable.erase(place_of(job));
+  off_the_queue.erase(place_of(job));
 }
 
 void StateIndex::add(const PlacedTasks& placed) {

@@ -131,6 +131,8 @@ void put_tasks(std::vector<TaskRange>& ranges, TaskRange range);
 struct StateIndex {
   std::map<RequestId, JobId> requests;
   std::set<QueuePlace> placeable;
+  std::set<QueuePlace> off_the_queue;  ///< held or blocked
+  ClusterState::Ends ends;
   std::set<std::pair<JobId, JobId>> dependents;  ///< (job, one that depends on it and lives)
   // Of placings.
   std::set<std::pair<JobId, AttemptId>> by_job;
@@ -142,6 +144,7 @@ struct StateIndex {
   void add_live(const JobRecord& job);
   /// It has ended.
   void end(const JobRecord& job);
+  void take_from_queue(const JobRecord& job);
 
   void add(const PlacedTasks& placed);
   void remove(const PlacedTasks& placed);
@@ -205,8 +208,9 @@ struct FrozenTables {
 bool is_satisfied(const Dependency& dependency, const JobRecord& job);
 /// A dependency has not ended yet.
 bool is_blocked(const State& state, const JobRecord& job);
-/// It has tasks to place, and is neither held nor blocked.
-bool is_placeable(const State& state, const JobRecord& job);
+/// Puts it into the index's queue if it has tasks to place and is neither held nor blocked, or
+/// beside that if it is one of these.
+void file_in_queue(State& state, const JobRecord& job);
 
 /// Whether the records are those of a state that commands can make, but for the index, which is not
 /// looked at. The records may be hostile. Code::invalid with what is wrong with which; Code::

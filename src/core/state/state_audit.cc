@@ -54,6 +54,8 @@ Status audit_counts(const JobRecord& job) {
     return wrong("the tasks of " + name_of_job(job.id) + " do not add up");
   if (job.has_ended() != (job.ended_count == all))
     return wrong(name_of_job(job.id) + " has ended, or not, but its tasks say otherwise");
+  if (job.end_number > last_id || (job.is_abridged && !job.has_ended()))
+    return wrong(name_of_job(job.id) + " has an end that cannot be");
   return success();
 }
 
@@ -280,11 +282,7 @@ void build_index(State& state) {
     index.loads.emplace(peer->id, PeerLoad{});
   for (const JobRecord* job = state.jobs.first(); job; job = state.jobs.after(job->id)) {
     index.add_live(*job);
-    if (job->has_ended()) {
-      index.end(*job);
-    } else if (is_placeable(state, *job)) {
-      index.placeable.insert(place_of(*job));
-    }
+    job->has_ended() ? index.end(*job) : file_in_queue(state, *job);
   }
   for (const PlacedTasks* placed = state.placed.first(); placed;
        placed = state.placed.after(placed->name.attempt))

@@ -177,9 +177,13 @@ bool is_news_that_outlived(const State& state, const FencedAttempt& attempt) {
   return placed;
 }
 
-bool is_placeable(const State& state, const JobRecord& job) {
-  if (job.gang && job.under_way_count > 0) return false;
-  return job.waiting_count > 0 && !job.held && !is_blocked(state, job);
+void file_in_queue(State& state, const JobRecord& job) {
+  state.index.take_from_queue(job);
+  if (job.has_ended()) return;
+  if (job.held || is_blocked(state, job))
+    state.index.off_the_queue.insert(place_of(job));
+  else if (job.waiting_count > 0 && !(job.gang && job.under_way_count > 0))
+    state.index.placeable.insert(place_of(job));
 }
 
 void StateChange::add_job(JobRecord job) {
@@ -201,7 +205,7 @@ void StateChange::hold(JobId job, bool held) {
 
 void StateChange::describe_anew(JobId job, JobDescription description) {
   JobRecord& record = write_job(job);
-  state_.index.placeable.erase(place_of(record));
+  state_.index.take_from_queue(record);
   record.description = std::make_shared<const JobDescription>(std::move(description));
   review(job);
 }
@@ -602,17 +606,11 @@ void StateChange::forget(JobId job) {
        at != fenced.end() && std::get<JobId>(*at) == job; at = fenced.erase(at))
     state_.fenced.erase({std::get<AttemptId>(*at), std::get<TaskId>(*at)});
   state_.index.requests.erase(record.request);
+  state_.index.ends.erase({record.end_number, job});
   state_.jobs.erase(job);
 }
 
-void StateChange::review(JobId job) {
-  const JobRecord& record = *state_.jobs.find(job);
-  if (is_placeable(state_, record)) {
-    state_.index.placeable.insert(place_of(record));
-  } else {
-    state_.index.placeable.erase(place_of(record));
-  }
-}
+void StateChange::review(JobId job) { file_in_queue(state_, *state_.jobs.find(job)); }
 
 // A list and not a recursion: a chain of jobs may be as long as the queue.
 void StateChange::settle() {
@@ -628,7 +626,13 @@ void StateChange::settle() {
 
 void StateChange::finish(JobRecord& job) {
   job.ended_at = at_;
+  job.end_number = state_.index.ends.empty() ? 1 : state_.index.ends.rbegin()->first + 1;
   state_.index.end(job);
+  if (JobDescription row = abridged(*job.description); row != *job.description) {
+    applied_.abridged.emplace_back(job.id, *job.description);
+    job.description = std::make_shared<const JobDescription>(std::move(row));
+    job.is_abridged = true;
+  }
   applied_.ended.push_back(job.id);
   std::vector<JobId> dependents;
   for_each_of(state_.index.dependents, job.id, [&](JobId id) { dependents.push_back(id); });

@@ -12,6 +12,7 @@
 #include "gpl/core/result.h"
 #include "gpl/wire/client_message.h"
 #include "gpl/wire/course.h"
+#include "peer/log/job_history.h"
 #include "peer/pool.h"
 
 namespace gpl::peer {
@@ -70,6 +71,10 @@ class OpenQuestion {
   std::shared_ptr<Asked> asked_;
 };
 
+/// Of a job whose description was asked for and not told.
+inline constexpr const char* options_lost =
+    "its options cannot be read from this peer's disk: ask another peer, or restart this one";
+
 /// Works on one question of a client that takes more than a moment. Its session has all of them in
 /// one map, by the question's number. It ends with the last answer, with the session, or when the
 /// client has lost interest: from then on nothing is told.
@@ -115,6 +120,10 @@ class Answering {
   using Said = std::map<PeerId, wire::Answer>;
   void ask_each(const std::vector<PeerId>& peers, const wire::Question& question, Duration within,
                 std::function<void(const Said&)> told) const;
+  /// Of these jobs, whole: also where the state has abridged them, unless they are lost. Requires
+  /// the state. One at a time; where the disk does not answer, the question is to be asked again.
+  void read_descriptions(const std::vector<JobId>& jobs,
+                         std::function<void(JobHistory::Descriptions)> told);
   /// For what comes back after this may be over.
   template <class F>
   auto guarded(F f) const {
@@ -124,6 +133,7 @@ class Answering {
  private:
   ClientSession& session_;
   OpenQuestion question_;
+  posix::Timer reading_;
   Ticket ticket_;
 };
 

@@ -68,6 +68,27 @@ void Answering::answer(wire::Answer answer) {
 
 void Answering::refuse(const Error& error) { answer(refusal(error)); }
 
+void Answering::read_descriptions(const std::vector<JobId>& jobs,
+                                  std::function<void(JobHistory::Descriptions)> told) {
+  JobHistory::Descriptions whole;
+  std::vector<JobId> abridged;
+  for (const JobId id : jobs) {
+    const JobRecord* job = parts().consensus->state()->find_job(id);
+    if (job != nullptr && !job->is_abridged)
+      whole.emplace(id, *job->description);
+    else if (job != nullptr)
+      abridged.push_back(id);
+  }
+  reading_ = parts().loop.after(seconds(10), [this] { answer(wire::Again{"the disk is slow"}); });
+  parts().consensus->history().read(
+      abridged, guarded([this, whole = std::move(whole),
+                         told = std::move(told)](JobHistory::Descriptions read) mutable {
+        reading_.cancel();
+        whole.merge(read);
+        told(std::move(whole));
+      }));
+}
+
 void Answering::ask_notes(JobId job, const std::vector<PeerId>& peers,
                           std::function<void(const Notes&)> told) const {
   ask_each(peers, wire::AskJobNotes{job}, notes_within, [told = std::move(told)](const Said& said) {

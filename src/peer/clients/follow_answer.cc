@@ -53,8 +53,7 @@ class FollowAnswer : public Answering {
   void follow_here();
   void ask(PeerId peer);
   void told(Result<wire::Answer> said);
-  void note(const wire::Output& output);
-  bool is_here() const { return !parts().attempts->of(asked_.job).empty(); }
+  bool is_here() const { return !parts().attempts->of(asked_.job, 1).empty(); }
 
   wire::Follow asked_;  ///< with the positions after what has been handed on
   int rounds_ = 0;
@@ -136,22 +135,8 @@ void FollowAnswer::ask(PeerId peer) {
 
 void FollowAnswer::told(Result<wire::Answer> said) {
   if (!said.ok()) return route_again();
-  if (const auto* output = std::get_if<wire::Output>(&said.value())) note(*output);
+  if (const auto* output = std::get_if<wire::Output>(&said.value())) note_given(asked_, *output);
   answer(std::move(said).value());
-}
-
-void FollowAnswer::note(const wire::Output& output) {
-  wire::Position after = output.at;
-  after.offset += output.data.size();
-  const auto same = std::find_if(asked_.from.begin(), asked_.from.end(), [&](const auto& known) {
-    return known.task == after.task && known.attempt == after.attempt &&
-           known.stream == after.stream;
-  });
-  if (same == asked_.from.end()) {
-    asked_.from.push_back(after);
-  } else {
-    same->offset = std::max(same->offset, after.offset);
-  }
 }
 
 void FollowAnswer::follow_here() {

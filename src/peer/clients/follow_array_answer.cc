@@ -64,7 +64,6 @@ class FollowArrayAnswer : public Answering {
   void ask(PeerId peer);
   void told(PeerId peer, Result<wire::Answer> said);
   void take(PeerId from, wire::Answer told);
-  void note(const wire::Output& output);
   void search();
   void conclude();
 
@@ -120,7 +119,7 @@ void FollowArrayAnswer::told(PeerId peer, Result<wire::Answer> said) {
 void FollowArrayAnswer::take(PeerId from, wire::Answer told) {
   if (const auto* output = std::get_if<wire::Output>(&told)) {
     on_the_way_.push_back({from, output->data.size()});
-    if (from != PeerId{}) note(*output);
+    if (from != PeerId{}) note_given(asked_, *output);
     return answer(std::move(told));
   }
   if (session().caller().is_peer) return answer(std::move(told));
@@ -129,19 +128,6 @@ void FollowArrayAnswer::take(PeerId from, wire::Answer told) {
   else
     sources_.at(from).is_over = true;
   conclude();
-}
-
-void FollowArrayAnswer::note(const wire::Output& output) {
-  wire::Position after = output.at;
-  after.offset += output.data.size();
-  const auto same = std::find_if(asked_.from.rbegin(), asked_.from.rend(), [&](const auto& known) {
-    return known.task == after.task && known.attempt == after.attempt &&
-           known.stream == after.stream;
-  });
-  if (same == asked_.from.rend())
-    asked_.from.push_back(after);
-  else
-    same->offset = std::max(same->offset, after.offset);
 }
 
 /// Tasks may have come and gone on a peer between two looks, or before the first.

@@ -57,8 +57,6 @@ HealthRow row_of_unusable(const Accelerator& device) {
   return {Level::warn, device.id, "unusable: " + with_mend(why)};
 }
 
-constexpr std::size_t most_listed_command_bytes = 1000;
-
 constexpr std::size_t most_places_told = 32;
 constexpr std::size_t most_failed_told = 16;
 constexpr std::size_t most_failed_in_detail = 10'000;
@@ -170,73 +168,39 @@ void tell_gang(const ClusterState& state, const JobRecord& job, wire::JobSummary
                            ")";
 }
 
-/// The first words, for a line: a list of many jobs has to fit an answer.
-std::vector<std::string> shortened(const std::vector<std::string>& command) {
-  std::vector<std::string> words;
-  std::size_t left = most_listed_command_bytes;
-  for (const std::string& word : command) {
-    const bool whole = word.size() < left;
-    words.push_back(whole ? word : word.substr(0, left) + "...");
-    if (!whole) break;
-    left -= word.size();
-  }
-  return words;
-}
-
 std::string name_of_submitter(const Submitter& submitter, const ListingContext& context) {
   std::string name = context.name_of ? context.name_of(submitter) : "";
   if (!name.empty()) return name;
   return submitter.client.empty() ? std::to_string(submitter.uid) : submitter.client;
 }
 
-/// Of a query that is not about a range.
-bool is_asked(const wire::JobQuery& query, const JobRecord& job, const Submitter& asker) {
-  if (!query.everyone && !is_own(job, asker)) return false;
-  return query.which != wire::JobQuery::Which::active || !job.has_ended();
+/// Of the numbers from 1 to `last`, how many at their end are of the last minute. `date_of` gives
+/// that of a number, or of the nearest one before it; they ascend, as far as clocks agree.
+template <class DateOf>
+std::uint64_t of_last_minute(std::uint64_t last, Instant now, DateOf date_of) {
+  std::uint64_t old = 0;
+  for (std::uint64_t high = last; old < high;) {
+    const std::uint64_t middle = high - (high - old) / 2;
+    const std::optional<Instant> date = date_of(middle);
+    if (date && now - *date < seconds(60))
+      high = middle - 1;
+    else
+      old = middle;
+  }
+  return last - old;
 }
 
-std::vector<JobId> in_range(const ClusterState& state, JobId first, JobId last) {
-  std::vector<JobId> jobs;
-  if (first > last) return jobs;
-  // The ids before the first are passed over without a walk.
-  const JobRecord* job = state.find_job(first);
-  if (job == nullptr) job = state.job_after(first);
-  for (; job != nullptr && job->id <= last; job = state.job_after(job->id)) jobs.push_back(job->id);
-  return jobs;
-}
-
-bool is_blocked(const ClusterState& state, const JobRecord& job) {
-  return !job.description->after.empty() && !state.blocked_by(job.id).empty();
-}
-
-/// What one walk over the jobs tells.
-struct Overview {
-  std::size_t active = 0;
-  std::uint64_t submitted_lately = 0;
-  std::uint64_t ended_lately = 0;
-  std::vector<QueuePlace> off_the_queue;        ///< held or blocked, none of it under way
-  std::vector<std::pair<Instant, JobId>> ends;  ///< the most recent, newest first
-};
-
-Overview look_over(const ClusterState& state, Instant now) {
-  Overview seen;
-  state.for_each_job([&](const JobRecord& job) {
-    if (now - job.submitted_at < seconds(60)) ++seen.submitted_lately;
-    if (job.has_ended()) {
-      if (now - *job.ended_at < seconds(60)) ++seen.ended_lately;
-      seen.ends.emplace_back(*job.ended_at, job.id);
-      return;
-    }
-    ++seen.active;
-    if (job.under_way_count == 0 && (job.held || is_blocked(state, job)))
-      seen.off_the_queue.push_back({job.description->priority, job.id});
+void tell_rates(const ClusterState& state, Instant now, wire::ClusterStatus& status) {
+  status.submitted_lately = of_last_minute(state.next_job().value - 1, now, [&](std::uint64_t id) {
+    const JobRecord* job = state.job_up_to(JobId{id});
+    return job != nullptr ? std::optional(job->submitted_at) : std::nullopt;
   });
-  std::sort(seen.off_the_queue.begin(), seen.off_the_queue.end());
-  const std::size_t shown = std::min(seen.ends.size(), most_ended_listed);
-  std::partial_sort(seen.ends.begin(), seen.ends.begin() + static_cast<std::ptrdiff_t>(shown),
-                    seen.ends.end(), std::greater<>());
-  seen.ends.resize(shown);
-  return seen;
+  const ClusterState::Ends& ends = state.ends();
+  if (ends.empty()) return;
+  status.ended_lately = of_last_minute(ends.rbegin()->first, now, [&](std::uint64_t number) {
+    const auto next = ends.lower_bound({number + 1, JobId{}});
+    return next == ends.begin() ? std::nullopt : state.find_job(std::prev(next)->second)->ended_at;
+  });
 }
 
 std::set<JobId> jobs_under_way(const ClusterState& state) {
@@ -248,8 +212,8 @@ std::set<JobId> jobs_under_way(const ClusterState& state) {
   return jobs;
 }
 
-void list_active(const ClusterState& state, const Overview& seen, const ListingContext& context,
-                 Instant now, wire::ClusterStatus& status) {
+void list_active(const ClusterState& state, const ListingContext& context, Instant now,
+                 wire::ClusterStatus& status) {
   const std::set<JobId> under_way = jobs_under_way(state);
   // What is under way may be in the queue as well: the tasks of an array that are still to come.
   const std::size_t front = most_active_listed + under_way.size();
@@ -258,12 +222,11 @@ void list_active(const ClusterState& state, const Overview& seen, const ListingC
       status.active.push_back(summarise(state, job, context, now));
   };
   for (const JobId job : under_way) list(job);
-  for (const JobId job : state.placeable(front)) {
-    if (under_way.count(job) == 0) list(job);
-  }
-  for (const QueuePlace& waiting : seen.off_the_queue) list(waiting.job);
+  for (const std::vector<JobId>& waiting : {state.placeable(front), state.off_the_queue(front)})
+    for (const JobId job : waiting)
+      if (!under_way.contains(job)) list(job);
   tell_positions(state, status.active);
-  status.more_active = seen.active - std::min(seen.active, status.active.size());
+  status.more_active = state.job_count() - state.ends().size() - status.active.size();
 }
 
 std::string state_of(const ClusterState& state, const PeerRecord& peer) {
@@ -351,8 +314,9 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.name = job->description->spec.name;
   summary.submitter = job->submitter;
   summary.submitter_name = name_of_submitter(job->submitter, context);
+  const JobSpec& spec = (context.whole != nullptr ? *context.whole : *job->description).spec;
   summary.command =
-      context.details ? job->description->spec.command : shortened(job->description->spec.command);
+      context.whole != nullptr || job->is_abridged ? spec.command : shortened(spec.command);
   summary.submitted_at = job->submitted_at;
   summary.ended_at = job->ended_at;
   summary.tasks = job->waiting_count + job->under_way_count + job->ended_count;
@@ -366,9 +330,9 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.kept_until = notes.kept_until;
   summary.left_out_bytes = notes.left_out_bytes;
   summary.client_gone = notes.client_gone;
-  if (context.details) summary.description = *job->description;
+  if (context.whole != nullptr) summary.description = *context.whole;
   if (job->failed_count > 0)
-    tell_failed_tasks(state, context.details ? most_failed_in_detail : most_failed_told, summary);
+    tell_failed_tasks(state, context.whole ? most_failed_in_detail : most_failed_told, summary);
   if (job->description->checkpoint)
     summary.checkpoint = !job->checkpoints.empty()
                              ? "saved " + checkpoint_words(state, job->checkpoints.back(), now)
@@ -388,24 +352,41 @@ void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jo
   std::map<JobId, wire::JobSummary*> queued;
   for (wire::JobSummary& job : jobs)
     if (job.state == "queued") queued[job.id] = &job;
+  if (queued.empty()) return;
   std::uint64_t position = 0;
-  for (auto place = state.placeable_after({}); place && !queued.empty();
-       place = state.placeable_after(place)) {
+  for (const JobId job : state.placeable(most_places_counted)) {
     ++position;
-    if (auto found = queued.extract(place->job)) found.mapped()->position = position;
+    if (const auto found = queued.find(job); found != queued.end())
+      found->second->position = position;
   }
 }
 
-std::vector<JobId> select(const ClusterState& state, const wire::JobQuery& query,
-                          const Submitter& asker) {
-  if (query.which == wire::JobQuery::Which::range) return in_range(state, query.first, query.last);
-  std::vector<JobId> jobs;
-  state.for_each_job([&](const JobRecord& job) {
-    if (!is_asked(query, job, asker)) return;
-    if (query.which == wire::JobQuery::Which::last) jobs.clear();
-    jobs.push_back(job.id);
-  });
-  return jobs;
+Selection::Selection(const ClusterState& state, std::vector<wire::JobQuery> queries,
+                     Submitter asker)
+    : left_(std::move(queries)), asker_(std::move(asker)) {
+  for (wire::JobQuery& query : left_)
+    if (query.which == wire::JobQuery::Which::range)
+      query.everyone = true;
+    else
+      query = {query.which, JobId{}, JobId{state.next_job().value - 1}, query.everyone};
+}
+
+/// Each query from its end: the last job is found at once, mostly.
+bool Selection::step(const ClusterState& state) {
+  using Which = wire::JobQuery::Which;
+  for (std::size_t count = 0; count < jobs_a_step && !left_.empty(); ++count) {
+    wire::JobQuery& query = left_.back();
+    const JobRecord* job = state.job_up_to(query.last);
+    const bool is_over = job == nullptr || job->id < query.first;
+    const bool is_meant = !is_over && (query.everyone || is_own(*job, asker_)) &&
+                          !(query.which == Which::active && job->has_ended());
+    if (is_meant) found_.insert(job->id);
+    if (is_over || (is_meant && query.which == Which::last))
+      left_.pop_back();
+    else
+      query.last = JobId{job->id.value - 1};
+  }
+  return !left_.empty();
 }
 
 wire::ClusterStatus cluster_status(const ClusterState& state, const ListingContext& context,
@@ -416,13 +397,12 @@ wire::ClusterStatus cluster_status(const ClusterState& state, const ListingConte
             [](const wire::PeerSummary& a, const wire::PeerSummary& b) {
               return std::tie(a.view.name, a.id) < std::tie(b.view.name, b.id);
             });
-  const Overview seen = look_over(state, now);
-  status.submitted_lately = seen.submitted_lately;
-  status.ended_lately = seen.ended_lately;
-  status.more_ended = state.job_count() - seen.active - seen.ends.size();
-  list_active(state, seen, context, now, status);
-  for (const auto& [at, job] : seen.ends)
-    status.ended.push_back(summarise(state, job, context, now));
+  tell_rates(state, now, status);
+  list_active(state, context, now, status);
+  const ClusterState::Ends& ends = state.ends();
+  for (auto at = ends.rbegin(); at != ends.rend() && status.ended.size() < most_ended_listed; ++at)
+    status.ended.push_back(summarise(state, at->second, context, now));
+  status.more_ended = ends.size() - status.ended.size();
   return status;
 }
 

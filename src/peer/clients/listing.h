@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -43,29 +44,39 @@ inline std::string tame_text(const std::string& text, std::size_t at_most) {
 struct ListingContext {
   std::function<std::string(const Submitter&)> name_of;  ///< of a person
   std::function<wire::JobNotes(JobId)> notes_of;
-  bool details = false;  ///< with the descriptions
+  const JobDescription* whole = nullptr;  ///< of the job that is summarised: it is told in detail
 };
 
 /// Requires a known job. Its state in one word: `running` when any attempt runs, `starting` when
 /// one is placed, `held`, `blocked`, `queued`, `ended`. Where it stands in the queue is left open.
 wire::JobSummary summarise(const ClusterState& state, JobId job, const ListingContext& context,
                            Instant now);
-/// Tells those of them that are queued their places, by one walk over the queue.
+/// Tells those of them that are queued their places, up to `most_places_counted`.
 void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jobs);
 
 // What `gpl status` is told, out of the cluster's state.
 
-/// The jobs that the query means, ascending. A range means whatever jobs there are with these ids,
-/// of anyone; the others the asker's own unless `everyone`. At most one walk over the jobs.
-std::vector<JobId> select(const ClusterState& state, const wire::JobQuery& query,
-                          const Submitter& asker);
+/// Finds the jobs that queries mean, a step at a time. A range means whatever jobs there are with
+/// these ids, of anyone; the others the asker's own unless `everyone`.
+class Selection {
+ public:
+  Selection(const ClusterState& state, std::vector<wire::JobQuery> queries, Submitter asker);
+  /// Looks at `jobs_a_step` jobs at most. Whether there is more to do.
+  bool step(const ClusterState& state);
+  std::set<JobId>& found() { return found_; }
+
+ private:
+  std::vector<wire::JobQuery> left_;  ///< each with the ids that it has yet to look at
+  Submitter asker_;
+  std::set<JobId> found_;
+};
 
 inline constexpr std::size_t most_active_listed = 200;
 inline constexpr std::size_t most_ended_listed = 10;
 
 /// The cluster on one screen: peers by name; of the active jobs those with attempts by id, then the
 /// queue in its order, then what is held or blocked, `most_active_listed` in all; the most recent
-/// ends, newest first. One walk over the jobs, besides what is shown. What the consensus knows is
+/// ends, newest first. It looks at little more than it shows. What the consensus knows is
 /// left open.
 wire::ClusterStatus cluster_status(const ClusterState& state, const ListingContext& context,
                                    Instant now);

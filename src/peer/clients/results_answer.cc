@@ -115,7 +115,7 @@ void ResultsAnswer::look_elsewhere() {
 bool ResultsAnswer::has_ended_for_us(const ClusterState& state) const {
   if (has_ended(&state, asked_.job)) return true;
   const JobRecord* job = state.find_job(asked_.job);
-  const std::vector<Fence> known = parts().attempts->of(asked_.job);
+  const std::vector<Fence> known = parts().attempts->of(asked_.job, 1);
   const LocalAttempt* last = known.empty() ? nullptr : parts().attempts->find(known.back());
   return job != nullptr && foreseen_end(state, *job, last);
 }
@@ -186,7 +186,7 @@ void ResultsAnswer::found(const Notes& notes) {
       if (peer != parts().identity.peer &&
           std::count(job->gang->peers.begin(), job->gang->peers.end(), parts().names.of(peer)) > 0)
         workers_.insert(peer);
-  const bool is_known = !workers_.empty() || !parts().attempts->of(asked_.job).empty();
+  const bool is_known = !workers_.empty() || !parts().attempts->of(asked_.job, 1).empty();
   const std::string away = is_known ? "" : session().who_may_have_run(asked_.job, notes);
   if (away.empty()) return gather();
   if (!is_patient())
@@ -439,7 +439,7 @@ void forget_job(ClientSession& session, const OpenQuestion& question,
   if (job == nullptr) return;
   if (job->has_ended()) return session.work_on<ForgetJobAnswer>(question, asked);
   // Its client may have been told of its end before the log was.
-  const std::vector<Fence> here = session.parts().attempts->of(asked.job);
+  const std::vector<Fence> here = session.parts().attempts->of(asked.job, 1);
   if (session.caller().is_peer ||
       (!here.empty() && foreseen_end(*session.parts().consensus->state(), *job,
                                      session.parts().attempts->find(here.back()))))

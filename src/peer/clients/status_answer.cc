@@ -22,7 +22,9 @@ constexpr std::size_t jobs_an_answer = 500;
 constexpr std::size_t detailed_jobs_an_answer = 50;  // of up to 64 KiB
 /// Of so many jobs at most other peers are asked what they know.
 constexpr std::size_t jobs_with_far_notes = 20;
-constexpr std::size_t most_queries = 1000;  // each is a walk over the jobs
+constexpr std::size_t most_queries = 1000;
+/// Of a job's attempts only the latest are looked at: an array has a million.
+constexpr std::size_t attempts_looked_at = 64;
 
 /// Every peer has told what is with itself.
 wire::JobNotes sum_of(wire::JobNotes one, const wire::JobNotes& other) {
@@ -56,9 +58,10 @@ wire::JobNotes notes_here(const Parts& parts, JobId job, bool details) {
   notes.unsaved = parts.checkpoints->trouble_of(job);
   notes.client_gone = parts.watch->is_client_gone(job);
   // Before the keeper has told what there is it may be anything: who asks for it waits for that.
-  notes.has_output = !parts.attempts->complete() || !parts.attempts->of(job).empty();
+  const std::vector<Fence> latest = parts.attempts->of(job, attempts_looked_at);
+  notes.has_output = !parts.attempts->complete() || !latest.empty();
   notes.ran = !parts.attempts->complete() || usage.files > 0;
-  for (const Fence& fence : parts.attempts->of(job)) {
+  for (const Fence& fence : latest) {
     const LocalAttempt& attempt = *parts.attempts->find(fence);
     notes.started_at = attempt.started_at;
     notes.ran = notes.ran || attempt.ran_on == PeerId{};
@@ -69,7 +72,6 @@ wire::JobNotes notes_here(const Parts& parts, JobId job, bool details) {
 
 ListingContext context_of(const Parts& parts, bool details) {
   ListingContext context;
-  context.details = details;
   context.name_of =
       [&parts, names = std::map<std::uint32_t, std::string>()](const Submitter& submitter) mutable {
         if (!submitter.client.empty()) return "key " + submitter.client.substr(0, 4);
@@ -85,7 +87,7 @@ ListingContext context_of(const Parts& parts, bool details) {
 /// Who was told of its end is told the same of its state.
 void tell_foreseen(const Parts& parts, const ClusterState& state, const JobRecord& job,
                    wire::JobSummary& summary) {
-  const std::vector<Fence> attempts = parts.attempts->of(job.id);
+  const std::vector<Fence> attempts = parts.attempts->of(job.id, 1);
   if (attempts.empty()) return;
   const auto outcome = foreseen_end(state, job, parts.attempts->find(attempts.back()));
   if (!outcome) return;
@@ -96,30 +98,47 @@ void tell_foreseen(const Parts& parts, const ClusterState& state, const JobRecor
   (*outcome == Outcome{Exited{0}} ? summary.succeeded : summary.failed) = 1;
 }
 
-/// A list of jobs, as fast as the client takes it: a long one is not held whole.
+/// A list of jobs, a piece a turn and as fast as the client takes it: a long one is not held whole.
 class ListAnswer : public Answering {
  public:
-  ListAnswer(ClientSession& session, OpenQuestion question, const std::set<JobId>& jobs,
-             bool details)
+  ListAnswer(ClientSession& session, OpenQuestion question, Selection selection, bool details)
       : Answering(session, std::move(question)),
-        jobs_(jobs.begin(), jobs.end()),
+        selection_(std::move(selection)),
         details_(details) {}
 
   void begin() override {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    if (selection_.step(*state)) return parts().loop.post(guarded([this] { begin(); }));
     if (!session().caller().is_peer && details_ && jobs_.size() <= jobs_with_far_notes)
       ask_others();
+    is_busy_ = false;
     go_on();
   }
 
   void go_on() override {
+    if (is_busy_ || awaited_ > 0 || session().is_full()) return;
     const ClusterState* state = session().state_for(question());
-    while (state != nullptr && awaited_ == 0 && !told_all_ && !session().is_full())
-      tell_some(*state);
+    if (state == nullptr) return;
+    std::vector<JobId> in_detail;
+    auto id = jobs_.begin();
+    for (std::size_t i = 0; details_ && i < detailed_jobs_an_answer && id != jobs_.end(); ++i, ++id)
+      if (const JobRecord* job = state->find_job(*id); job != nullptr && is_told_in_detail(*job))
+        in_detail.push_back(*id);
+    is_busy_ = true;
+    read_descriptions(in_detail, [this](const JobHistory::Descriptions& whole) {
+      if (const ClusterState* now = session().state_for(question())) tell_some(*now, whole);
+    });
   }
 
  private:
+  /// Variables and folders of somebody else's are nobody's business.
+  bool is_told_in_detail(const JobRecord& job) const {
+    return details_ && (session().has_every_right() || is_own(job, session().submitter()));
+  }
+
   /// Jobs that are forgotten meanwhile are left out.
-  void tell_some(const ClusterState& state) {
+  void tell_some(const ClusterState& state, const JobHistory::Descriptions& whole) {
     ListingContext context = context_of(parts(), details_);
     context.notes_of = [this, here = context.notes_of](JobId job) {
       const auto far = notes_.find(job);
@@ -128,19 +147,24 @@ class ListAnswer : public Answering {
     wire::JobList list;
     const std::size_t most = details_ ? detailed_jobs_an_answer : jobs_an_answer;
     constexpr std::size_t ranges_like_a_job = 2000;
-    for (std::size_t taken = 0; next_ < jobs_.size() && taken < most; ++next_) {
-      const JobRecord* job = state.find_job(jobs_[next_]);
+    for (std::size_t taken = 0; !jobs_.empty() && taken < most; ++taken) {
+      const JobRecord* job = state.find_job(jobs_.extract(jobs_.begin()).value());
       if (job == nullptr) continue;
-      // Variables and folders of somebody else's are nobody's business.
-      context.details =
-          details_ && (session().has_every_right() || is_own(*job, session().submitter()));
+      const auto described = whole.find(job->id);
+      context.whole = described != whole.end() ? &described->second : nullptr;
       list.jobs.push_back(summarise(state, job->id, context, posix::wall_clock()));
+      if (context.whole == nullptr && is_told_in_detail(*job)) list.jobs.back().why = options_lost;
       tell_foreseen(parts(), state, *job, list.jobs.back());
       list.jobs.back().is_own = is_own(*job, session().submitter());
-      taken += 1 + list.jobs.back().failed_tasks.size() / ranges_like_a_job;
+      taken += list.jobs.back().failed_tasks.size() / ranges_like_a_job;
     }
     tell_positions(state, list.jobs);
-    list.last = told_all_ = next_ == jobs_.size();
+    list.last = jobs_.empty();
+    if (!list.last)
+      parts().loop.post(guarded([this] {
+        is_busy_ = false;
+        go_on();
+      }));
     answer(std::move(list));
   }
 
@@ -159,7 +183,7 @@ class ListAnswer : public Answering {
 
   bool is_elsewhere(const ClusterState& state, JobId id) const {
     const JobRecord* job = state.find_job(id);
-    const std::vector<Fence> attempts = parts().attempts->of(id);
+    const std::vector<Fence> attempts = parts().attempts->of(id, attempts_looked_at);
     return job != nullptr && job->under_way_count + job->ended_count > 0 &&
            (job->submitter.peer != parts().identity.peer || attempts.empty() ||
             std::any_of(attempts.begin(), attempts.end(), [&](const Fence& fence) {
@@ -167,12 +191,12 @@ class ListAnswer : public Answering {
             }));
   }
 
-  std::vector<JobId> jobs_;
+  Selection selection_;
+  std::set<JobId>& jobs_ = selection_.found();  ///< that are not told yet
   bool details_;
-  std::size_t next_ = 0;
-  bool told_all_ = false;
   std::map<JobId, wire::JobNotes> notes_;  ///< of other peers
   std::size_t awaited_ = 0;                ///< of so many jobs
+  bool is_busy_ = true;                    ///< with the selection, or a piece of the list
 };
 
 std::string part_of(const ConsensusFacts& consensus, PeerId peer) {
@@ -199,12 +223,8 @@ void list_jobs(ClientSession& session, const OpenQuestion& question, wire::ListJ
     return session.refuse(question,
                           Error{Code::too_large, "at most " + std::to_string(most_queries) +
                                                      " lists at once: ask for fewer"});
-  std::set<JobId> found;
-  for (const wire::JobQuery& query : asked.queries) {
-    const auto some = select(*state, query, session.submitter());
-    found.insert(some.begin(), some.end());
-  }
-  session.work_on<ListAnswer>(question, found, asked.details);
+  session.work_on<ListAnswer>(
+      question, Selection(*state, std::move(asked.queries), session.submitter()), asked.details);
 }
 
 void tell_notes(ClientSession& session, const OpenQuestion& question,

@@ -48,14 +48,23 @@ wire::Answer not_applied(const Error& error) {
   return wire::Again{error.message};
 }
 
+/// Its secrets go if it is refused for good; what only may have been lost is told again.
+void propose_submit(Parts& parts, Command command, Consensus::Done told) {
+  const RequestId request = std::get<command::Submit>(command).request;
+  parts.consensus->propose(std::move(command),
+                           [&parts, request, told = std::move(told)](Result<Applied> applied) {
+                             if (applied.ok() && applied.value().refused)
+                               parts.secrets->remove(request);
+                             told(std::move(applied));
+                           });
+}
+
 /// One submit, until it is acknowledged: once the job is durable, and its tree and secrets are with
 /// a second peer.
 class SubmitAnswer : public Answering {
  public:
-  /// `has_tree`: who has it, if it is not here.
-  SubmitAnswer(ClientSession& session, OpenQuestion question, wire::SubmitJob&& asked,
-               std::optional<PeerId> has_tree = std::nullopt)
-      : Answering(session, std::move(question)), asked_(std::move(asked)), has_tree_(has_tree) {}
+  SubmitAnswer(ClientSession& session, OpenQuestion question, wire::SubmitJob&& asked)
+      : Answering(session, std::move(question)), asked_(std::move(asked)) {}
 
   void begin() override {
     if (!asked_.again) return submit();
@@ -69,6 +78,10 @@ class SubmitAnswer : public Answering {
                                  submit();
                                }));
   }
+
+ protected:
+  wire::SubmitJob asked_;
+  std::optional<PeerId> has_tree_;  ///< who has it, if it is not here
 
  private:
   void submit() {
@@ -117,9 +130,17 @@ class SubmitAnswer : public Answering {
     // In the log it is one of a list: a byte more.
     if (const std::size_t bytes = wire::encode(command).size(); bytes >= raft::entry_limit_bytes)
       return refuse(too_long(bytes));
-    if (Status kept = parts().secrets->keep(asked_.request, asked_.secrets); !kept.ok())
-      return refuse(kept.error());
-    propose(std::move(command));
+    if (asked_.secrets.empty()) return propose(std::move(command));
+    parts().pool->ask(
+        parts().ticket,
+        [secrets = *parts().secrets, request = asked_.request, values = asked_.secrets] {
+          return secrets.keep(request, values);
+        },
+        [this, asker = ticket().watch(), &parts = parts(), command](const Status& kept) {
+          if (!asker.expired()) return kept.ok() ? propose(command) : refuse(kept.error());
+          // As if its client had left a moment later: the log says what becomes of the secrets.
+          if (kept.ok() && parts.consensus) propose_submit(parts, command, [](const auto&) {});
+        });
   }
 
   void propose(Command command) {
@@ -139,17 +160,10 @@ class SubmitAnswer : public Answering {
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
       held_limit_ = parts().loop.after(held_for_attached_within, held);
-    parts().consensus->propose(std::move(command),
-                               [secrets = parts().secrets.get(), request = asked_.request,
-                                told = guarded([this](Result<Applied> applied) {
-                                  applied_ = std::move(applied);
-                                  look();
-                                })](Result<Applied> applied) mutable {
-                                 // Refused for good; what only may have been lost is told again.
-                                 if (applied.ok() && applied.value().refused)
-                                   secrets->remove(request);
-                                 told(std::move(applied));
-                               });
+    propose_submit(parts(), std::move(command), guarded([this](Result<Applied> applied) {
+                     applied_ = std::move(applied);
+                     look();
+                   }));
   }
 
   void look() {
@@ -169,12 +183,44 @@ class SubmitAnswer : public Answering {
     follow_job(session(), question(), follow);
   }
 
-  wire::SubmitJob asked_;
-  std::optional<PeerId> has_tree_;
   std::optional<Result<Applied>> applied_;
   bool held_ = false;
   bool answered_ = false;
   posix::Timer held_limit_;
+};
+
+/// A submit of what an earlier job was. Its tree is kept for as long as that is known, unless a
+/// person has freed it.
+class RerunAnswer : public SubmitAnswer {
+ public:
+  RerunAnswer(ClientSession& session, OpenQuestion question, const wire::RerunJob& asked,
+              const JobRecord& earlier)
+      : SubmitAnswer(session, std::move(question), {asked.request, {}, {}, false, asked.again}),
+        rerun_(asked),
+        is_own_(is_own(earlier, session.submitter())) {
+    has_tree_ = earlier.submitter.peer;
+  }
+
+  void begin() override {
+    read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
+      if (found.empty()) return refuse(Error{Code::not_found, options_lost});
+      JobDescription& job = asked_.job = std::move(found.begin()->second);
+      if (!job.spec.secrets.empty())
+        return refuse(
+            Error{Code::unsupported, "it had secrets, which are gone with it: submit it again"});
+      if (auto* array = std::get_if<Array>(&job.shape); array != nullptr && rerun_.tasks)
+        array->tasks = *rerun_.tasks;
+      // The new one is the asker's, and must not name paths that a later rerun would take from
+      // there.
+      if (!is_own_) job.spec.data = job.spec.stage = {};
+      job.after.clear();  // it has ended otherwise than they can ask, or they have ended
+      SubmitAnswer::begin();
+    });
+  }
+
+ private:
+  wire::RerunJob rerun_;
+  bool is_own_;
 };
 
 }  // namespace
@@ -183,26 +229,14 @@ void submit_job(ClientSession& session, const OpenQuestion& question, wire::Subm
   session.work_on<SubmitAnswer>(question, std::move(asked));
 }
 
-/// The tree is kept for as long as the job is known, unless a person has freed it.
 void rerun_job(ClientSession& session, const OpenQuestion& question, const wire::RerunJob& asked) {
   const JobRecord* job = session.job_for(question, asked.job, true);
   if (job == nullptr) return;
-  if (!job->description->spec.secrets.empty())
-    return session.refuse(
-        question,
-        Error{Code::unsupported, "it had secrets, which are gone with it: submit it again"});
-  wire::SubmitJob again{asked.request, *job->description, {}, false, asked.again};
-  if (asked.tasks) {
-    auto* array = std::get_if<Array>(&again.job.shape);
-    if (array == nullptr || !are_tasks_of(*job, *asked.tasks))
-      return session.refuse(question,
-                            Error{Code::not_found, name_of_job(asked.job) + " has no such tasks"});
-    array->tasks = *asked.tasks;
-  }
-  // The new one is the asker's, and must not name paths that a later rerun would take from there.
-  if (!is_own(*job, session.submitter())) again.job.spec.data = again.job.spec.stage = {};
-  again.job.after.clear();  // it has ended otherwise than they can ask, or they have ended
-  session.work_on<SubmitAnswer>(question, std::move(again), job->submitter.peer);
+  if (asked.tasks &&
+      !(std::holds_alternative<Array>(job->description->shape) && are_tasks_of(*job, *asked.tasks)))
+    return session.refuse(question,
+                          Error{Code::not_found, name_of_job(asked.job) + " has no such tasks"});
+  session.work_on<RerunAnswer>(question, asked, *job);
 }
 
 /// Only who has drawn a request's id knows it.

@@ -115,6 +115,8 @@ class Consensus {
   bool has_caught_up() const { return caught_up_; }
   /// Index of the last entry in it. Requires `state`.
   raft::Index applied() const { return replica_->applied_index(); }
+  /// Requires `state`. What is being read when the log is closed is never told.
+  const JobHistory& history() const { return replica_->history(); }
   bool leads() const { return replica_ && leader_ && leader_->coordinator().leads(); }
   /// Since when the present leader is known; nothing while there is none.
   std::optional<Moment> led_since() const { return led_since_; }

@@ -26,22 +26,19 @@ Snapshots::Snapshots(store::Disk& disk, Committer& committer, Told told)
 
 void Snapshots::take(const raft::SnapshotMark& mark, FrozenState state) {
   taking_ = true;
-  // Encoded part by part off the loop: the state is frozen, and memory holds one part's bytes.
-  auto parts = [state = std::move(state),
-                next = std::size_t{0}]() mutable -> std::optional<std::string> {
-    if (next == state.part_count()) return std::nullopt;
-    return wire::encode(state.part(next++));
-  };
-  committer_.submit(Committer::Lane::background, store::write_snapshot(mark, std::move(parts)),
-                    [this, mark](const Status& status) {
-                      taking_ = false;
-                      if (status.ok()) {
-                        told_.saved(mark);
-                      } else {
-                        told_.note("no snapshot was taken: " + status.error().message);
-                        remove(store::saving_name);
-                      }
-                    });
+  committer_.submit(
+      Committer::Lane::background, history_.file(mark, std::move(state)),
+      [this, mark](const Status& status) {
+        taking_ = false;
+        if (const std::optional<Error> lost = history_.filed(status.ok()))
+          told_.note("descriptions of ended jobs are lost: " + store::without_way_out(*lost));
+        if (status.ok()) {
+          told_.saved(mark);
+        } else {
+          told_.note("no snapshot was taken: " + status.error().message);
+          remove(store::saving_name);
+        }
+      });
 }
 
 /// A part of one may be what fills the disk, which the log needs.
@@ -96,7 +93,7 @@ void Snapshots::write(raft::SnapshotWrite piece) {
 }
 
 void Snapshots::finish_incoming(const raft::SnapshotMark& mark) {
-  auto state = std::make_shared<std::optional<ClusterState>>();
+  auto state = std::make_shared<std::optional<Loaded>>();
   auto operations = std::make_shared<std::vector<store::Operation>>();
   // First the whole file is read and checked, then it gets its name.
   auto adopt = [&disk = disk_, mark, state, operations,
@@ -108,7 +105,7 @@ void Snapshots::finish_incoming(const raft::SnapshotMark& mark) {
         return Error{Code::invalid, "it is the snapshot of entry " +
                                         std::to_string(loaded.value().mark.index) + " and not of " +
                                         std::to_string(mark.index) + ", as was announced"};
-      *state = std::move(loaded.value().state);
+      *state = std::move(loaded).value();
       *operations = store::adopt_incoming(mark);
     }
     if (next == operations->size()) return std::optional<store::Operation>();
@@ -118,7 +115,8 @@ void Snapshots::finish_incoming(const raft::SnapshotMark& mark) {
       Committer::Lane::background, Committer::Source(std::move(adopt)),
       [this, mark, state](const Status& status) {
         if (status.ok()) {
-          told_.received(mark, std::move(**state));
+          history_.found(std::move((*state)->history));
+          told_.received(mark, std::move((*state)->state));
         } else {
           told_.note("a snapshot that arrived was not taken: " + status.error().message);
           remove(store::incoming_name);
@@ -129,18 +127,22 @@ void Snapshots::finish_incoming(const raft::SnapshotMark& mark) {
 
 Result<Snapshots::Loaded> Snapshots::load(store::Disk& disk, std::string_view name) {
   std::vector<StatePart> parts;
+  JobHistory::Index history;
   auto mark = store::read_snapshot(disk, name, [&](std::string_view bytes) -> Status {
     auto part = wire::decode<StatePart>(bytes);
     if (!part.ok())
       return Error{part.error().code, std::string(name) + ": " + part.error().message};
-    parts.push_back(std::move(part).value());
+    history.note(part.value(), bytes.size());
+    if (!std::holds_alternative<DescriptionsPart>(part.value()))
+      parts.push_back(std::move(part).value());
     return success();
   });
   if (!mark.ok()) return std::move(mark).error();
   auto state = ClusterState::restore(std::move(parts));
   if (!state.ok())
     return Error{state.error().code, std::string(name) + ": " + state.error().message};
-  return Loaded{std::move(mark).value(), std::move(state).value()};
+  history.mark = mark.value();
+  return Loaded{std::move(mark).value(), std::move(state).value(), std::move(history)};
 }
 
 CommitQueue::CommitQueue(store::Wal& wal, store::Committer& committer, Told told)
@@ -243,14 +245,17 @@ Result<std::unique_ptr<Replica>> Replica::open(const ReplicaOptions& options, Ar
   if (!opened.ok()) return std::move(opened).error();
   auto& [wal, restored, snapshot_name, notes] = opened.value();
   ClusterState state;
+  JobHistory::Index history;
   if (!snapshot_name.empty()) {
     auto loaded = Snapshots::load(around.disk, snapshot_name);
     if (!loaded.ok()) return std::move(loaded).error();
     state = std::move(loaded.value().state);
+    history = std::move(loaded.value().history);
   }
   for (const auto& note : notes) told.note(note);
   std::unique_ptr<Replica> replica(new Replica(options, around, std::move(told), std::move(wal),
                                                std::move(state), std::move(restored)));
+  replica->snapshots_.history().found(std::move(history));
   replica->perform();
   return replica;
 }
@@ -386,6 +391,8 @@ void Replica::apply(raft::Entry& entry) {
       done.commands = std::move(commands).value();
       for (const auto& command : done.commands) {
         done.results.push_back(state_.apply(command));
+        for (const auto& [job, whole] : std::exchange(done.results.back().abridged, {}))
+          snapshots_.history().add(job, whole);
         if (is_of_newer_gpl(command, done.results.back()))
           return stop({Code::unsupported, "log entry " + std::to_string(entry.index) + ": " +
                                               done.results.back().refused->message +
@@ -423,7 +430,8 @@ bool Replica::is_snapshot_due() const {
   // A new one takes the place of the one that a follower is being sent, which would begin anew.
   const std::uint64_t patience = node_.sends_snapshot() ? 4 : 1;
   return (applied_ - snapshot_index_) / patience >= options_.snapshot_after_entries ||
-         bytes_since_snapshot_ / patience >= options_.snapshot_after_bytes;
+         bytes_since_snapshot_ / patience >= options_.snapshot_after_bytes ||
+         (patience == 1 && history().is_due());
 }
 
 void Replica::saved(const raft::SnapshotMark& mark) {
@@ -452,15 +460,8 @@ void Replica::received(const raft::SnapshotMark& mark, ClusterState state) {
   if (failure_) return;
   if (mark.index <= applied_) return refused(mark);
   // Taking a large state apart takes long: not on the loop.
-  auto old = std::make_shared<ClusterState>(std::exchange(state_, std::move(state)));
-  around_.committer.submit(
-      store::Committer::Lane::background,
-      store::Committer::Source(
-          [old = std::move(old)]() mutable -> Result<std::optional<store::Operation>> {
-            old.reset();
-            return std::optional<store::Operation>();
-          }),
-      [](const Status&) {});
+  around_.committer.in_background(
+      [old = std::make_shared<ClusterState>(std::exchange(state_, std::move(state)))] {});
   applied_ = mark.index;
   applied_term_ = mark.term;
   forget_proposed_to(mark.index);

@@ -16,6 +16,7 @@
 #include "gpl/store/committer.h"
 #include "gpl/store/disk.h"
 #include "gpl/store/wal.h"
+#include "peer/log/job_history.h"
 
 namespace gpl::peer {
 
@@ -47,6 +48,8 @@ class Snapshots {
   /// Begins to write the state at this mark. Requires not `taking`.
   void take(const raft::SnapshotMark& mark, FrozenState state);
   bool taking() const { return taking_; }
+  JobHistory& history() { return history_; }
+  const JobHistory& history() const { return history_; }
   void read(const raft::SnapshotRead& read);
   /// A piece that arrived; after the last, `received` is told unless the file is damaged.
   void write(raft::SnapshotWrite piece);
@@ -54,6 +57,7 @@ class Snapshots {
   struct Loaded {
     raft::SnapshotMark mark;
     ClusterState state;
+    JobHistory::Index history;
   };
   /// What is in a snapshot file. Code::invalid, Code::unsupported (of a newer gpl) or Code::io,
   /// with the file's name.
@@ -66,6 +70,7 @@ class Snapshots {
   store::Disk& disk_;
   store::Committer& committer_;
   Told told_;
+  JobHistory history_{disk_, committer_};
   bool taking_ = false;
   std::uint64_t arrival_ = 0;  ///< the attempt at receiving one that counts; others are over
 };
@@ -190,6 +195,7 @@ class Replica {
   }
   const raft::Node& node() const { return node_; }
   const ClusterState& state() const { return state_; }
+  const JobHistory& history() const { return snapshots_.history(); }
   raft::Index applied_index() const { return applied_; }
   raft::Term applied_term() const { return applied_term_; }  ///< of that entry
   Duration election_timeout() const { return options_.raft.election_timeout; }

@@ -94,6 +94,19 @@ wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRa
   return end;
 }
 
+void note_given(wire::Follow& asked, const wire::Output& output) {
+  wire::Position after = output.at;
+  after.offset += output.data.size();
+  const auto same = std::find_if(asked.from.rbegin(), asked.from.rend(), [&](const auto& known) {
+    return known.task == after.task && known.attempt == after.attempt &&
+           known.stream == after.stream;
+  });
+  if (same == asked.from.rend())
+    asked.from.push_back(after);
+  else
+    same->offset = std::max(same->offset, after.offset);
+}
+
 Follower::Follower(Parts& parts, wire::Follow question, std::function<void(wire::Answer)> answer)
     : parts_(parts), question_(std::move(question)), answer_(std::move(answer)) {
   for (const wire::Position& position : question_.from)
@@ -219,9 +232,11 @@ bool Follower::conclude() {
   }
   if (const auto foreseen = foreseen_end(*state, *job, parts_.attempts->find(current_))) {
     const bool failed = *foreseen != Outcome{Exited{0}};
+    const bool made_nothing =
+        parts_.attempts->find(current_)->made_nothing && state->try_of(job->id, task_) == 1;
     finish(
         {wire::TaskEnded{question_.job, task_, current_.attempt, *foreseen,
-                         parts_.names.of(ran_on_)},
+                         parts_.names.of(ran_on_), made_nothing},
          wire::JobEnded{question_.job, failed ? std::optional(task_) : std::nullopt, *foreseen}});
     return true;
   }

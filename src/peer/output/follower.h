@@ -65,6 +65,9 @@ std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& 
 /// without one, the last task. `tasks`: only these count.
 wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRange> tasks = {});
 
+/// Moves the question's positions behind this output: for when it has to be asked anew.
+void note_given(wire::Follow& asked, const wire::Output& output);
+
 /// Answers one Follow of a job with one task: its output, attempt after attempt, and how it ended.
 /// No more than a window of bytes is on its way at a time. What is with a peer that cannot be
 /// reached is waited for, though not for ever; what will not come is said: nobody takes a part for

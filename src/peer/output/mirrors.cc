@@ -37,6 +37,7 @@ std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job
 void Mirrors::add(const MirrorSubject& subject) {
   const auto [entry, added] = copies_.try_emplace(subject.fence);
   if (!added) return;
+  incomplete_.insert(subject.fence);
   Copy& copy = entry->second;
   copy.subject = subject;
   copy.followed = around_.is_attached(subject.job);
@@ -59,6 +60,7 @@ void Mirrors::take_found(MirrorFolders::Found found) {
     copy.stage = Stage::complete;
     return tell_end(copy);
   }
+  incomplete_.insert(fence);
   // Attached clients of the process before this one come back: until then nothing is dropped.
   copy.followed = true;
   around_.attempts.take(wire::from_keeper::Grew{fence, copy.bytes[0], copy.bytes[1], false});
@@ -70,6 +72,7 @@ void Mirrors::discard(const Fence& fence) {
   if (entry == copies_.end()) return;
   if (entry->second.question) end_question(entry->second);
   waiting_.erase(fence);
+  incomplete_.erase(fence);
   copies_.erase(entry);
   around_.attempts.discarded(fence);
   const std::string name = folders_.move_away(fence);
@@ -151,7 +154,8 @@ bool Mirrors::is_under_way(const Fence& fence) const {
 }
 
 void Mirrors::peer_is_up(PeerId peer) {
-  for (auto& [fence, copy] : copies_) {
+  for (const Fence& fence : incomplete_) {
+    Copy& copy = copies_.at(fence);
     if (copy.subject.worker != peer || copy.stage != Stage::broken) continue;
     copy.stage = Stage::waits;
     copy.again.cancel();
@@ -167,7 +171,8 @@ void Mirrors::reported(const Fence& attempt) {
 void Mirrors::peer_is_down(PeerId peer) {
   const ClusterState& state = *around_.state();
   const bool is_gone = state.find_peer(peer) == nullptr;
-  for (auto& [fence, copy] : copies_) {
+  for (const Fence& fence : incomplete_) {
+    Copy& copy = copies_.at(fence);
     if (copy.subject.worker != peer || is_yet_to_be_placed(state, fence)) continue;
     const bool will_come = copy.reported || is_under_way(fence) || has_told_its_end(state, copy);
     if (is_gone || !will_come) give_up(copy);
@@ -381,6 +386,7 @@ void Mirrors::sync(Copy& copy) {
         if (synced == nullptr) return;
         if (done.ok()) {
           synced->stage = Stage::complete;
+          incomplete_.erase(fence);
           synced->output.reset();
           return;
         }

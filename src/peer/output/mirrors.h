@@ -139,6 +139,7 @@ class Mirrors {
   Around around_;
   MirrorFolders folders_;
   std::map<Fence, Copy> copies_;
+  std::set<Fence> incomplete_;
   std::set<Fence> waiting_;
   std::size_t questions_ = 0;
   std::set<Fence> touched_;  ///< to be looked after at the end of the turn

@@ -59,6 +59,7 @@ class Results {
 
   /// Whether something of it is kept: it was collected, and need not be again.
   bool has(JobId job, const Fence& fence) const;
+  bool has_any(JobId job) const { return jobs_.contains(job); }
   /// By task, then age of the attempt, oldest first.
   std::vector<KeptResults> find(JobId job, std::optional<TaskId> task) const;
   /// The newest attempt at the task of which a file at this path is kept.

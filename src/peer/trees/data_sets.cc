@@ -105,45 +105,46 @@ void DataSets::answer(const wire::AskData& asked, std::function<void(wire::DataS
 
 /// With its earlier versions, and the folders of the ended jobs that had it in them.
 void DataSets::remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told) {
-  const ClusterState* state = parts_.known_state();
-  if (state == nullptr || !parts_.trees->is_restored() || !parts_.attempts->complete())
-    return told({{}, {held.peer + " is starting: try again"}});
-  const auto has_it = [&](const JobRecord& job) {
-    const std::vector<DataSet>& sets = job.description->requirement.data;
-    return std::any_of(sets.begin(), sets.end(), [&](const DataSet& set) {
-      return set.tree == held.set.tree || has_same_name(set, held.set);
-    });
+  struct Users {
+    std::optional<JobId> live;
+    std::vector<JobId> ended;
+    std::set<ContentId> trees;
   };
-  std::optional<JobId> needed_by;
-  std::set<ContentId> unwanted = {held.set.tree};
-  state->for_each_job([&](const JobRecord& job) {
-    if (!has_it(job)) return;
-    if (!job.has_ended()) needed_by = job.id;
-    for (const DataSet& set : job.description->requirement.data)
-      if (has_same_name(set, held.set)) unwanted.insert(set.tree);
+  const auto users = std::make_shared<Users>(Users{{}, {}, {held.set.tree}});
+  const auto look = [users, held](const JobRecord& job) {
+    bool has_it = false;
+    for (const DataSet& set : job.description->requirement.data) {
+      has_it = has_it || set.tree == held.set.tree || has_same_name(set, held.set);
+      if (has_same_name(set, held.set)) users->trees.insert(set.tree);
+    }
+    if (has_it && job.has_ended()) users->ended.push_back(job.id);
+    if (has_it && !job.has_ended()) users->live = job.id;
+  };
+  parts_.walk_jobs(ticket_, look, [this, users, held, told = std::move(told)](bool saw_all) {
+    if (!saw_all || !parts_.trees->is_restored() || !parts_.attempts->complete())
+      return told({{}, {held.peer + " is starting: try again"}});
+    if (users->live)
+      return told({{},
+                   {name_of_job(*users->live) + " needs " + held.set.name +
+                    ": wait for its end, or cancel it"}});
+    for (const JobId id : users->ended)
+      if (const JobRecord* job = parts_.known_job(id)) parts_.trees->unpin_ended(*job);
+    parts_.pins->unpin(pin_by_hand(held.set.tree));
+    std::erase_if(held_, [&](const auto& each) { return each.set.tree == held.set.tree; });
+    save();
+    collect(Need::limits,
+            [held, told] {
+              told({{held}, {}});
+            },
+            {users->trees.begin(), users->trees.end()});
   });
-  if (needed_by)
-    return told({{},
-                 {name_of_job(*needed_by) + " needs " + held.set.name +
-                  ": wait for its end, or cancel it"}});
-  parts_.trees->unpin_ended(*state, has_it);
-  parts_.pins->unpin(pin_by_hand(held.set.tree));
-  std::erase_if(held_, [&](const auto& each) { return each.set.tree == held.set.tree; });
-  save();
-  collect(Need::limits,
-          [held, told = std::move(told)] {
-            told({{held}, {}});
-          },
-          {unwanted.begin(), unwanted.end()});
 }
 
 std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state) const {
   std::set<JobId> jobs;
   for (const AttemptId id : state.placed_on(parts_.identity.peer))
     jobs.insert(state.find_placed(id)->job);
-  parts_.attempts->for_each([&](const LocalAttempt& attempt) {
-    if (!attempt.outcome) jobs.insert(attempt.job);
-  });
+  for (const Fence& fence : parts_.attempts->live()) jobs.insert(parts_.attempts->find(fence)->job);
   std::set<artifact::Digest> trees;
   for (const JobId id : jobs)
     if (const JobRecord* job = state.find_job(id))
@@ -153,15 +154,23 @@ std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state) con
 
 void DataSets::collect(Need need, std::function<void()> done, std::vector<ContentId> unwanted) {
   if (!done) done = [] {};
+  if (need != Need::room) return sweep(need, std::move(done), std::move(unwanted));
+  // The peer that took a job in keeps its files for gpl rerun, but not a whole Python.
+  const auto unpin = [this](const JobRecord& job) {
+    if (job.has_ended() && (job.submitter.peer != parts_.identity.peer ||
+                            !tree_of(*job.description, DataSet::Kind::python).empty()))
+      parts_.trees->unpin_ended(job);
+  };
+  parts_.walk_jobs(ticket_, unpin,
+                   [this, done = std::move(done), unwanted = std::move(unwanted)](bool) {
+                     sweep(Need::room, done, unwanted);
+                   });
+}
+
+void DataSets::sweep(Need need, std::function<void()> done, std::vector<ContentId> unwanted) {
   const ClusterState* state = parts_.known_state();
   if (state == nullptr || !parts_.trees->is_restored() || !parts_.attempts->complete())
     return parts_.loop.post(std::move(done));
-  // The peer that took a job in keeps its files for gpl rerun, but not a whole Python.
-  if (need == Need::room)
-    parts_.trees->unpin_ended(*state, [&](const JobRecord& job) {
-      return job.submitter.peer != parts_.identity.peer ||
-             !tree_of(*job.description, DataSet::Kind::python).empty();
-    });
   // Returns those that are not whole any more.
   auto work = [need, unwanted = std::move(unwanted), held = held_, in_use = trees_in_use(*state),
                since = posix::awake_clock(), &store = *parts_.store, &unpacked = *parts_.unpacked] {

@@ -40,10 +40,12 @@ class DataSets {
   void remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told);
   std::set<artifact::Digest> trees_in_use(const ClusterState& state) const;
   void save();
+  void sweep(Need need, std::function<void()> done, std::vector<ContentId> unwanted);
 
   Parts& parts_;
   std::vector<wire::HeldData> held_;  ///< the one used last comes last
   Strand strand_;
+  Ticket ticket_;
 };
 
 }  // namespace gpl::peer

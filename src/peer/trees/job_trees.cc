@@ -53,8 +53,10 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
 }
 
 void JobTrees::pin(JobId job, const ContentId& tree) {
-  if (tree.empty() || !pinned_[tree].insert(job).second) return;
   const ClusterState* state = parts_.consensus->state();
+  if (tree.empty() || (state != nullptr && is_forgotten(*state, job))) return;
+  if (!of_jobs_[job].insert(tree).second) return;
+  ++pinned_[tree];
   if (const JobRecord* record = state != nullptr ? state->find_job(job) : nullptr)
     for (const DataSet& set : record->description->requirement.data)
       if (set.tree == tree) parts_.data->used(set);
@@ -63,14 +65,24 @@ void JobTrees::pin(JobId job, const ContentId& tree) {
   });
 }
 
+void JobTrees::unpin(JobId job, const ContentId& tree) {
+  const auto its = of_jobs_.find(job);
+  if (its == of_jobs_.end() || its->second.erase(tree) == 0) return;
+  if (its->second.empty()) of_jobs_.erase(its);
+  if (--pinned_.at(tree) == 0) pinned_.erase(tree);
+  parts_.pins->unpin(job_pin(job, tree));
+}
+
+std::set<ContentId> JobTrees::pinned_for(JobId job) const {
+  const auto its = of_jobs_.find(job);
+  return its != of_jobs_.end() ? its->second : std::set<ContentId>();
+}
+
 void JobTrees::free(JobId job, std::vector<ContentId> trees, std::function<void()> done) {
   std::erase_if(trees, [&](const ContentId& tree) {
-    const auto pins = pinned_.find(tree);
-    if (pins == pinned_.end() || pins->second.erase(job) == 0) return true;
-    parts_.pins->unpin(job_pin(job, tree));
-    if (!pins->second.empty()) return true;
-    pinned_.erase(pins);
-    return false;
+    const bool was_pinned = is_pinned(tree);
+    unpin(job, tree);
+    return !was_pinned || is_pinned(tree);
   });
   trees.empty() ? done()
                 : parts_.data->collect(DataSets::Need::limits, std::move(done), std::move(trees));
@@ -95,33 +107,31 @@ void JobTrees::submitted(const JobRecord& job) {
 
 void JobTrees::restore(std::vector<std::pair<JobId, ContentId>> trees) {
   pinned_.clear();
+  of_jobs_.clear();
   const bool first = !std::exchange(asked_, true);
   restored_ = false;
   const auto restored =
       [this, are_all = parts_.consensus->has_caught_up()](Result<TreePins::OfJobs> whole) {
         if (!whole.ok()) return parts_.note(whole.error().message);
         restored_ = are_all;
-        for (const auto& [job, tree] : whole.value()) pinned_[tree].insert(job);
+        const ClusterState* state = parts_.consensus->state();
+        for (const auto& [job, tree] : whole.value()) {
+          if (of_jobs_[job].insert(tree).second) ++pinned_[tree];
+          if (state != nullptr && is_forgotten(*state, job)) unpin(job, tree);
+        }
       };
   parts_.pins->restore(std::move(trees), !first, restored);
 }
 
-void JobTrees::unpin_ended(const ClusterState& state,
-                           const std::function<bool(const JobRecord&)>& goes) {
-  for (auto& entry : pinned_) {
-    std::erase_if(entry.second, [&](JobId id) {
-      const JobRecord* job = state.find_job(id);
-      if (job != nullptr && !(job->has_ended() && goes(*job))) return false;
-      // A checkpoint may be all that is left of its work.
-      if (job != nullptr &&
-          std::ranges::count(job->checkpoints, entry.first, &command::Checkpoint::tree) > 0)
-        return false;
-      if (job == nullptr) parts_.watch->forget(id);
-      parts_.pins->unpin(job_pin(id, entry.first));
-      return true;
-    });
-  }
-  std::erase_if(pinned_, [](const auto& entry) { return entry.second.empty(); });
+void JobTrees::forgotten(JobId job) {
+  for (const ContentId& tree : pinned_for(job)) unpin(job, tree);
+}
+
+/// A checkpoint may be all that is left of its work.
+void JobTrees::unpin_ended(const JobRecord& job) {
+  for (const ContentId& tree : pinned_for(job.id))
+    if (std::ranges::count(job.checkpoints, tree, &command::Checkpoint::tree) == 0)
+      unpin(job.id, tree);
 }
 
 void JobTrees::keep_copy(const wire::KeepCopy& asked, const std::function<void(Status)>& told) {
@@ -131,8 +141,16 @@ void JobTrees::keep_copy(const wire::KeepCopy& asked, const std::function<void(S
     secret_bytes += secret.name.size() + secret.value.size();
   if (secret_bytes > most_secret_bytes)
     return told(Error{Code::too_large, "its secrets are too long"});
-  if (Status kept = parts_.secrets->keep(asked.request, asked.secrets); !kept.ok())
-    return told(kept);
+  if (asked.secrets.empty()) return keep_trees(asked, told);
+  parts_.pool->ask(
+      ticket_,
+      [secrets = *parts_.secrets, asked] { return secrets.keep(asked.request, asked.secrets); },
+      [this, asked, told](const Status& kept) {
+        kept.ok() ? keep_trees(asked, told) : told(kept);
+      });
+}
+
+void JobTrees::keep_trees(const wire::KeepCopy& asked, const std::function<void(Status)>& told) {
   std::vector<ContentId> lacking = asked.trees;
   std::erase_if(lacking, [&](const ContentId& tree) { return is_pinned(tree); });
   if (lacking.empty() || held_.contains(asked.request)) return told(success());

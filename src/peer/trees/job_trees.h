@@ -13,6 +13,7 @@
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/client_message.h"
+#include "peer/pool.h"
 
 namespace gpl::peer {
 
@@ -36,8 +37,10 @@ class JobTrees {
                       std::function<void(Status)> done);
   /// Linked peers, those first that have the tree or are about to.
   std::vector<PeerId> likely_holders(const ContentId& tree) const;
-  /// Of ended jobs of which `goes` says so, and those that are forgotten.
-  void unpin_ended(const ClusterState& state, const std::function<bool(const JobRecord&)>& goes);
+  /// All of its pins go.
+  void forgotten(JobId job);
+  /// Those of a job that has ended, but for its checkpoints.
+  void unpin_ended(const JobRecord& job);
   /// The log has it: its tree is kept if it is here.
   void submitted(const JobRecord& job);
   /// These are all that there are, with trees: what is whole here is pinned anew. Pins need not
@@ -63,14 +66,19 @@ class JobTrees {
     Moment since;
     std::vector<ContentId> trees;
   };
+  void unpin(JobId job, const ContentId& tree);
+  std::set<ContentId> pinned_for(JobId job) const;
+  void keep_trees(const wire::KeepCopy& asked, const std::function<void(Status)>& told);
   void hold_until_submitted(const wire::KeepCopy& asked, std::uint64_t pin);
   void release_after_pins(std::uint64_t pin);
 
   Parts& parts_;
-  std::map<ContentId, std::set<JobId>> pinned_;
+  std::map<JobId, std::set<ContentId>> of_jobs_;
+  std::map<ContentId, std::size_t> pinned_;  ///< for so many of them
   std::map<RequestId, Held> held_;
   bool asked_ = false;
   bool restored_ = false;
+  Ticket ticket_;
 };
 
 }  // namespace gpl::peer

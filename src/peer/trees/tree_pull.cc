@@ -77,11 +77,6 @@ Status keep_bundle(const artifact::ChunkStore& store, const std::vector<ContentI
   return kept.ok() ? success() : kept.error();
 }
 
-std::uint64_t seed_of_pull() {
-  const Result<std::uint64_t> drawn = posix::drawn_number();
-  return drawn.ok() ? drawn.value() : 0;
-}
-
 }  // namespace
 
 TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Digest& id,
@@ -90,7 +85,7 @@ TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Dige
       limits_(limits),
       id_(id),
       done_(std::move(done)),
-      chance_(seed_of_pull()),
+      chance_(posix::some_number()),
       transfer_{ContentId(id.bytes()), site.name, 0, 0} {
   // Once it is pinned, so that what is there stays.
   site_.pins.then(ticket_.guard([this] { make_plan(""); }));

@@ -7,18 +7,9 @@
 #include "peer/parts.h"
 
 namespace gpl::peer {
-namespace {
-
-std::uint64_t number_of_this() {
-  const Result<std::uint64_t> drawn = posix::drawn_number();
-  return drawn.ok() ? drawn.value()
-                    : static_cast<std::uint64_t>(posix::wall_clock().since_epoch_ms);
-}
-
-}  // namespace
 
 Assignments::Assignments(Parts& parts)
-    : parts_(parts), worker_({}, parts.identity.peer, number_of_this()) {}
+    : parts_(parts), worker_({}, parts.identity.peer, posix::some_number()) {}
 
 void Assignments::look_again() {
   if (std::exchange(looks_, true)) return;
@@ -28,55 +19,12 @@ void Assignments::look_again() {
   }));
 }
 
-void Assignments::take(const wire::from_keeper::Running& running) {
-  worker_.has(parts_.loop.now(), running.attempt, running.started_at);
-  look_again();
-}
-
-void Assignments::take(const wire::from_keeper::Ended& ended) {
-  if (ended.forgotten) return;
-  worker_.ended(ended.attempt);
-  look_again();
-}
-
-void Assignments::take(const wire::from_keeper::Listed&) {
-  worker_.keeper_listed(life_of(parts_.keeper->hello()->instance));
-  look_again();
-}
-
-void Assignments::keeper_lost() { worker_.keeper_lost(); }
-
 void Assignments::failed(const Fence& attempt, Outcome outcome) {
   const EndedAttempt ended{attempt, std::nullopt, std::move(outcome), posix::wall_clock()};
   worker_.ended(ended);
   // No keeper will tell those who wait for its output.
   if (const LocalAttempt* known = parts_.attempts->find(attempt))
     parts_.attempts->take(wire::from_keeper::Ended{known->job, known->task, ended, false, true});
-  look_again();
-}
-
-void Assignments::saved(const Fence& attempt) {
-  worker_.saved(attempt);
-  look_again();
-}
-
-void Assignments::offers(const PeerOffer& offer) {
-  worker_.offers(offer);
-  look_again();
-}
-
-void Assignments::leaves(bool leaving) {
-  worker_.leaves(leaving);
-  look_again();
-}
-
-void Assignments::leader_changed() {
-  worker_.leader_changed();
-  look_again();
-}
-
-void Assignments::renewed(const Renewed& answer) {
-  worker_.renewed(answer);
   look_again();
 }
 

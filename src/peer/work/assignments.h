@@ -20,20 +20,13 @@ class Assignments {
   /// The state, the leader, or what is lent here has changed: looks at the end of the turn.
   void look_again();
 
-  // What the keeper tells.
-  void take(const wire::from_keeper::Running& running);
-  void take(const wire::from_keeper::Ended& ended);
-  void take(const wire::from_keeper::Listed& listed);
-  void keeper_lost();
-  /// See Worker::saved.
-  void saved(const Fence& attempt);
+  /// To be told what has happened: that is looked at, too.
+  Worker& tell_worker() {
+    look_again();
+    return worker_;
+  }
   /// What never came to the keeper.
   void failed(const Fence& attempt, Outcome outcome);
-
-  void offers(const PeerOffer& offer);
-  void leaves(bool leaving);
-  void leader_changed();
-  void renewed(const Renewed& answer);
 
  private:
   void look();

@@ -258,7 +258,7 @@ void Checkpoints::finish(const Fence& attempt, const Status& how) {
     return save_after(attempt,
                       job != nullptr ? job->description->checkpoint->every : save_again_after);
   saving_.erase(attempt);
-  parts_.assignments->saved(attempt);
+  parts_.assignments->tell_worker().saved(attempt);
 }
 
 std::string Checkpoints::trouble_of(JobId job) const {

@@ -8,33 +8,53 @@
 namespace gpl::peer {
 namespace {
 
-constexpr Duration collect_again_after = seconds(2);
+constexpr std::size_t attempts_a_turn = 100;  // each may cost some system calls
 
 }  // namespace
 
-/// Not before the state is known: it tells which jobs are forgotten.
 void EndedAttempts::look() {
-  const ClusterState* state = parts_.known_state();
-  if (state == nullptr || !parts_.attempts->complete()) return;
-  std::vector<Fence> all;
-  parts_.attempts->for_each([&](const LocalAttempt& attempt) {
-    if (attempt.outcome && attempt.ran_on == PeerId{}) all.push_back(attempt.fence);
-  });
-  for (const Fence& fence : all) look_at(fence);
+  due_.merge(parts_.attempts->take_changed_ends());
+  due_.merge(later_);
+  if (!next_turn_.pending()) look_at_some();
 }
 
+void EndedAttempts::look_at_all() {
+  for (const Fence& fence : parts_.attempts->all()) due_.insert(due_.end(), fence);
+  look();
+}
+
+void EndedAttempts::forgotten(JobId job) {
+  for (const Fence& fence : parts_.attempts->of(job)) due_.insert(fence);
+  if (!due_.empty() && !next_turn_.pending())
+    next_turn_ = parts_.loop.after({}, [this] { look_at_some(); });
+}
+
+void EndedAttempts::look_at_some() {
+  if (parts_.known_state() == nullptr || !parts_.attempts->complete()) return;
+  for (std::size_t count = 0; count < attempts_a_turn && !due_.empty(); ++count)
+    look_at(due_.extract(due_.begin()).value());
+  if (!due_.empty()) next_turn_ = parts_.loop.after({}, [this] { look_at_some(); });
+}
+
+/// Not before the state is known: it tells which jobs are forgotten.
 void EndedAttempts::look_at(const Fence& fence) {
   const ClusterState* state = parts_.known_state();
   const LocalAttempt* attempt = parts_.attempts->find(fence);
-  if (state == nullptr || !parts_.attempts->complete() || attempt == nullptr) return;
-  if (!attempt->outcome || attempt->ran_on != PeerId{}) return;
-  const JobRecord* job = state->find_job(attempt->job);
-  if (job == nullptr) {
-    // The leader may not have known of files that are kept here: they go when space is needed.
-    if (is_forgotten(*state, attempt->job) && !parts_.results->has(attempt->job, fence))
-      discard(fence);
+  if (attempt == nullptr) return;
+  if (state == nullptr || !parts_.attempts->complete()) {
+    later_.insert(fence);
     return;
   }
+  const bool is_copy = attempt->ran_on != PeerId{};
+  if (is_forgotten(*state, attempt->job)) {
+    // The leader may not have known of files that are kept here: they go when space is needed.
+    if (is_copy || (attempt->outcome && !parts_.results->has(attempt->job, fence))) discard(fence);
+    return;
+  }
+  if (!attempt->outcome || is_copy) return;
+  const JobRecord* job = state->find_job(attempt->job);
+  if (job == nullptr || !attempt->collected) later_.insert(fence);
+  if (job == nullptr) return;
   // Its checkpoint is taken from `work` before the cluster hears of its end.
   if (job->description->checkpoint && state->find_under_way(fence) != nullptr) return;
   if (!attempt->collected && !collecting_.contains(fence)) collect(*attempt, *job->description);
@@ -56,7 +76,7 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobDescription& j
   // Found before the keeper was connected anew.
   if (parts_.results->has(attempt.job, fence)) return parts_.attempts->collected(fence);
   if (mode != StagingMode::none && parts_.staging->made_nothing(fence))
-    return parts_.attempts->collected(fence);
+    return parts_.attempts->collected(fence, true);
   collecting_.insert(fence);
   clearing_.insert(fence);
   parts_.staging->collect(
@@ -75,7 +95,7 @@ void EndedAttempts::found(const Fence& fence, Result<std::vector<wire::ResultFil
     parts_.note(files.error().message);
     parts_.attempts->not_collected(fence, files.error());
     cleared(fence);
-    again_ = parts_.loop.after(collect_again_after, [this] { look(); });
+    later_.insert(fence);
     return;
   }
   const LocalAttempt* attempt = parts_.attempts->find(fence);

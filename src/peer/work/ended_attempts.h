@@ -25,18 +25,21 @@ class EndedAttempts {
   explicit EndedAttempts(Parts& parts, std::size_t most_kept = 1000)
       : parts_(parts), most_kept_(most_kept) {}
 
-  /// Something may be due: a job is forgotten, the state is there, or some time has passed.
+  /// Now and then: at those that have changed, or could not be put away so far.
   void look();
+  /// At all of them: the state was replaced.
+  void look_at_all();
+  /// The cluster does not know it any more.
+  void forgotten(JobId job);
   /// The attempt has ended, or the cluster has its outcome.
   void look_at(const Fence& fence);
-  /// Something could not be put away, and is tried again in a moment.
-  bool tries_again() const { return again_.pending(); }
   /// Nothing of these is kept for anyone but to be looked at.
   void delivered(const std::vector<Fence>& attempts);
   /// With its output.
   void discard(const Fence& fence);
 
  private:
+  void look_at_some();
   void collect(const LocalAttempt& attempt, const JobDescription& job);
   void drop_if_empty(const Fence& fence);
   void found(const Fence& fence, Result<std::vector<wire::ResultFile>> files);
@@ -48,7 +51,9 @@ class EndedAttempts {
   std::set<Fence> clearing_;     ///< their work folders go
   std::set<Fence> to_discard_;   ///< once that is so
   std::deque<Fence> delivered_;  ///< oldest first
-  posix::Timer again_;
+  std::set<Fence> due_;          ///< to be looked at, some a turn
+  std::set<Fence> later_;        ///< by the next `look`
+  posix::Timer next_turn_;
 };
 
 }  // namespace gpl::peer

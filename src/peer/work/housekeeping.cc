@@ -32,9 +32,7 @@ void Housekeeping::look() {
     made_room_ = parts_.loop.after(make_room_every, [] {});
     parts_.data->collect(DataSets::Need::room);
   }
-  const ClusterState* state = parts_.known_state();
-  if (state != nullptr && state->job_count() > JobAges::most_remembered + command::Prune::most_jobs)
-    prune();
+  prune();
 }
 
 void Housekeeping::drop_old_secrets() {
@@ -49,35 +47,47 @@ void Housekeeping::drop_old_secrets() {
 void Housekeeping::each_hour() {
   next_hour_ = parts_.loop.after(hour, [this] { each_hour(); });
   const ClusterState* state = parts_.known_state();
-  const std::vector<JobId> kept = parts_.results->jobs();
-  if (Status looked = ages_.look(state, kept); !looked.ok()) parts_.note(looked.error().message);
-  parts_.results->sweep([this](JobId job) { return ages_.is_old(job); });
+  if (state != nullptr) drop_old_secrets();
   parts_.trees->let_go_of_old();
   parts_.data->collect(DataSets::Need::limits);
-  ::malloc_trim(0);  // what the buffers of transfers have left
-  if (state == nullptr) return;
-  drop_old_secrets();
-  prune();
+  parts_.pool->ask(
+      ticket_,
+      [ages = JobAges(parts_.state_folder), kept = parts_.results->jobs(),
+       frozen = state != nullptr ? std::optional(state->freeze()) : std::nullopt]() mutable {
+        Status looked = ages.look(frozen, kept);
+        ::malloc_trim(0);  // what the buffers of transfers have left
+        return std::pair(std::move(ages), std::move(looked));
+      },
+      [this](std::pair<JobAges, Status> looked) {
+        if (!looked.second.ok()) parts_.note(looked.second.error().message);
+        ages_ = std::move(looked.first);
+        parts_.results->sweep([this](JobId job) { return ages_.is_old(job); });
+        pruned_to_ = {};
+      },
+      Pool::Length::lengthy);
 }
 
 /// Jobs are remembered for a week after their end, and as long as files of theirs are kept; of very
-/// many the latest.
+/// many the latest. What is passed over is looked at again in the next hour.
 void Housekeeping::prune() {
   const ClusterState* state = parts_.known_state();
-  if (state == nullptr || !parts_.consensus->leads() || std::exchange(prunes_, true)) return;
-  std::vector<JobId> jobs = ages_.forgettable(*state, parts_.results->jobs());
-  const bool are_more = jobs.size() == command::Prune::most_jobs;
-  if (jobs.empty()) {
+  if (state == nullptr || !parts_.consensus->leads() || prunes_) return;
+  // Numbers of ends are given anew once the last has been forgotten.
+  if (state->ends().empty() || *state->ends().rbegin() < pruned_to_) pruned_to_ = {};
+  const auto before = pruned_to_;
+  std::vector<JobId> jobs = ages_.forgettable(
+      *state, pruned_to_, [this](JobId job) { return parts_.results->has_any(job); });
+  if (pruned_to_ == before) return;
+  const bool may_be_more = pruned_to_.first - before.first >= command::Prune::most_jobs;
+  prunes_ = true;
+  const auto go_on = [this, before, may_be_more](const Result<Applied>& applied) {
     prunes_ = false;
-    return;
-  }
+    if (!applied.ok()) pruned_to_ = before;
+    if (applied.ok() && may_be_more) prune();
+  };
+  if (jobs.empty()) return parts_.loop.post(ticket_.guard([go_on] { go_on(Applied()); }));
   parts_.consensus->propose(Command{command::Prune{std::move(jobs), posix::wall_clock()}},
-                            [this, are_more, before = state->job_count()](const Result<Applied>&) {
-                              prunes_ = false;
-                              const ClusterState* after = parts_.known_state();
-                              if (are_more && after != nullptr && after->job_count() < before)
-                                prune();
-                            });
+                            ticket_.guard(go_on));
 }
 
 }  // namespace gpl::peer

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "gpl/posix/loop.h"
+#include "peer/pool.h"
 #include "peer/work/job_ages.h"
 
 namespace gpl::peer {
@@ -27,10 +28,12 @@ class Housekeeping {
 
   Parts& parts_;
   JobAges ages_;
+  ClusterState::Ends::value_type pruned_to_;
   bool prunes_ = false;  ///< one is proposed
   posix::Timer next_hour_;
   posix::Timer made_room_;
   posix::Timer tidied_;
+  Ticket ticket_;
 };
 
 }  // namespace gpl::peer

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -10,7 +11,6 @@
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/record.h"
-#include "peer/work/job_news.h"
 
 namespace gpl::peer {
 namespace {
@@ -22,7 +22,7 @@ constexpr Duration remembered_for = seconds(std::int64_t{7} * 24 * 3600);
 
 }  // namespace
 
-Status JobAges::look(const ClusterState* state, const std::vector<JobId>& kept,
+Status JobAges::look(const std::optional<FrozenState>& state, const std::vector<JobId>& kept,
                      const probe::BootMoment& now) {
   const Result<posix::Fd> folder = posix::open_folder(folder_);
   if (!folder.ok()) return folder.error();
@@ -32,17 +32,20 @@ Status JobAges::look(const ClusterState* state, const std::vector<JobId>& kept,
   const Result<Duration> uptime = probe::count_uptime(folder.value().get(), now);
   if (!uptime.ok()) return uptime.error();
   uptime_ = uptime.value();
-  if (state == nullptr) return success();
+  if (!state) return success();
   std::map<JobId, Duration> ended;
   const auto take = [&](JobId job) {
     const auto known = ended_.find(job);
     ended.emplace(job, known != ended_.end() ? known->second : uptime_);
   };
+  std::set<JobId> unknown(kept.begin(), kept.end());
   state->for_each_job([&](const JobRecord& job) {
     if (job.has_ended()) take(job.id);
+    unknown.erase(job.id);
   });
-  for (const JobId job : kept)
-    if (is_forgotten(*state, job)) take(job);
+  const JobId next_job = std::get<StateCounters>(state->part(0)).next_job;
+  for (const JobId job : unknown)
+    if (job < next_job) take(job);
   if (std::exchange(ended_, std::move(ended)) == ended_) return success();
   return save(folder.value().get());
 }
@@ -54,17 +57,17 @@ bool JobAges::is_old(JobId job) const {
 }
 
 std::vector<JobId> JobAges::forgettable(const ClusterState& state,
-                                        const std::vector<JobId>& kept) const {
+                                        ClusterState::Ends::value_type& after,
+                                        const std::function<bool(JobId)>& has_files) const {
   std::vector<JobId> jobs;
-  std::size_t left = state.job_count();
-  // Older ones have lower numbers, about.
-  state.for_each_job([&](const JobRecord& job) {
-    if (jobs.size() == command::Prune::most_jobs || !job.has_ended()) return;
-    if (std::binary_search(kept.begin(), kept.end(), job.id)) return;
-    if (left <= most_remembered && !is_old(job.id)) return;
-    jobs.push_back(job.id);
-    --left;
-  });
+  const ClusterState::Ends& ends = state.ends();
+  auto at = ends.upper_bound(after);
+  for (std::size_t count = 0; count < command::Prune::most_jobs && at != ends.end(); ++count) {
+    const auto& [number, job] = *at;
+    if (ends.rbegin()->first - number < most_remembered && !is_old(job)) break;
+    if (!has_files(job)) jobs.push_back(job);
+    after = *at++;
+  }
   return jobs;
 }
 

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,14 +22,17 @@ class JobAges {
  public:
   explicit JobAges(const std::string& state_folder) : folder_(state_folder + "/peer") {}
 
-  /// Takes down what has ended since it was last called: once an hour. `kept`: jobs of which files
-  /// are here, which may be forgotten already. Without a state only time passes.
-  Status look(const ClusterState* state, const std::vector<JobId>& kept,
+  /// Takes down what has ended since it was last called: once an hour, and not on the loop. `kept`:
+  /// jobs of which files are here, which may be forgotten already. Without a state only time
+  /// passes.
+  Status look(const std::optional<FrozenState>& state, const std::vector<JobId>& kept,
               const probe::BootMoment& now = probe::boot_moment());
   /// It ended a week ago, or earlier.
   bool is_old(JobId job) const;
-  /// For command::Prune: what is old, or more than `most_remembered`, and has no files here.
-  std::vector<JobId> forgettable(const ClusterState& state, const std::vector<JobId>& kept) const;
+  /// For command::Prune: of the next ends behind `after`, which is moved on, those that are old or
+  /// have `most_remembered` later ones, and no files here. It stays when there are no more.
+  std::vector<JobId> forgettable(const ClusterState& state, ClusterState::Ends::value_type& after,
+                                 const std::function<bool(JobId)>& has_files) const;
   static constexpr std::size_t most_remembered = 20'000;
 
  private:

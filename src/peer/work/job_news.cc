@@ -1,27 +1,8 @@
 #include "peer/work/job_news.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <algorithm>
-#include <map>
-#include <optional>
-#include <set>
-#include <string_view>
-#include <utility>
-
-#include "gpl/core/one_of.h"
-#include "gpl/core/text.h"
-#include "gpl/posix/clock.h"
-#include "gpl/posix/error.h"
-#include "gpl/posix/fd.h"
-#include "gpl/posix/file.h"
-#include "gpl/posix/loop.h"
-#include "gpl/posix/record.h"
-
 namespace gpl::peer {
-struct JobNews::Subscription::Book {
+
+struct JobNews::Book {
   std::map<std::uint64_t, HeardOf> heard;
   std::set<std::pair<JobId, std::uint64_t>> of_jobs;
   std::map<std::uint64_t, std::set<JobId>>
@@ -51,29 +32,8 @@ struct JobNews::Subscription::Book {
   }
 };
 
-JobNews::Subscription& JobNews::Subscription::operator=(Subscription&& other) noexcept {
-  if (this != &other) {
-    end();
-    book_ = std::move(other.book_);
-    jobs_ = std::move(other.jobs_);
-    number_ = other.number_;
-  }
-  return *this;
-}
-
-JobNews::Subscription::~Subscription() { end(); }
-
-void JobNews::Subscription::end() {
-  if (const auto book = book_.lock()) {
-    for (const JobId job : jobs_) book->of_jobs.erase({job, number_});
-    // What it was to be called with may end other subscriptions when it goes.
-    const auto ended = book->heard.extract(number_);
-  }
-  book_.reset();
-}
-
 JobNews::JobNews(posix::Loop& loop, Duration unasked)
-    : loop_(loop), unasked_(unasked), book_(std::make_shared<Subscription::Book>()) {}
+    : loop_(loop), unasked_(unasked), book_(std::make_shared<Book>()) {}
 
 JobNews::~JobNews() = default;
 
@@ -87,7 +47,14 @@ JobNews::Subscription JobNews::subscribe_to_any(std::vector<JobId> jobs, HeardOf
   book_->heard.emplace(number, std::move(heard));
   for (const JobId job : jobs) book_->of_jobs.emplace(job, number);
   if (!book_->unasked.pending()) tell_unasked();
-  return Subscription(book_, std::move(jobs), number);
+  return Subscription(this,
+                      [weak = std::weak_ptr(book_), jobs = std::move(jobs), number](JobNews*) {
+                        const auto book = weak.lock();
+                        if (!book) return;
+                        for (const JobId job : jobs) book->of_jobs.erase({job, number});
+                        // What it was to be called with may end other subscriptions when it goes.
+                        const auto ended = book->heard.extract(number);
+                      });
 }
 
 void JobNews::changed(JobId job) {

@@ -4,21 +4,14 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
-#include <string>
 #include <utility>
 #include <vector>
 
-#include "gpl/auth/key.h"
 #include "gpl/core/cluster_state.h"
-#include "gpl/core/command.h"
 #include "gpl/core/id.h"
-#include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/loop.h"
-#include "gpl/probe/machine.h"
-#include "gpl/wire/keeper_message.h"
 
 namespace gpl::peer {
 
@@ -52,24 +45,7 @@ class JobNews {
   using HeardOf = std::function<void(const std::set<JobId>& changed)>;
 
   /// Ends the subscription when it is dropped. It may outlive the JobNews.
-  class Subscription {
-   public:
-    Subscription() = default;
-    Subscription(Subscription&&) noexcept = default;
-    Subscription& operator=(Subscription&&) noexcept;
-    ~Subscription();
-
-   private:
-    friend class JobNews;
-    struct Book;
-    Subscription(std::weak_ptr<Book> book, std::vector<JobId> jobs, std::uint64_t number)
-        : book_(std::move(book)), jobs_(std::move(jobs)), number_(number) {}
-    void end();
-
-    std::weak_ptr<Book> book_;
-    std::vector<JobId> jobs_;
-    std::uint64_t number_ = 0;
-  };
+  using Subscription = std::unique_ptr<JobNews, std::function<void(JobNews*)>>;
 
   /// `unasked`: so often everybody is told whether there is news or not.
   explicit JobNews(posix::Loop& loop, Duration unasked = seconds(1));
@@ -84,12 +60,13 @@ class JobNews {
   void all_changed();
 
  private:
+  struct Book;
   void tell_at_end_of_turn();
   void tell_unasked();
 
   posix::Loop& loop_;
   Duration unasked_;
-  std::shared_ptr<Subscription::Book> book_;
+  std::shared_ptr<Book> book_;
 };
 
 }  // namespace gpl::peer

@@ -94,16 +94,26 @@ artifact::UnpackedTrees::Form python_form(const JobPython& python, const std::st
 
 }  // namespace
 
+/// A job asks twice, when it is submitted and when it begins, and a shell's loop all the time.
 void JobPythons::read(std::string folder,
                       std::function<void(std::optional<PythonEnvironment>)> told) {
+  constexpr Duration holds_for = seconds(2);
+  const Moment now = parts_.loop.now();
+  const bool is_fresh = last_read_.folder == folder && now - last_read_.at < holds_for;
   parts_.pool->ask(
       ticket_,
-      [folder = std::move(folder)] {
-        std::optional<probe::LocalPython> found =
-            probe::read_python(folder, probe::own_environment_search());
-        return found ? std::optional(std::move(found->environment)) : std::nullopt;
+      [read = is_fresh ? last_read_ : Reading{std::move(folder), now}, now]() mutable {
+        if (read.found && probe::stamp_of({*read.found}) == read.stamp) return read;
+        // From before the reading, so that what is installed meanwhile is noticed. The first
+        // reading has none: it tells where to look.
+        read.stamp = read.found ? probe::stamp_of({*read.found}) : -1;
+        auto found = probe::read_python(read.folder, probe::own_environment_search());
+        read.found = found ? std::optional(std::move(found->environment)) : std::nullopt;
+        read.at = now;
+        return read;
       },
-      std::move(told), Pool::Length::lengthy);
+      [this, told = std::move(told)](Reading read) { told((last_read_ = std::move(read)).found); },
+      Pool::Length::lengthy);
 }
 
 /// What was offered may have changed since: it is read once more.
@@ -132,7 +142,8 @@ void JobPythons::find(const AttemptOrder& order, bool again, Told told) {
 void JobPythons::bring(JobId id, bool again) {
   const ClusterState* state = parts_.consensus->state();
   const JobRecord* job = state != nullptr ? state->find_job(id) : nullptr;
-  if (job == nullptr) return tell(id, Error{Code::busy, "the job is not known now"});
+  if (job == nullptr || job->has_ended())
+    return tell(id, Error{Code::busy, "the job is not known now"});
   const ContentId tree = tree_of(*job->description, DataSet::Kind::python);
   Search& search = searches_.at(id);
   search.pin = parts_.trees->bring(

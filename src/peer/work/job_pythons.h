@@ -41,12 +41,19 @@ class JobPythons {
     std::uint64_t pin = 0;  ///< that its tree comes under
     Ticket ticket;
   };
+  struct Reading {
+    std::string folder;
+    Moment at;
+    std::optional<PythonEnvironment> found = {};
+    std::int64_t stamp = 0;  ///< probe::stamp_of
+  };
   void bring(JobId job, bool again);
   void unpack(JobId job, const JobPython& python, const ContentId& tree);
   void tell(JobId job, const Result<Found>& found);
 
   Parts& parts_;
   std::map<JobId, Search> searches_;
+  Reading last_read_;
   std::shared_ptr<std::atomic<bool>> ends_ = std::make_shared<std::atomic<bool>>(false);
   Ticket ticket_;
 };

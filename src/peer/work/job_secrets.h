@@ -26,7 +26,8 @@ class JobSecrets {
   JobSecrets(std::string state_folder, auth::KeyPair own)
       : folder_(std::move(state_folder) + "/secrets"), own_(own) {}
 
-  /// On disk, synced, before it returns; nothing is kept when there are none. Code::io.
+  /// On disk, synced, before it returns, so not for the loop; nothing is kept when there are none.
+  /// Code::io.
   Status keep(const RequestId& request, const std::vector<wire::Secret>& secrets) const;
   /// Code::not_found when they are gone, or Code::invalid when the file is damaged, or was sealed
   /// for another peer.

@@ -82,7 +82,7 @@ void Lender::tell() {
   if (!probed_) return;
   offered_ = offer_now();
   parts_.keeper->send(wire::to_keeper::OfferChanged{*offered_});
-  parts_.assignments->offers(*offered_);
+  parts_.assignments->tell_worker().offers(*offered_);
 }
 
 /// While the disk is full nothing more is taken on, by whomever it would be placed.

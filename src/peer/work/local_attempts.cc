@@ -14,9 +14,15 @@ LocalAttempt& LocalAttempts::known(const Fence& fence, JobId job, TaskId task) {
     entry->second.serial = ++last_serial_;
     by_job_.emplace(std::pair(job, fence), task);
     by_age_.emplace(std::pair(job, last_serial_), fence);
+    live_.insert(fence);
   }
   entry->second.told = true;
   return entry->second;
+}
+
+void LocalAttempts::changed(const LocalAttempt& attempt) {
+  if (attempt.outcome) changed_ends_.insert(attempt.fence);
+  changed_(attempt.job);
 }
 
 void LocalAttempts::expect(const Fence& fence, JobId job, TaskId task) {
@@ -37,7 +43,7 @@ void LocalAttempts::take(const wire::from_keeper::Grew& grew) {
   attempt.err_bytes = std::max(attempt.err_bytes, grew.err_bytes);
   attempt.output_complete = attempt.output_complete || grew.ended;
   ++attempt.tellings;
-  changed_(attempt.job);
+  changed(attempt);
 }
 
 void LocalAttempts::take(const wire::from_keeper::Ended& ended) {
@@ -45,13 +51,14 @@ void LocalAttempts::take(const wire::from_keeper::Ended& ended) {
   attempt.running = false;
   attempt.outcome = ended.attempt.outcome;
   attempt.started_at = ended.attempt.started_at;
-  if (ended.left_nothing) attempt.collected = attempt.output_complete = true;
-  changed_(ended.job);
+  if (ended.left_nothing) attempt.collected = attempt.made_nothing = attempt.output_complete = true;
+  if (ended.forgotten) attempt.outcome_taken = true;
+  live_.erase(attempt.fence);
+  changed(attempt);
 }
 
 /// What is not told any more is gone: another keeper has not found its folder.
-void LocalAttempts::take(const wire::from_keeper::Listed& listed) {
-  static_cast<void>(listed);
+void LocalAttempts::take(const wire::from_keeper::Listed&) {
   complete_ = true;
   std::vector<Fence> gone;
   for (const auto& [fence, attempt] : attempts_)
@@ -85,12 +92,13 @@ void LocalAttempts::not_collected(const Fence& fence, const Error& why) {
   changed_(entry->second.job);
 }
 
-void LocalAttempts::collected(const Fence& fence) {
+void LocalAttempts::collected(const Fence& fence, bool made_nothing) {
   const auto entry = attempts_.find(fence);
   if (entry == attempts_.end() || entry->second.collected) return;
   entry->second.collected = true;
+  entry->second.made_nothing = made_nothing;
   entry->second.not_collected.reset();
-  changed_(entry->second.job);
+  changed(entry->second);
 }
 
 void LocalAttempts::outcome_taken(const Fence& fence) {
@@ -104,6 +112,8 @@ void LocalAttempts::discarded(const Fence& fence) {
   const JobId job = entry->second.job;
   by_job_.erase({job, fence});
   by_age_.erase({job, entry->second.serial});
+  live_.erase(fence);
+  changed_ends_.erase(fence);
   attempts_.erase(entry);
   changed_(job);
 }
@@ -125,11 +135,19 @@ const LocalAttempt* LocalAttempts::next_by_age(JobId job, std::uint64_t serial) 
   return next == by_age_.end() || next->first.first != job ? nullptr : find(next->second);
 }
 
-std::vector<Fence> LocalAttempts::of(JobId job) const {
+std::vector<Fence> LocalAttempts::all() const {
   std::vector<Fence> fences;
-  for (auto at = by_job_.lower_bound({job, Fence{}}); at != by_job_.end() && at->first.first == job;
-       ++at)
+  fences.reserve(attempts_.size());
+  for (const auto& [fence, attempt] : attempts_) fences.push_back(fence);
+  return fences;
+}
+
+std::vector<Fence> LocalAttempts::of(JobId job, std::size_t at_most) const {
+  std::vector<Fence> fences;
+  for (auto at = std::make_reverse_iterator(by_job_.lower_bound({JobId{job.value + 1}, Fence{}}));
+       at != by_job_.rend() && at->first.first == job && fences.size() < at_most; ++at)
     fences.push_back(at->first.second);
+  std::reverse(fences.begin(), fences.end());
   return fences;
 }
 

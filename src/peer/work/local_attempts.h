@@ -4,6 +4,8 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "gpl/core/attempt.h"
@@ -36,6 +38,7 @@ struct LocalAttempt {
   std::optional<Instant> started_at;  ///< known once it has ended
   /// What it made has been found and put away.
   bool collected = false;
+  bool made_nothing = false;           ///< as far as is known
   bool outcome_taken = false;          ///< by the cluster
   std::optional<Error> not_collected;  ///< why that failed the last time
   bool told = true;                    ///< by the keeper that is, or was last, connected
@@ -63,7 +66,7 @@ class LocalAttempts {
   void take_mirror(const Fence& fence, JobId job, TaskId task, PeerId ran_on);
   void misses(const Fence& fence, Missing what);
 
-  void collected(const Fence& fence);
+  void collected(const Fence& fence, bool made_nothing = false);
   void outcome_taken(const Fence& fence);
   void not_collected(const Fence& fence, const Error& why);
   void discarded(const Fence& fence);
@@ -75,22 +78,25 @@ class LocalAttempts {
   const LocalAttempt* next_of(JobId job, TaskId task, const Fence& after) const;
   /// The one of the job that came to be known next after that of this serial, or null: 0 begins.
   const LocalAttempt* next_by_age(JobId job, std::uint64_t serial) const;
-  /// In order of their fences.
-  std::vector<Fence> of(JobId job) const;
+  /// The last so many, in order of their fences.
+  std::vector<Fence> of(JobId job, std::size_t at_most = SIZE_MAX) const;
   std::size_t size() const { return attempts_.size(); }
-  /// All, in order.
-  template <class F>
-  void for_each(F&& f) const {
-    for (const auto& [fence, attempt] : attempts_) f(attempt);
-  }
+  std::vector<Fence> all() const;
+  /// Those that have not ended.
+  const std::set<Fence>& live() const { return live_; }
+  /// Those that have ended, and changed since this was last asked.
+  std::set<Fence> take_changed_ends() { return std::exchange(changed_ends_, {}); }
 
  private:
   LocalAttempt& known(const Fence& fence, JobId job, TaskId task);
+  void changed(const LocalAttempt& attempt);
 
   std::function<void(JobId)> changed_;
   std::map<Fence, LocalAttempt> attempts_;
   std::map<std::pair<JobId, Fence>, TaskId> by_job_;
   std::map<std::pair<JobId, std::uint64_t>, Fence> by_age_;
+  std::set<Fence> live_;
+  std::set<Fence> changed_ends_;
   std::uint64_t last_serial_ = 0;
   bool complete_ = false;
 };

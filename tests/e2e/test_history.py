@@ -1,0 +1,125 @@
+"""What a cluster remembers of jobs that have ended, and what its loop is spared."""
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+
+from cluster import Cluster
+from conftest import eventually
+
+BALLAST = "x" * 50_000
+
+
+def run_with_ballast(node, count):
+    """More than a MiB of descriptions: they go into a snapshot. Returns the first job."""
+    jobs = [node.submit("--env", f"BALLAST={BALLAST}", "--env", f"NUMBER={number}", "--", "sh", "-c",
+                        'echo "$NUMBER ${#BALLAST} ${#0}"', "y" * 2000) for number in range(count)]
+    assert node("wait", "all").returncode == 0
+    eventually(lambda: list(node.state().glob("peer/log/snapshot-*")), 10, "a snapshot")
+    return jobs[0]
+
+
+def is_whole_for(node, job):
+    assert node.job(job)["command"][-1] == "y" * 2000
+    again = node("rerun", "--as-it-was", str(job))
+    assert again.returncode == 0, again.stderr
+    assert node("attach", again.stdout.decode().strip()).stdout == b"0 50000 2000\n"
+
+
+def test_an_ended_job_is_whole_from_the_disk_also_after_a_restart(gpl, run):
+    with Cluster(gpl, run.base, 1) as cluster:
+        [node] = cluster.nodes
+        job = run_with_ballast(node, 25)
+        is_whole_for(node, job)
+        node.restart(wait=True)
+        is_whole_for(node, job)
+
+
+def test_a_peer_that_joins_later_has_the_history_when_the_founder_is_gone(gpl, run):
+    with Cluster(gpl, run.base, 1) as cluster:
+        [founder] = cluster.nodes
+        job = run_with_ballast(founder, 25)
+        founder.restart(wait=True)  # its log begins behind the snapshot now
+        second = cluster.add()
+        cluster.settle()
+        assert list(second.state().glob("peer/log/snapshot-*"))
+        assert founder("leave").returncode == 0
+        is_whole_for(second, job)
+
+
+def test_jobs_that_ended_without_an_attempt_are_told_in_detail(peer):
+    run = peer.place
+    for _ in range(3):
+        assert run("submit", "--allow-pending", "--gpus", "64", "--", "true").returncode == 0
+    assert run("cancel", "--wait", "all").returncode == 0
+    assert [job["job"] for job in json.loads(run("status", "--json", "1-3").stdout)["jobs"]] == [1, 2, 3]
+
+
+@contextlib.contextmanager
+def syncs_of_loop(node, found):
+    """The loop is the first thread."""
+    log = node.place.base / "syncs"
+    tracer = subprocess.Popen(["strace", "-y", "-e", "trace=fsync,fdatasync,syncfs", "-o", log, "-p", str(node.process.pid)],
+                              stderr=subprocess.PIPE)
+    try:
+        assert b"attached" in tracer.stderr.readline()
+        yield
+    finally:
+        tracer.terminate()
+        tracer.communicate()
+    found.extend(re.findall(r"^\w*sync.*", log.read_text(), re.MULTILINE))
+
+
+def test_no_peer_syncs_on_its_loop_for_a_job(gpl, run):
+    with Cluster(gpl, run.base, 2) as cluster:
+        home, worker = cluster.nodes
+        (home.place.work / "input").write_bytes(os.urandom(1000))
+        found = []
+        with syncs_of_loop(home, found), syncs_of_loop(worker, found):
+            done = home("run", "--on", worker.name, "--secret", "TOKEN", "--out", "made", "--", "sh", "-c",
+                        'echo "$TOKEN" | tee made', env={"TOKEN": "hush"})
+        assert (done.returncode, done.stdout) == (0, b"hush\n")
+        assert not found
+
+
+def test_a_submit_that_is_taken_back_while_its_secret_is_synced_leaves_none(peer):
+    slow = subprocess.Popen(["strace", "-f", "-e", "trace=fsync", "-e", "inject=fsync:delay_exit=700000", "-o", "/dev/null",
+                             "-p", str(peer.process.pid)], stderr=subprocess.PIPE)
+    try:
+        assert b"attached" in slow.stderr.readline()
+        client = peer.place.start("submit", "--secret", "TOKEN", "--", "sleep", "60", env={"TOKEN": "hush"})
+        eventually(lambda: list(peer.state().glob("secrets/*")), 10, "that it is written")
+        client.send_signal(signal.SIGINT)
+        client.communicate()
+        eventually(lambda: not list(peer.state().glob("secrets/*")), 20, "that it is gone")
+    finally:
+        slow.terminate()
+        slow.communicate()
+
+
+def test_a_description_that_cannot_be_read_is_said_to_be_missing(gpl, run):
+    with Cluster(gpl, run.base, 1) as cluster:
+        [node] = cluster.nodes
+        job = run_with_ballast(node, 25)
+        node.restart(wait=True)  # no description is in its memory
+        assert node.job(job)["why"] is None
+        for snapshot in node.state().glob("peer/log/snapshot-*"):
+            snapshot.write_bytes(b"")
+        assert b"cannot be read from this peer's disk" in node("status", str(job)).stdout
+        refused = node("rerun", str(job))
+        assert refused.returncode != 0 and b"ask another peer" in refused.stderr
+
+
+def test_short_jobs_in_a_row_have_an_empty_temporary_folder_each_and_none_stays(peer):
+    for _ in range(3):
+        for words in ("true", 'touch "$TMPDIR/left"'):
+            assert peer.place("run", "--", "sh", "-c", f'test -z "$(ls -A "$TMPDIR")" && {words}').returncode == 0
+    for meddle in (lambda folder: folder.rmdir(), lambda folder: (folder / "late").touch()):
+        assert peer.place("run", "--", "true").returncode == 0
+        for folder in peer.place.tmp.iterdir():
+            with contextlib.suppress(OSError):  # one of before, which is being removed
+                meddle(folder)
+        assert peer.place("run", "--", "sh", "-c", 'cd "$TMPDIR" && test -z "$(ls -A)"').returncode == 0
+    eventually(lambda: not list(peer.place.tmp.iterdir()), 10, "that the last one is removed")
