@@ -98,37 +98,31 @@ Result<std::vector<EndedChoice>> wait_for(Session& session, const std::vector<Ch
   bool over = false;
   posix::Timer limit;
   if (at_most) limit = session.loop().after(*at_most, [&] { over = true; });
+  // Those of a question that have not ended: there may be a hundred thousand.
+  using Open = std::multimap<JobId, EndedChoice*>;
+  std::vector<Open> open(1);
+  for (EndedChoice& end : ends)
+    (end.job.tasks ? open.emplace_back() : open.front()).emplace(end.job.job.id, &end);
+  std::size_t left = ends.size();
   std::vector<Asked> questions;
-  const auto ask = [&](const std::function<bool(const EndedChoice&)>& is_of_it) {
-    const auto rest = [&ends, is_of_it]() -> wire::Question {
+  for (Open& some : open) {
+    const auto rest = [&some]() -> wire::Question {
       wire::WaitFor asked;
-      for (const EndedChoice& end : ends) {
-        if (end.outcome || !is_of_it(end)) continue;
-        asked.jobs.push_back(end.job.job.id);
-        asked.tasks = end.job.tasks;
+      for (const auto& [job, end] : some) {
+        asked.jobs.push_back(job);
+        asked.tasks = end->job.tasks;
       }
       return asked;
     };
-    questions.push_back(session.ask(
-        rest(),
-        [&ends, &refused, is_of_it](wire::Answer&& answer) {
-          if (const auto* no = std::get_if<wire::Refused>(&answer)) refused = refusal(*no);
-          const auto* ended = std::get_if<wire::JobEnded>(&answer);
-          if (ended == nullptr) return;
-          for (EndedChoice& end : ends)
-            if (is_of_it(end) && end.job.job.id == ended->job) end.outcome = ended->outcome;
-        },
-        rest));
-  };
-  const auto is_whole = [](const EndedChoice& end) { return !end.job.tasks; };
-  if (std::any_of(ends.begin(), ends.end(), is_whole)) ask(is_whole);
-  for (const EndedChoice& end : ends)
-    if (end.job.tasks) ask([only = &end](const EndedChoice& other) { return &other == only; });
-  Status waited = session.run_until([&] {
-    return over || refused || std::all_of(ends.begin(), ends.end(), [](const EndedChoice& end) {
-             return end.outcome.has_value();
-           });
-  });
+    const auto told = [&some, &left, &refused](wire::Answer&& answer) {
+      if (const auto* no = std::get_if<wire::Refused>(&answer)) refused = refusal(*no);
+      const auto* ended = std::get_if<wire::JobEnded>(&answer);
+      if (ended == nullptr) return;
+      for (; auto one = some.extract(ended->job); --left) one.mapped()->outcome = ended->outcome;
+    };
+    if (!some.empty()) questions.push_back(session.ask(rest(), told, rest));
+  }
+  Status waited = session.run_until([&] { return over || refused || left == 0; });
   if (!waited.ok()) return std::move(waited).error();
   if (refused) return std::move(*refused);
   return ends;
