@@ -46,6 +46,19 @@ def test_the_peer_that_a_client_asks_may_be_killed_too(three):
     assert (client.returncode, out) == (9, numbers(1, 30)), err
 
 
+def test_a_follower_that_is_behind_finds_a_job_that_was_just_submitted(three):
+    home, entry = three.leader(), three.followers()[0]
+    for _ in range(12):  # whether it hears the client or the leader first is a matter of chance
+        entry.pause()
+        job = home.submit("--on", home.name, "--", "echo", "0")
+        client = entry.place.start("attach", str(job))
+        time.sleep(0.1)
+        entry.resume()
+        out, err = client.communicate(timeout=60)
+        assert out == b"0\n", err
+    assert b"there is no job 99" in entry("attach", "99").stderr
+
+
 def test_output_is_whole_however_often_the_workers_peer_is_killed(three):
     home, worker, _ = three.nodes
     data = os.urandom(3 * MEG)

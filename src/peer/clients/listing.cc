@@ -371,6 +371,12 @@ Selection::Selection(const ClusterState& state, std::vector<wire::JobQuery> quer
       query = {query.which, JobId{}, JobId{state.next_job().value - 1}, query.everyone};
 }
 
+bool Selection::is_ahead_of(const ClusterState& state) const {
+  return std::ranges::any_of(left_, [&](const wire::JobQuery& query) {
+    return query.first == query.last && query.last >= state.next_job();
+  });
+}
+
 /// Each query from its end: the last job is found at once, mostly.
 bool Selection::step(const ClusterState& state) {
   using Which = wire::JobQuery::Which;

@@ -25,6 +25,9 @@ constexpr std::size_t jobs_with_far_notes = 20;
 constexpr std::size_t most_queries = 1000;
 /// Of a job's attempts only the latest are looked at: an array has a million.
 constexpr std::size_t attempts_looked_at = 64;
+/// A job may be known to who asks before it is in a follower's log: so long it is waited for.
+constexpr Duration look_again_after = milliseconds(10);
+constexpr int most_looks = 50;
 
 /// Every peer has told what is with itself.
 wire::JobNotes sum_of(wire::JobNotes one, const wire::JobNotes& other) {
@@ -109,6 +112,10 @@ class ListAnswer : public Answering {
   void begin() override {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
+    if (!parts().consensus->leads() && selection_.is_ahead_of(*state) && ++looks_ <= most_looks) {
+      again_ = parts().loop.after(look_again_after, [this] { begin(); });
+      return;
+    }
     if (selection_.step(*state)) return parts().loop.post(guarded([this] { begin(); }));
     if (!session().caller().is_peer && details_ && jobs_.size() <= jobs_with_far_notes)
       ask_others();
@@ -197,6 +204,8 @@ class ListAnswer : public Answering {
   std::map<JobId, wire::JobNotes> notes_;  ///< of other peers
   std::size_t awaited_ = 0;                ///< of so many jobs
   bool is_busy_ = true;                    ///< with the selection, or a piece of the list
+  int looks_ = 0;
+  posix::Timer again_;
 };
 
 std::string part_of(const ConsensusFacts& consensus, PeerId peer) {
