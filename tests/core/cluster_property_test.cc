@@ -60,6 +60,10 @@ TEST_CASE("whatever is applied, the state is sound, and what is refused changes 
   CHECK(rc::check([](std::uint64_t seed) { run_history(seed, static_cast<int>(60 * effort())); }));
 }
 
+TEST_CASE("a gang with a node that waits and one under way is not placeable") {
+  run_history(76, 60);
+}
+
 TEST_CASE("a long history is sound to its end, and has some of everything") {
   const Counted counted = run_history(7, static_cast<int>(1200 * effort()));
   CHECK(counted.refused > 50);

@@ -127,7 +127,8 @@ inline void check_jobs(const ClusterState& state, const Records& records) {
     }
     const bool blocked = !state.blocked_by(job.id).empty();
     if (blocked) REQUIRE(placings.empty());
-    if (has_waiting && !job.held && !blocked) placeable.push_back(job.id);
+    const bool is_ending_a_try = job.gang && under_way > 0;  // its nodes are placed together
+    if (has_waiting && !job.held && !blocked && !is_ending_a_try) placeable.push_back(job.id);
   }
   std::stable_sort(placeable.begin(), placeable.end(), [&](JobId a, JobId b) {
     return state.find_job(a)->description->priority > state.find_job(b)->description->priority;
