@@ -29,7 +29,7 @@ std::string base_folder() {
 constexpr int low_priority = 10;
 
 /// Whether it is gone now; a folder in which there is something stays.
-bool remove_empty(const std::string& path) { return ::rmdir(path.c_str()) == 0; }
+bool remove_empty(const std::string& path) { return ::rmdir(path.c_str()) == 0 || errno == ENOENT; }
 
 }  // namespace
 
@@ -61,9 +61,13 @@ void BackgroundRemoval::remove_temp_folder(std::string path) {
   if (!path.empty()) temp_folders_.push_back(std::move(path));
 }
 
-void BackgroundRemoval::step() {
+bool BackgroundRemoval::remove_empty_temp_folders() {
   std::erase_if(temp_folders_, [](const std::string& path) { return remove_empty(path); });
-  if ((trees_.empty() && temp_folders_.empty()) || family_.has(at_work_)) return;
+  return temp_folders_.empty();
+}
+
+void BackgroundRemoval::step() {
+  if ((remove_empty_temp_folders() && trees_.empty()) || family_.has(at_work_)) return;
   const pid_t pid = ::fork();
   if (pid == 0) remove_all();
   if (pid < 0) return;  // again with the next
@@ -78,8 +82,8 @@ void BackgroundRemoval::remove_all() const {
   for (const Tree& tree : trees_) kept.push_back(tree.at);
   posix::close_descriptors_but(std::move(kept));
   ::setpriority(PRIO_PROCESS, 0, low_priority);
-  for (const Tree& tree : trees_) (void)posix::remove_tree_at(tree.at, tree.name);
   for (const std::string& path : temp_folders_) (void)TempFolder::remove(path);
+  for (const Tree& tree : trees_) (void)posix::remove_tree_at(tree.at, tree.name);
   ::_exit(0);
 }
 

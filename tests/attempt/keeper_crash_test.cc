@@ -7,6 +7,8 @@
 
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <string>
@@ -129,7 +131,55 @@ bool live_through(int n) {
   return killed;
 }
 
+/// A task runs and the next is ready when their keeper is killed, and the one that takes over is
+/// killed before its n-th step. False: it did not come to that.
+bool take_over_twice(int n) {
+  CAPTURE(n);
+  TemporaryFolder temp;
+  KeeperScene scene;
+  const auto own_temp = [&] { ::setenv("TMPDIR", temp.path().c_str(), 1); };
+  const auto temp_folders = [&] {
+    return std::distance(std::filesystem::directory_iterator(temp.path()), {});
+  };
+  scene.start_keeper(own_temp);
+  scene.connect();
+  AttemptOrder order = scene.order_of(1, "exec sleep 100");
+  for (const std::uint64_t task : {0U, 1U, 2U}) {
+    order.fence.task = TaskId{task};
+    scene.order(order);
+  }
+  REQUIRE(scene.runs(1));
+  REQUIRE(eventually([&] { return temp_folders() >= 2; }));
+  scene.kill_keeper();
+  REQUIRE(eventually([&] { return processes_with(scene.mark).empty(); }));
+
+  posix::Pipe go = posix::make_pipe().value();
+  scene.start_keeper([&] {
+    go.write.reset();
+    char none = 0;
+    (void)!::read(go.read.get(), &none, 1);
+  });
+  KillBefore fate(scene.keeper(), n);
+  REQUIRE(fate.follows());
+  go.write.reset();
+  REQUIRE(eventually([&] {
+    fate.step();
+    return fate.killed() || temp_folders() == 0;
+  }));
+  scene.kill_keeper();
+
+  scene.start_keeper();
+  CHECK(eventually([&] { return temp_folders() == 0; }, std::chrono::seconds(5)));
+  return fate.killed();
+}
+
 }  // namespace
+
+TEST_CASE("a keeper that is killed while it takes over leaves no temporary folder for good") {
+  int n = 1;
+  while (take_over_twice(n)) ++n;
+  CHECK(n > 10);
+}
 
 TEST_CASE("a keeper that is killed at any point has told nothing that is not so after it") {
   int n = 1;

@@ -12,6 +12,7 @@
 #include <array>
 #include <chrono>
 #include <cstring>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -70,10 +71,12 @@ class KeeperScene {
     return state() + "/attempts/1." + std::to_string(number) + ".0";
   }
 
-  pid_t start_keeper() {
+  /// `first` is called in its process, before it begins.
+  pid_t start_keeper(const std::function<void()>& first = [] {}) {
     keeper_ = ::fork();
     if (keeper_ == 0) {
       ::setsid();
+      first();
       ::_exit(gpl::attempt::run_keeper(options).ok() ? 0 : 1);
     }
     return keeper_;

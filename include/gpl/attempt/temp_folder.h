@@ -45,6 +45,9 @@ class BackgroundRemoval {
   void remove_tree(int at, std::string name) { trees_.push_back({at, std::move(name)}); }
   /// See TempFolder::remove.
   void remove_temp_folder(std::string path);
+  /// Removes those that are empty. False: others wait, and what names them has to stay until their
+  /// turn, which comes before that of any tree.
+  bool remove_empty_temp_folders();
 
   /// Begins with what is to be removed, unless it is still at what came before.
   void step();

@@ -146,9 +146,9 @@ KeeperJournal::Exit KeptEnds::exit_of(EndedAttempt ended) {
     exit.left_nothing = is_as_new && !run->has_written();
   } else if (const auto found = inherited_.find(exit.ended.fence); found != inherited_.end()) {
     exit.job = found->second.job;
-  } else {
+  } else if (auto folder = keeper_.beginning.folders.make(exit.ended.fence); folder.ok()) {
     // It ended before its turn came, or had no folder.
-    (void)keeper_.beginning.folders.make(exit.ended.fence);
+    keeper_.removal.remove_temp_folder(folder.value().take_temp_folder());
   }
   return exit;
 }
@@ -236,11 +236,12 @@ void KeptEnds::discard(const Fence& fence) {
 
 void KeptEnds::remove_folder(const Fence& fence) {
   Result<std::string> moved = keeper_.beginning.folders.discard(fence);
-  if (!moved.ok()) {
-    keeper_.tell(wire::from_keeper::KeeperNote{moved.error().message});
-  } else if (!moved.value().empty() && !keeper_.beginning.folders.use_again(moved.value())) {
+  if (!moved.ok()) return keeper_.tell(wire::from_keeper::KeeperNote{moved.error().message});
+  if (moved.value().empty()) return;
+  // Its order is all that tells the next keeper of its temporary folder.
+  if (!keeper_.removal.remove_empty_temp_folders() ||
+      !keeper_.beginning.folders.use_again(moved.value()))
     keeper_.removal.remove_tree(keeper_.beginning.folders.descriptor(), std::move(moved).value());
-  }
 }
 
 void KeptEnds::tell_ended(const Fence& fence) {
