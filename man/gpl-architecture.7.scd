@@ -456,8 +456,9 @@ before has been applied; what it is told then is true of both. Who waits for som
 _job_news_ when something has changed, and each second besides, and looks for itself: no question rests on one word
 that has to come.
 
-The keeper is single-threaded, since it forks. It hosts the keeper's part of ATTEMPTS AND LEASES, and for
-each attempt:
+The keeper is single-threaded, since it forks. It hosts the keeper's part of ATTEMPTS AND LEASES. Tasks of a placing are
+told to it up to 256 ahead, in one message with one description. They wait in memory, and go with the peer's connection;
+four of a placing are admitted at a time. For each of these it:
 
 . takes a folder that was made ahead, or that an attempt has left as it was, and puts the order in it (_order_,
   checksummed). Secrets come with the word to start, and are written nowhere. A device that somebody else holds is waited
@@ -479,7 +480,7 @@ each attempt:
   one sync keeps whatever ends in a turn, also on a full disk; then it tells. _attempt/keeper/kept_ends_ does that, _keeper_journal_ has the
   format. Ends of tasks that others follow are written at once, and synced and told together
   within 20 ms. An attempt that wrote and made nothing has no
-  folder from then on.
+  folder from the writing on. If it was over at once, the peer hears of its outcome alone, and keeps nothing of it.
 
 The keeper ends when it has neither a peer nor an attempt that has begun: all that the next one needs is on disk, and
 what has not begun is ordered anew. A new keeper finds

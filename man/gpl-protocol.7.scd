@@ -506,9 +506,10 @@ one tells of them as lost, or of their exits where these were on disk.
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
 	_Instance_ is "".
 
-*1 start* (order, secrets..., followed, remark, submitter)
+*1 start* (order, secrets..., followed, remark, submitter, others...)
 	Run this attempt. The keeper asks for its files, if it has any (needs files). _Followed_: as in follow, from the
-	start. One that the keeper knows is passed over. _Remark_: what its stderr begins with.
+	start. One that the keeper knows is passed over. _Remark_: what its stderr begins with. _Others_: tasks of the same
+	placing that are started in the same way. Those whose turn is far are dropped when the connection ends.
 
 *2 end* (attempt)
 	By SIGTERM, after 10 s by SIGKILL. What has not begun never will.
@@ -547,7 +548,7 @@ one tells of them as lost, or of their exits where these were on disk.
 	So much more of what it wrote has been taken: at most 256 KiB are on their way.
 
 *13 discard* (attempt)
-	Its results are settled: the keeper removes the attempt's folder. Nothing for one that has not ended.
+	Its results are settled: the keeper removes the attempt's folder, and forgets it. Nothing for one that has not ended.
 
 *14 retire* ()
 	End, once no attempt is live. Not answered.
@@ -581,7 +582,7 @@ one tells of them as lost, or of their exits where these were on disk.
 	is told of no grew.
 
 *4 running* (attempt, job, task, started at?)
-	It runs. When a peer connects, of all that have not ended: without _started at_ it is about to begin.
+	It runs; not said of a task that is over at once, if another follows. When a peer connects, of all that have not ended: without _started at_ it is about to begin.
 
 *5 exec grew* (exec, stream, data)
 	At most 32 KiB. Streams: out, err.

@@ -133,7 +133,8 @@ std::int64_t AttemptFolder::work_changed_ns() const {
 }
 
 bool AttemptFolder::has_untouched_work() const {
-  return work_changed_ns_ != 0 && work_changed_ns() == work_changed_ns_;
+  return (work_changed_ns_ != 0 && work_changed_ns() == work_changed_ns_) ||
+         posix::is_empty_private_folder(folder_.get(), "work");
 }
 
 Result<AttemptOrder> AttemptFolder::read_order() const {

@@ -70,13 +70,23 @@ Result<AttemptFolder> AttemptFolders::make(const Fence& attempt) {
   if (trace_exists(folder_.get(), name)) {
     if (const auto moved = discard(attempt); !moved.ok()) return moved.error();
   }
-  if (spares_.empty()) return AttemptFolder::make(path_of(name));
-  AttemptFolder spare = std::move(spares_.back());
-  spares_.pop_back();
-  if (::rename(spare.path().c_str(), path_of(name).c_str()) != 0)
-    return posix::io_error("cannot make the folder " + path_of(name));
-  spare.set_path(path_of(name));
+  std::vector<AttemptFolder>& from = returned_.empty() ? spares_ : returned_;
+  if (from.empty()) return AttemptFolder::make(path_of(name));
+  if (!rename(from.back(), name)) {
+    const Error why = posix::io_error("cannot make the folder " + path_of(name));
+    if (why.code == Code::not_found) from.pop_back();
+    return why;
+  }
+  AttemptFolder spare = std::move(from.back());
+  from.pop_back();
   return spare;
+}
+
+bool AttemptFolders::rename(AttemptFolder& folder, const std::string& name) const {
+  if (::renameat(folder_.get(), folder.name().c_str(), folder_.get(), name.c_str()) != 0)
+    return false;
+  folder.set_path(path_of(name));
+  return true;
 }
 
 void AttemptFolders::make_ahead() {
@@ -96,15 +106,16 @@ std::optional<AttemptFolder> AttemptFolders::take_spare() {
   return taken;
 }
 
-bool AttemptFolders::take_back(AttemptFolder& folder) {
-  if (spares_.size() >= most_spares) return false;
+std::vector<AttemptFolder> AttemptFolders::put_aside() {
   static const std::string prefix =
       std::string(discarded_prefix) + "spare-" + std::to_string(::getpid()) + "-";
-  const std::string path = path_of(prefix + std::to_string(++last_spare_));
-  if (::rename(folder.path().c_str(), path.c_str()) != 0) return false;
-  folder.set_path(path);
-  spares_.push_back(std::move(folder));
-  return true;
+  std::vector<AttemptFolder> others;
+  for (AttemptFolder& folder : std::exchange(returned_, {})) {
+    const bool is_spare =
+        spares_.size() < most_spares && rename(folder, prefix + std::to_string(++last_spare_));
+    (is_spare ? spares_ : others).push_back(std::move(folder));
+  }
+  return others;
 }
 
 bool AttemptFolders::use_again(const std::string& discarded) {

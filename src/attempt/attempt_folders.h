@@ -33,8 +33,11 @@ class AttemptFolders {
   std::vector<std::string> leftovers() const;
   /// Whether what was discarded is kept for a later attempt: it is as a new one would be.
   bool use_again(const std::string& discarded);
-  /// That of an attempt that has left nothing in it, for a later one. False: it stays as it is.
-  bool take_back(AttemptFolder& folder);
+  /// That of an attempt that has left nothing in it, for a later one. It keeps its name until one
+  /// takes it, or `put_aside`.
+  void take_back(AttemptFolder folder) { returned_.push_back(std::move(folder)); }
+  /// Makes spare ones of these. Returns those that stay as they are.
+  std::vector<AttemptFolder> put_aside();
   /// Those that came with folders for later attempts: the caller removes them.
   std::vector<std::string> take_temp_folders();
   /// Makes a folder for a later attempt, unless there is one.
@@ -52,11 +55,13 @@ class AttemptFolders {
   AttemptFolders(std::string path, posix::Fd folder)
       : path_(std::move(path)), folder_(std::move(folder)) {}
 
+  bool rename(AttemptFolder& folder, const std::string& name) const;
   std::string next_discarded(const std::string& name) const;
 
   std::string path_;
   posix::Fd folder_;
   std::uint64_t last_spare_ = 0;
+  std::vector<AttemptFolder> returned_;
   std::vector<AttemptFolder> spares_;  ///< under names of what is discarded
 };
 

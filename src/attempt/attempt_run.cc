@@ -182,8 +182,8 @@ void AttemptRun::take_turn(Moment now) {
 
 /// It has not begun, and its turn is yet to come.
 void AttemptRun::begin_anew() {
+  leave_link();
   runner_ = std::make_unique<GuardRunner>(site_.family);
-  link_.reset();
   ready_.reset();
   phase_ = Phase::placing;
   has_followed_ = false;
@@ -256,8 +256,17 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
 void AttemptRun::take_events(Moment now) {
   if (phase_ != Phase::running) return;
   for (const RunnerEvent& event : runner_->take_events()) take_event(now, event);
-  if (phase_ == Phase::running && runner_->descriptor() >= 0) return;
-  if (link_ && link_->reader == this) link_->reader = nullptr;
+  if (phase_ != Phase::running || runner_->descriptor() < 0) leave_link();
+}
+
+/// Another attempt may get this guard, or the number of its socket, before the one that was to
+/// follow has looked.
+void AttemptRun::leave_link() {
+  if (!link_) return;
+  if (link_->reader == this) {
+    link_->reader = nullptr;
+    if (!runner_->has_passed_on()) link_->watch.cancel();
+  }
   link_.reset();
 }
 

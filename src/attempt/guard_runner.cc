@@ -237,6 +237,7 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
 void GuardRunner::settle(bool guard_stays) {
   settled_ = true;
   const bool has_next = link_->last != number_ && link_->returned != link_->last;
+  passed_on_ = has_next && !lost_;
   if (has_next)
     link_->current = link_->last;
   else if (guard_stays)

@@ -113,6 +113,8 @@ struct Peer::State {
   void take(wire::KeeperToPeer message);
   void keeper_changed(bool connected);
   void to_keeper(const wire::PeerToKeeper& message);
+  void has_ended(const wire::from_keeper::Ended& ended);
+  void runs(const wire::from_keeper::Running& running);
   void last_client_gone(JobId job);
   void await_clients();
 
@@ -514,17 +516,8 @@ void Peer::State::take(wire::KeeperToPeer message) {
       Overloaded{[](const wire::KeeperHello&) {},
                  [this](const wire::from_keeper::Grew& grew) { parts.attempts->take(grew); },
                  [this](const wire::from_keeper::InputTaken& taken) { parts.calls->take(taken); },
-                 [this](const wire::from_keeper::Ended& ended) {
-                   parts.attempts->take(ended);  // who waits for it is told before the leader is
-                   if (!ended.forgotten) parts.assignments->tell_worker().ended(ended.attempt);
-                   parts.calls->take(ended);
-                   parts.ended->look_at(ended.attempt.fence);
-                 },
-                 [this](const wire::from_keeper::Running& running) {
-                   parts.assignments->tell_worker().has(parts.loop.now(), running.attempt,
-                                                        running.started_at);
-                   parts.attempts->take(running);
-                 },
+                 [this](const wire::from_keeper::Ended& ended) { has_ended(ended); },
+                 [this](const wire::from_keeper::Running& running) { runs(running); },
                  [this](const wire::from_keeper::ExecGrew& grew) { parts.calls->take(grew); },
                  [this](const wire::from_keeper::ExecEnded& ended) { parts.calls->take(ended); },
                  [this](const wire::from_keeper::KeeperNote& note) { log("keeper: " + note.text); },
@@ -541,9 +534,31 @@ void Peer::State::take(wire::KeeperToPeer message) {
       message);
 }
 
+/// Of a task that nobody has heard of, and that has left nothing, there is only the outcome.
+void Peer::State::has_ended(const wire::from_keeper::Ended& ended) {
+  const Fence& fence = ended.attempt.fence;
+  if (ended.left_nothing && !ended.forgotten && parts.attempts->is_unheard_of(fence))
+    return parts.assignments->tell_worker().ended(ended.attempt);
+  parts.attempts->take(ended);  // who waits for it is told before the leader is
+  if (!ended.forgotten) parts.assignments->tell_worker().ended(ended.attempt);
+  parts.calls->take(ended);
+  parts.ended->look_at(fence);
+}
+
+/// One that waited behind others was ordered as followed, by a client that may have gone since.
+void Peer::State::runs(const wire::from_keeper::Running& running) {
+  const Fence& fence = running.attempt;
+  if (parts.attempts->is_unheard_of(fence) && !parts.watch->is_attached(running.job) &&
+      !parts.watch->is_watched(fence))
+    to_keeper(wire::to_keeper::Follow{fence, false, 0, 0});
+  parts.assignments->tell_worker().has(parts.loop.now(), fence, running.started_at);
+  parts.attempts->take(running);
+}
+
 void Peer::State::keeper_changed(bool connected) {
   if (!connected) {
     parts.assignments->tell_worker().keeper_lost();
+    parts.preparation->keeper_lost();
     parts.attempts->keeper_lost();
     parts.calls->keeper_lost();
     return;

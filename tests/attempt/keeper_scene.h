@@ -180,9 +180,9 @@ class KeeperScene {
     order.description.spec.env = {{mark.substr(0, equals), mark.substr(equals + 1)}};
     return order;
   }
-  void order(const gpl::AttemptOrder& what) {
+  void order(const gpl::AttemptOrder& what, std::vector<gpl::TaskId> others = {}) {
     say_current();
-    send(gpl::wire::to_keeper::Start{what, secrets, followed});
+    send(gpl::wire::to_keeper::Start{what, secrets, followed, "", {}, std::move(others)});
   }
   void end(std::uint64_t number) { send(gpl::wire::to_keeper::End{fence(number)}); }
   void forget(std::uint64_t number) { send(gpl::wire::to_keeper::Forget{fence(number)}); }

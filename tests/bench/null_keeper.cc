@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <random>
@@ -13,6 +14,7 @@
 
 #include "gpl/posix/clock.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/file.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
 #include "gpl/wire/keeper_message.h"
@@ -38,8 +40,12 @@ class NullKeeper {
         if (!frame.ok() || !frame.value()) break;
         const auto message = decode<PeerToKeeper>(*frame.value());
         if (!message.ok()) return;
-        if (const auto* start = std::get_if<to_keeper::Start>(&message.value()))
-          running_.push_back({start->order.job, start->order.fence});
+        const auto* start = std::get_if<to_keeper::Start>(&message.value());
+        if (start == nullptr) continue;
+        const Fence& first = start->order.fence;
+        running_.push_back({start->order.job, first});
+        for (const TaskId task : start->others)
+          running_.push_back({start->order.job, {first.epoch, first.attempt, task}});
       }
       end_all();
     }
@@ -65,18 +71,14 @@ class NullKeeper {
 
   void say(const KeeperToPeer& message) { writer_.add(encode(message)); }
   void flush() {
-    std::array<std::string_view, 16> pieces;
+    std::array<std::string_view, 64> pieces;
+    std::string bytes;
     while (const std::size_t count = writer_.gather(pieces)) {
-      std::size_t sent = 0;
-      for (std::size_t i = 0; i < count; ++i)
-        for (std::string_view rest = pieces[i]; !rest.empty();) {
-          const ssize_t put = ::send(socket_, rest.data(), rest.size(), MSG_NOSIGNAL);
-          if (put <= 0) return;
-          rest.remove_prefix(static_cast<std::size_t>(put));
-          sent += static_cast<std::size_t>(put);
-        }
-      writer_.wrote(sent);
+      const std::size_t before = bytes.size();
+      for (std::size_t i = 0; i < count; ++i) bytes += pieces[i];
+      writer_.wrote(bytes.size() - before);
     }
+    (void)posix::write_all(socket_, bytes);
   }
 
   int socket_;
@@ -94,6 +96,7 @@ int main(int argc, char** argv) {
     std::fputs("usage: null_keeper SOCKET\n", stderr);
     return 2;
   }
+  std::signal(SIGPIPE, SIG_IGN);
   address.sun_family = AF_UNIX;
   std::strcpy(address.sun_path, argv[1]);
   ::unlink(argv[1]);

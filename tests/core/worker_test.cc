@@ -60,7 +60,8 @@ struct Scene {
   }
   std::vector<Fence> started() const {
     std::vector<Fence> fences;
-    for (const AttemptOrder& order : out.start) fences.push_back(order.fence);
+    for (const TasksOrder& order : out.start)
+      for (const Fence& attempt : order.attempts()) fences.push_back(attempt);
     return fences;
   }
 };
@@ -178,16 +179,17 @@ TEST_CASE("what is placed here is started once, and its outcome told until the s
 TEST_CASE("of tasks that were placed together the keeper has some ahead, in order") {
   Scene scene;
   scene.begin();
-  const auto attempts = scene.cluster.run(scene.cluster.add(array_of(40)), tasks(0, 39));
+  const auto attempts = scene.cluster.run(scene.cluster.add(array_of(640)), tasks(0, 639));
   scene.look();
-  CHECK(scene.started() == std::vector(attempts.begin(), attempts.begin() + 16));
-  for (std::size_t i = 0; i < 7; ++i)
+  CHECK(scene.started() == std::vector(attempts.begin(), attempts.begin() + 256));
+  CHECK(scene.out.start.size() == 1);
+  for (std::size_t i = 0; i < 127; ++i)
     scene.worker.ended({attempts[i], Instant{5}, Exited{0}, Instant{6}});
   scene.look();
   CHECK(scene.started().empty());
-  scene.worker.ended({attempts[7], Instant{5}, Exited{0}, Instant{6}});
+  scene.worker.ended({attempts[127], Instant{5}, Exited{0}, Instant{6}});
   scene.look();
-  CHECK(scene.started() == std::vector(attempts.begin() + 16, attempts.begin() + 24));
+  CHECK(scene.started() == std::vector(attempts.begin() + 256, attempts.begin() + 384));
 }
 
 TEST_CASE("what the system refused before it began may begin later, other reasons stay") {

@@ -130,7 +130,12 @@ class ActedKeeper {
 
   void take(const wire::PeerToKeeper& message) {
     if (const auto* start = std::get_if<wire::to_keeper::Start>(&message)) {
-      if (!attempts_.contains(start->order.fence)) begin(*start);
+      wire::to_keeper::Start each = *start;
+      each.others.insert(each.others.begin(), start->order.fence.task);
+      for (const TaskId task : std::exchange(each.others, {})) {
+        each.order.fence.task = task;
+        if (!attempts_.contains(each.order.fence)) begin(each);
+      }
     } else if (const auto* stop = std::get_if<wire::to_keeper::End>(&message)) {
       const auto found = attempts_.find(stop->attempt);
       if (found != attempts_.end() && !found->second.outcome) end(stop->attempt, Cancelled{15});

@@ -182,6 +182,18 @@ TEST_CASE("a job has its secrets, also when the peer is started anew while it is
   CHECK(std::filesystem::is_empty(scene.state + "/secrets"));
 }
 
+TEST_CASE("a task that had waited behind others is not held for a client that has gone") {
+  PeerScene scene;
+  const auto client = scene.connect();
+  const JobId job = scene.submit(*client);
+  Fence later = scene.begin(job);
+  later.task = TaskId{7};
+  scene.keeper->link.say(wire::from_keeper::Running{later, job, later.task, Instant{1}});
+  scene.until([&] { return !scene.keeper->link.heard<wire::to_keeper::Follow>().empty(); });
+  CHECK(scene.keeper->link.heard<wire::to_keeper::Follow>() ==
+        std::vector{wire::to_keeper::Follow{later, false, 0, 0}});
+}
+
 TEST_CASE("a job that waits is cancelled at once, one that runs when it has ended") {
   PeerScene scene;
   const auto client = scene.connect();

@@ -12,8 +12,8 @@ using gpl::peer::test::SessionScene;
 
 namespace {
 
-AttemptOrder order_of(const Fence& attempt, JobId job, JobDescription description) {
-  return {attempt, job, {}, std::move(description)};
+TasksOrder order_of(const Fence& attempt, JobId job, JobDescription description) {
+  return {{attempt, job, {}, std::move(description)}};
 }
 
 }  // namespace
@@ -55,6 +55,42 @@ TEST_CASE("secrets that nobody has now are looked for again after a while") {
   CHECK(looks <= 1 + (scene.loop->now() - began).count_ms / 2000);
   CHECK(scene.keeper->heard<wire::to_keeper::Start>().empty());
   CHECK(preparation.stop(attempt));
+}
+
+TEST_CASE("of tasks that are prepared together only those are started that are still wanted") {
+  SessionScene scene;
+  scene.link(SessionScene::lab2);
+  test::FarPeer& home = scene.at(SessionScene::lab2);
+  std::vector<std::uint32_t> questions;
+  home.answers = [&](std::uint32_t question, const wire::Question&) {
+    questions.push_back(question);
+  };
+  JobDescription description;
+  description.spec.command = {"true"};
+  description.spec.secrets = {"TOKEN"};
+  const JobId job = *scene
+                         .apply(command::Submit{
+                             {9, 99}, {"", SessionScene::lab2, 0}, description, {}, Instant{1}})
+                         .job;
+  const Fence first = scene.place(job, SessionScene::self);
+  const auto task = [&](std::uint64_t number) {
+    return Fence{first.epoch, first.attempt, TaskId{number}};
+  };
+  Preparation preparation(scene.parts);
+  preparation.begin({{task(0), job, {}, description}, {TaskId{1}}});
+  preparation.keeper_lost();
+  preparation.begin({{task(2), job, {}, description}, {TaskId{3}, TaskId{4}, TaskId{5}}});
+  CHECK_FALSE(preparation.stop(task(1)));
+  CHECK(preparation.stop(task(2)));
+  CHECK(preparation.stop(task(4)));
+  scene.until([&] { return questions.size() == 2; });
+  for (const std::uint32_t question : questions)
+    home.say(question, wire::SecretsAre{{{"TOKEN", "xyzzy"}}});
+  scene.until([&] { return !scene.keeper->heard<wire::to_keeper::Start>().empty(); });
+  const std::vector<wire::to_keeper::Start> starts = scene.keeper->heard<wire::to_keeper::Start>();
+  REQUIRE(starts.size() == 1);
+  CHECK(starts.front().order.fence == task(3));
+  CHECK(starts.front().others == std::vector{TaskId{5}});
 }
 
 }  // TEST_SUITE("preparation")

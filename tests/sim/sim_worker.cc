@@ -222,7 +222,13 @@ void SimWorker::perform(WorkerOutput output) {
     if (setup_.planted_bug == PlantedBug::other_placing) report_for_another(fence);
     to_keeper([fence](SimKeeper& keeper) { keeper.forget(fence); });
   }
-  for (AttemptOrder& order : output.start) prepare(std::move(order));
+  for (const TasksOrder& tasks : output.start) {
+    for (const Fence& fence : tasks.attempts()) {
+      AttemptOrder order = tasks.first;
+      order.fence = fence;
+      prepare(std::move(order));
+    }
+  }
   if (output.current) to_keeper([at = *output.current](SimKeeper& keeper) { keeper.current(at); });
   if (output.ask) send_(own_->leader, *output.ask);
   if (output.report.empty()) return;

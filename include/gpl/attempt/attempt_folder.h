@@ -83,6 +83,7 @@ class AttemptFolder {
   static Result<AttemptFolder> open(std::string path);
 
   const std::string& path() const { return path_; }
+  std::string name() const { return path_.substr(path_.rfind('/') + 1); }
   std::string work_path() const { return path_ + "/work"; }
   std::string files_path() const { return path_ + "/files"; }
   int descriptor() const { return folder_.get(); }
@@ -95,6 +96,7 @@ class AttemptFolder {
   void set_path(std::string path) { path_ = std::move(path); }
   /// The TMPDIR of an attempt that has left it as it was, for the next one in this folder.
   void give_temp_folder(std::string path) { temp_folder_ = std::move(path); }
+  bool has_temp_folder() const { return !temp_folder_.empty(); }
   /// "": there is none.
   std::string take_temp_folder() { return std::exchange(temp_folder_, {}); }
 
@@ -131,7 +133,7 @@ class AttemptFolder {
   bool give_work(const AttemptFolder& to) const;
   /// Takes over what was staged in another folder; see staged_path_of.
   Status take_staged(const std::string& from) const;
-  /// Nothing was changed in `work` since `write_order`, nor was it made just before.
+  /// Of a `work` that was empty: it is as it was.
   bool has_untouched_work() const;
   Status remove_work() const;
 

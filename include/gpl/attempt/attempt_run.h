@@ -153,6 +153,7 @@ class AttemptRun {
   void follow(AttemptRun& before, Moment until);
   void take_turn(Moment now);
   void begin_anew();
+  void leave_link();
   void take_events(Moment now);
   void take_event(Moment now, const RunnerEvent& event);
   void none_is_left(int survivors, const char* why);

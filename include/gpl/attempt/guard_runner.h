@@ -86,6 +86,8 @@ class Runner {
   enum class Turn { awaited, come, missed };
   /// Of one that was made by `start_next`. Missed: nothing has begun, nor will.
   virtual Turn turn() const { return Turn::come; }
+  /// Its last event was told, and what was its descriptor is now the next one's.
+  virtual bool has_passed_on() const { return false; }
 
   /// When this is readable, or after `wait_ms()` (-1: no limit), there may be events to take.
   virtual int descriptor() const = 0;
@@ -173,6 +175,7 @@ class GuardRunner : public Runner {
   Status start(const Launch& launch) override;
   std::unique_ptr<Runner> start_next(const Launch& next, Moment until) override;
   Turn turn() const override;
+  bool has_passed_on() const override { return passed_on_; }
   void signal(int signal_number) override;
   void end(std::int64_t grace_ms) override;
   int descriptor() const override { return link_ ? link_->socket.get() : -1; }
@@ -188,6 +191,7 @@ class GuardRunner : public Runner {
   std::shared_ptr<GuardLink> link_;  ///< nothing before the start and after the last event
   std::uint32_t number_ = 0;         ///< of its attempt
   bool settled_ = false;             // the last event has been told
+  bool passed_on_ = false;
   bool lost_ = false;
   std::int64_t lost_at_ms_ = 0;
 };

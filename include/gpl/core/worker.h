@@ -53,7 +53,7 @@ struct WorkerOptions {
   Duration report_again = seconds(1);  ///< what could not be put into the log
   /// Tasks of a placing that are told to the keeper before their turn: what ends at once is
   /// followed at once.
-  std::size_t most_ahead = 16;
+  std::size_t most_ahead = 256;
   std::size_t most_report_bytes = std::size_t{256} * 1024;  ///< about: they have to fit an entry
 };
 
@@ -64,11 +64,19 @@ struct WorkerView {
   std::uint64_t applied = 0;  ///< index of the last entry in it
 };
 
+/// Tasks of one placing that differ in nothing but their numbers.
+struct TasksOrder {
+  AttemptOrder first;
+  std::vector<TaskId> others = {};  ///< ascending
+
+  std::vector<Fence> attempts() const;
+};
+
 /// What a worker wants done: to be performed whole, in the order of the members.
 struct WorkerOutput {
   std::vector<Fence> end;
   std::vector<Fence> forget;  ///< outcomes that the cluster has
-  std::vector<AttemptOrder> start;
+  std::vector<TasksOrder> start;
   std::vector<std::pair<Fence, std::optional<Duration>>> limit;  ///< of time, where it may be new
   std::vector<Fence> save;  ///< they have ended, which is told once their checkpoints are `saved`
   std::optional<Moment> current;  ///< HeldAttempts::current
@@ -126,6 +134,7 @@ class Worker {
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
     std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
+    std::uint64_t placed_at_look = 0;  ///< the last one at which the state had it
     enum class Save { not_asked, asked, over } save = Save::not_asked;
   };
 
@@ -161,6 +170,7 @@ class Worker {
   bool is_urgent_ = false;  ///< a report of this look is
   bool reporting_ = false;
   std::map<Fence, Known> known_;
+  std::uint64_t looks_ = 0;
   /// Placings from this one on were made when this life had begun: no other began them.
   std::optional<AttemptId> first_own_;
 

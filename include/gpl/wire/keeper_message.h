@@ -32,7 +32,7 @@ struct KeeperHello {
   std::string instance;  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
   friend bool operator==(const KeeperHello&, const KeeperHello&) = default;
 };
-inline constexpr std::uint32_t keeper_protocol = 5;
+inline constexpr std::uint32_t keeper_protocol = 6;
 
 enum class OutputStream : std::uint8_t { out = 0, err = 1 };
 
@@ -53,6 +53,7 @@ struct Start {
   bool followed = false;    ///< as in Follow, from the start
   std::string remark = {};  ///< for its submitter: what its stderr begins with
   Submitter submitter = {};
+  std::vector<TaskId> others = {};  ///< tasks of its placing that are started in the same way
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.
@@ -197,7 +198,8 @@ struct Ended {
   bool left_nothing = false;  ///< no output and no file: it has no folder, and is told of no Grew
   friend bool operator==(const Ended&, const Ended&) = default;
 };
-/// The attempt runs; at a peer's connect, of all that are here and have not ended.
+/// The attempt runs (not said of a task that is over at once, if another follows); at a peer's
+/// connect, of all that are here and have not ended.
 struct Running {
   Fence attempt;
   JobId job;

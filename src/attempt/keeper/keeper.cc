@@ -28,6 +28,8 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t most_execs = 64;
+// Of a placing: one runs, the guard has the next, the third gets the files of the first.
+constexpr int most_admitted = 4;
 // What forbade one may have been a full disk.
 constexpr Duration overlays_again_after = seconds(60);
 
@@ -217,9 +219,12 @@ void Keeper::step() {
   if (!peer_ || retiring_ || ending_) interpreters_.end_idle();
   for (const EndProcesses& over : held_.end_leases(loop_.now()))
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
-  if (copies_.step()) copies_go_on_ = loop_.after({}, [this] { stir(); });
+  const bool copies_go_on = copies_.step();
   step_attempts();
   ends_.step();
+  // Where none of a placing is left, nothing else would lead to a step.
+  if (admit_due(1) || copies_go_on) goes_on_ = loop_.after({}, [this] { stir(); });
+  admit_due(most_admitted);
   tell_growth();
   loop_.state()->write_at_end_of_turn([this] { tidy(); });
 }
@@ -245,6 +250,8 @@ void Keeper::step_attempts() {
   KeptAttempt* before = nullptr;
   for (auto at = attempts_.begin(); at != attempts_.end(); ++at) {
     const auto& [fence, run] = *at;
+    const auto next = std::next(at);
+    const bool others_follow = next != attempts_.end() && next->first.placing() == fence.placing();
     if (freed == fence.placing() && !run->over()) {
       run->try_now();
       freed.reset();
@@ -259,14 +266,12 @@ void Keeper::step_attempts() {
       run->make_ready(*before);
     before = (run->has_begun() || run->follows()) && !run->over() ? run.get() : nullptr;
     for (const wire::KeeperToPeer& news : run->take_news()) {
-      if (std::holds_alternative<wire::from_keeper::Running>(news))
-        held_.started(fence, *run->started_at());
-      tell(news);
+      const bool began = std::holds_alternative<wire::from_keeper::Running>(news);
+      if (began) held_.started(fence, *run->started_at());
+      if (!began || !run->over() || !others_follow) tell(news);
     }
     if (std::optional<Outcome> outcome = run->take_outcome()) {
-      const auto next = std::next(at);
-      ends_.has_ended(fence, std::move(*outcome),
-                      next != attempts_.end() && next->first.placing() == fence.placing());
+      ends_.has_ended(run->order().job, fence, std::move(*outcome), others_follow);
       freed = fence.placing();
     }
     const std::uint64_t taken = run->input().taken();
@@ -306,7 +311,7 @@ Moment Keeper::wake_at() const {
   return std::max(wake, now);
 }
 
-Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order,
+Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(AttemptOrder order,
                                                       const Submitter& submitter) {
   if (Status room = beginning_.journal.reserve(attempts_.size() + 1); !room.ok())
     return std::move(room).error();
@@ -318,13 +323,15 @@ Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(const AttemptOrder& order,
                                                    : removal_.remove_temp_folder(temp);
   KeptOutput output =
       KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
-  return std::make_unique<KeptAttempt>(site_, order, std::move(folder).value(), std::move(output),
-                                       TempFolder::plan(),
-                                       interpreters_.runner_for(order, submitter));
+  std::unique_ptr<Runner> runner = interpreters_.runner_for(order, submitter);
+  std::string temp = folder.value().has_temp_folder() ? "" : TempFolder::plan();
+  return std::make_unique<KeptAttempt>(site_, std::move(order), std::move(folder).value(),
+                                       std::move(output), std::move(temp), std::move(runner));
 }
 
 void Keeper::give_up_all() {
   ending_ = true;
+  queued_.clear();
   for (auto& [fence, run] : attempts_)
     if (run->has_begun()) give_up(*run);
 }
@@ -377,6 +384,7 @@ void Keeper::hang_up() {
   peer_.reset();
   peer_expected_until_ = Moment{posix::boot_clock().since_epoch_ms} + options_.peer_comes_back;
   watched_.clear();
+  queued_.clear();
   for (auto& [fence, run] : attempts_) run->drop_execs();
 }
 
@@ -414,7 +422,7 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
   namespace to = wire::to_keeper;
   std::visit(
       Overloaded{[](const wire::KeeperHello&) {},  // a link takes one, which `step_links` has read
-                 [&](const to::Start& said) { start_attempt(said); },
+                 [&](const to::Start& said) { queue(said); },
                  [&](const to::Staged& said) { take_staged(said); },
                  [&](const to::TakeCopy& said) { take_copy_back(said); },
                  [&](const to::End& said) { end_attempt(said); },
@@ -428,10 +436,7 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  },
                  [&](const to::Current& said) { held_.current(loop_.now(), said.at); },
                  [&](const to::OfferChanged& said) { site_.offer = said.offer; },
-                 [&](const to::Follow& said) {
-                   if (KeptAttempt* run = find(said.attempt))
-                     run->follow(said.on, said.out_bytes, said.err_bytes);
-                 },
+                 [&](const to::Follow& said) { follow_output(said); },
                  [&](const to::Signal& said) {
                    if (KeptAttempt* run = find(said.attempt)) run->signal(said.number);
                  },
@@ -445,17 +450,48 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
       message);
 }
 
-void Keeper::start_attempt(const wire::to_keeper::Start& start) {
-  const Fence& fence = start.order.fence;
-  if (ending_ || find(fence) || ends_.is_inherited(fence) || ends_.output_of(fence)) return;
+void Keeper::queue(const wire::to_keeper::Start& start) {
+  const auto shared = std::make_shared<const wire::to_keeper::Start>(start);
+  const auto add = [&](TaskId task) {
+    const Fence fence{start.order.fence.epoch, start.order.fence.attempt, task};
+    if (!ending_ && !find(fence) && !ends_.has(fence))
+      queued_.try_emplace(fence, QueuedTask{shared, start.followed});
+  };
+  add(start.order.fence.task);
+  for (const TaskId task : start.others) add(task);
+  admit_due(most_admitted);
+}
+
+bool Keeper::admit_due(int most_a_placing) {
+  const std::size_t queued = queued_.size();
+  for (auto next = queued_.begin(); next != queued_.end();) {
+    const Fence fence = next->first;
+    int before = 0;
+    for (auto other = attempts_.lower_bound({fence.epoch, fence.attempt, TaskId{0}});
+         other != attempts_.end() && other->first < fence; ++other)
+      if (!other->second->over()) ++before;
+    if (before < most_a_placing)
+      admit(next++);
+    else
+      next = queued_.upper_bound({fence.epoch, fence.attempt, TaskId{UINT64_MAX}});
+  }
+  return queued_.size() != queued;
+}
+
+void Keeper::admit(Queued::iterator queued) {
+  const auto entry = queued_.extract(queued);
+  const Fence& fence = entry.key();
+  const wire::to_keeper::Start& start = *entry.mapped().start;
   held_.add(fence, start.order.description, std::nullopt);
-  Result<std::unique_ptr<KeptAttempt>> run = make_run(start.order, start.submitter);
+  AttemptOrder order = start.order;
+  order.fence = fence;
+  Result<std::unique_ptr<KeptAttempt>> run = make_run(std::move(order), start.submitter);
   if (!run.ok()) {
     tell(wire::from_keeper::KeeperNote{run.error().message});
-    return ends_.has_ended(fence, failure_of(run.error()), false);
+    return ends_.has_ended(start.order.job, fence, failure_of(run.error()), false);
   }
   KeptAttempt& begun = *(attempts_[fence] = std::move(run).value());
-  begun.follow(start.followed, 0, 0);
+  begun.follow(entry.mapped().followed, 0, 0);
   begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
   if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
   begun.begin(start.secrets);
@@ -497,6 +533,8 @@ void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
 }
 
 void Keeper::end_attempt(const wire::to_keeper::End& end) {
+  if (const auto queued = queued_.extract(end.attempt))
+    return ends_.has_ended(queued.mapped().start->order.job, end.attempt, Cancelled{}, true);
   KeptAttempt* run = find(end.attempt);
   if (run != nullptr && held_.end(end.attempt)) run->end(options_.times.grace);
 }
@@ -516,7 +554,17 @@ void Keeper::watch_output(const wire::to_keeper::Watch& watch) {
     tell(wire::from_keeper::Grew{fence, now.out_bytes, now.err_bytes, false});
   } else if (ends_.is_inherited(fence)) {
     watched_[fence] = {};
+  } else if (queued_.contains(fence) || ends_.has(fence)) {
+    watched_[fence] = {};
+    tell(wire::from_keeper::Grew{fence, 0, 0, false});
   }
+}
+
+void Keeper::follow_output(const wire::to_keeper::Follow& follow) {
+  if (KeptAttempt* run = find(follow.attempt))
+    run->follow(follow.on, follow.out_bytes, follow.err_bytes);
+  else if (const auto queued = queued_.find(follow.attempt); queued != queued_.end())
+    queued->second.followed = follow.on;
 }
 
 void Keeper::put_input(const wire::to_keeper::Input& input) {

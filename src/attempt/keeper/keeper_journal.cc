@@ -180,13 +180,15 @@ Status KeeperJournal::keep(const std::vector<Exit>& exits) {
   for (std::size_t i = 0; i < exits.size(); ++i)
     kept_.insert_or_assign(exits[i].ended.fence, Kept{std::move(payloads[i]), false});
   if (fits) return success();
-  Status written = write_anew();
-  if (written.ok()) return written;
-  for (const Exit& exit : exits) kept_.erase(exit.ended.fence);
-  return written;
+  return write_anew();
 }
 
-void KeeperJournal::foresee(const Exit& exit) { note(payload_of(exit)); }
+bool KeeperJournal::foresee(const Exit& exit) {
+  std::string payload = payload_of(exit);
+  if (!note(payload)) return false;
+  kept_.insert_or_assign(exit.ended.fence, Kept{std::move(payload), false});  // if written anew
+  return true;
+}
 
 void KeeperJournal::acknowledged(const Fence& attempt) {
   const auto at = kept_.find(attempt);
@@ -205,14 +207,15 @@ void KeeperJournal::tidy() {
 }
 
 /// What need not be synced, nor said at all: it would only be said twice.
-void KeeperJournal::note(std::string_view payload) {
+bool KeeperJournal::note(std::string_view payload) {
   std::string frame;
   const std::uint64_t checksum = append_frame(frame, payload, checksum_);
   if (stale_ || !has_room(frame.size())) {
     behind_ = true;
-  } else if (!append(frame, checksum).ok()) {
-    stale_ = true;
+    return false;
   }
+  stale_ = !append(frame, checksum).ok();
+  return !stale_;
 }
 
 Status KeeperJournal::append(const std::string& frames, std::uint64_t checksum) {

@@ -77,7 +77,8 @@ class KeeperJournal {
   /// On disk, synced, with one sync for all. After an error the file is written anew by the next.
   Status keep(const std::vector<Exit>& exits);
   /// It will be kept in a moment: outlives the keeper already now, but not a power failure.
-  void foresee(const Exit& exit);
+  /// False: not even that.
+  bool foresee(const Exit& exit);
   void acknowledged(const Fence& attempt);
   void discarded(const Fence& attempt);
   /// Writes it anew where that will be due soon: for a moment when nobody waits.
@@ -92,7 +93,7 @@ class KeeperJournal {
   void load(std::string_view bytes);
   bool has_room(std::size_t bytes) const { return end_ + bytes + reserved_ <= size_; }
   Status append(const std::string& frames, std::uint64_t checksum);
-  void note(std::string_view payload);
+  bool note(std::string_view payload);
   Status write_anew();
 
   int attempts_;

@@ -49,6 +49,12 @@ class Keeper {
     std::uint64_t err_bytes = 0;
   };
 
+  struct QueuedTask {
+    std::shared_ptr<const wire::to_keeper::Start> start;
+    bool followed = false;
+  };
+  using Queued = std::map<Fence, QueuedTask>;
+
   // The steps.
   void stir();
   void step();
@@ -60,8 +66,7 @@ class Keeper {
   bool is_over() const;
   void leave();
 
-  Result<std::unique_ptr<KeptAttempt>> make_run(const AttemptOrder& order,
-                                                const Submitter& submitter);
+  Result<std::unique_ptr<KeptAttempt>> make_run(AttemptOrder order, const Submitter& submitter);
   void give_up_all();
   void give_up(KeptAttempt& run);
 
@@ -72,12 +77,16 @@ class Keeper {
   void tell(const wire::KeeperToPeer& message);
   void hang_up();
   void obey(const wire::PeerToKeeper& message);
-  void start_attempt(const wire::to_keeper::Start& start);
+  void queue(const wire::to_keeper::Start& start);
+  /// Until so many of each placing have a folder and are not over. False: that was so.
+  bool admit_due(int most_a_placing);
+  void admit(Queued::iterator queued);
   void ask_for_files(const KeptAttempt& run);
   void take_staged(const wire::to_keeper::Staged& staged);
   void take_copy_back(const wire::to_keeper::TakeCopy& taken);
   void end_attempt(const wire::to_keeper::End& end);
   void watch_output(const wire::to_keeper::Watch& watch);
+  void follow_output(const wire::to_keeper::Follow& follow);
   void put_input(const wire::to_keeper::Input& input);
   void start_exec(const wire::to_keeper::Exec& exec);
   void signal_exec(const wire::to_keeper::ExecSignal& signal);
@@ -91,13 +100,14 @@ class Keeper {
   std::optional<net::Listener> listener_;
   bool stirred_ = false;
   posix::Timer wake_;
-  posix::Timer copies_go_on_;
+  posix::Timer goes_on_;
   std::optional<Moment> wakes_at_;
   GuardFamily family_;
   BackgroundRemoval removal_;
   WriteSignals write_signals_{loop_};
   AttemptSite site_;
   Interpreters interpreters_{site_, beginning_.folders};
+  Queued queued_;  ///< whose turn is far: they have no folder, and the peer orders them anew
   PrivateCopies::Attempts attempts_;
   PrivateCopies copies_;
   std::optional<Moment> guards_end_at_;  ///< that have nothing to do

@@ -9,7 +9,7 @@ namespace {
 
 constexpr Duration keep_again_after = seconds(1);
 constexpr Duration keep_ends_within = milliseconds(20);
-constexpr std::size_t most_ends_together = 16;
+constexpr std::size_t most_ends_together = 64;
 
 // A guard without its keeper has killed long before; what is left then the kernel does not let go.
 constexpr Duration inherited_patience = seconds(30);
@@ -25,6 +25,10 @@ Status KeptEnds::take_over() {
 }
 
 void KeptEnds::step() {
+  for (const Fence& fence : std::exchange(foreseen_, {})) {
+    if (find(fence) != nullptr) take_folder_back(*keeper_.attempts.at(fence));
+    take_out(fence);
+  }
   step_inherited();
   keep_ends();
   keep_again();
@@ -106,14 +110,14 @@ Status KeptEnds::restore(const Fence& fence) {
 }
 
 /// Those of tasks that others follow are written down together.
-void KeptEnds::has_ended(const Fence& fence, Outcome outcome, bool others_follow) {
+void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow) {
   const Clocks clocks = clocks_now();
-  ended_.push_back(exit_of(keeper_.held.ended(clocks, fence, std::move(outcome))));
+  ended_.push_back(exit_of(job, keeper_.held.ended(clocks, fence, std::move(outcome))));
   if (!keep_ends_at_) keep_ends_at_ = clocks.now + keep_ends_within;
   if (!others_follow || ended_.size() >= most_ends_together)
     keep_ends_at_ = clocks.now;
-  else
-    keeper_.beginning.journal.foresee(ended_.back());
+  else if (keeper_.beginning.journal.foresee(ended_.back()) && ended_.back().left_nothing)
+    foreseen_.push_back(fence);
 }
 
 /// One sync keeps them all. What is not on disk is not told, but for what never ran.
@@ -134,21 +138,18 @@ void KeptEnds::keep_ends() {
   }
 }
 
-KeeperJournal::Exit KeptEnds::exit_of(EndedAttempt ended) {
+KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
   KeeperJournal::Exit exit;
   exit.ended = std::move(ended);
   exit.task = exit.ended.fence.task;
+  exit.job = job;
   if (KeptAttempt* run = find(exit.ended.fence)) {
-    exit.job = run->order().job;
     const bool has_tree = !run->order().description.tree.empty();
     const bool is_as_new = has_tree ? keeper_.copies.pass_on(keeper_.beginning.loop->now(), *run)
                                     : run->folder().has_untouched_work();
     exit.left_nothing = is_as_new && !run->has_written();
-  } else if (const auto found = inherited_.find(exit.ended.fence); found != inherited_.end()) {
-    exit.job = found->second.job;
-  } else if (auto folder = keeper_.beginning.folders.make(exit.ended.fence); folder.ok()) {
-    // It ended before its turn came, or had no folder.
-    keeper_.removal.remove_temp_folder(folder.value().take_temp_folder());
+  } else {
+    exit.left_nothing = !inherited_.contains(exit.ended.fence);  // it never had a folder
   }
   return exit;
 }
@@ -197,18 +198,27 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
     inherited_.erase(found);
   }
   kept_.insert_or_assign(fence, std::move(kept));
+  take_out(fence);
+}
+
+void KeptEnds::take_out(const Fence& fence) {
   keeper_.attempts.erase(fence);
   keeper_.copies.forget(fence);
   keeper_.taken_out(fence);
 }
 
+void KeptEnds::take_folder_back(KeptAttempt& run) {
+  AttemptFolder folder = run.take_folder();
+  folder.give_temp_folder(run.take_temp_folder());
+  keeper_.beginning.folders.take_back(std::move(folder));
+}
+
 void KeptEnds::tidy() {
-  for (const std::unique_ptr<KeptAttempt>& run : std::exchange(emptied_, {})) {
-    AttemptFolder folder = run->take_folder();
-    folder.give_temp_folder(run->take_temp_folder());
-    if (keeper_.beginning.folders.take_back(folder)) continue;
+  for (const std::unique_ptr<KeptAttempt>& run : std::exchange(emptied_, {}))
+    take_folder_back(*run);
+  for (AttemptFolder& folder : keeper_.beginning.folders.put_aside()) {
     keeper_.removal.remove_temp_folder(folder.take_temp_folder());
-    remove_folder(run->order().fence);
+    remove_folder(*AttemptFolder::fence_of(folder.name()));
   }
 }
 
@@ -263,9 +273,9 @@ void KeptEnds::step_inherited() {
   for (const auto& [fence, inherited] : inherited_) {
     if (unkept_.contains(fence)) continue;
     if (inherited.folder.try_lock()) {
-      has_ended(fence, Lost{why}, false);
+      has_ended(inherited.job, fence, Lost{why}, false);
     } else if (!patient) {
-      has_ended(fence,
+      has_ended(inherited.job, fence,
                 Lost{std::string(why) + ", and some of its processes cannot be ended: the kernel " +
                      "does not let them go"},
                 false);
@@ -288,6 +298,14 @@ void KeptEnds::tell_all() const {
     keeper_.tell(
         wire::from_keeper::Running{fence, inherited.job, inherited.task, inherited.started_at});
   }
+  // What is not on disk yet is not told yet, and must not be ordered anew.
+  const auto tell_running = [&](const KeeperJournal::Exit& exit) {
+    const Fence& fence = exit.ended.fence;
+    if (find(fence) == nullptr && !inherited_.contains(fence))
+      keeper_.tell(wire::from_keeper::Running{fence, exit.job, exit.task, exit.ended.started_at});
+  };
+  for (const KeeperJournal::Exit& exit : ended_) tell_running(exit);
+  for (const auto& [fence, exit] : unkept_) tell_running(exit);
   for (const auto& [fence, kept] : kept_) {
     const KeeperJournal::Exit& exit = kept.exit;
     keeper_.tell(wire::from_keeper::Ended{exit.job, exit.task, exit.ended, exit.acknowledged,
@@ -306,6 +324,12 @@ bool KeptEnds::discard_ended(const Fence& fence) {
   if (kept.empty()) return false;
   kept.mapped().exit.left_nothing ? keeper_.beginning.journal.discarded(fence) : discard(fence);
   return true;
+}
+
+bool KeptEnds::has(const Fence& fence) const {
+  return inherited_.contains(fence) || kept_.contains(fence) || unkept_.contains(fence) ||
+         std::any_of(ended_.begin(), ended_.end(),
+                     [&](const KeeperJournal::Exit& exit) { return exit.ended.fence == fence; });
 }
 
 std::optional<wire::from_keeper::Grew> KeptEnds::output_of(const Fence& fence) const {

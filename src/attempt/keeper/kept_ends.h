@@ -43,15 +43,17 @@ class KeptEnds {
 
   /// What the keeper before has left.
   Status take_over();
-  void has_ended(const Fence& fence, Outcome outcome, bool others_follow);
+  void has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow);
   /// Writes and tells what is due.
   void step();
   /// After that has gone out: folders in which nothing was left become spare ones.
   void tidy();
   std::optional<Moment> wake_at(Moment now) const;
   /// Not all ends are on disk yet.
-  bool is_busy() const { return !inherited_.empty() || !unkept_.empty(); }
+  bool is_busy() const { return !inherited_.empty() || !ended_.empty() || !unkept_.empty(); }
   bool is_inherited(const Fence& fence) const { return inherited_.contains(fence); }
+  /// It is inherited, or has ended.
+  bool has(const Fence& fence) const;
   /// Nothing unless its end is kept.
   std::optional<wire::from_keeper::Grew> output_of(const Fence& fence) const;
   /// To a peer that has just come.
@@ -82,10 +84,12 @@ class KeptEnds {
   Status restore_ended(const KeeperJournal::Exit& exit);
   Status restore();
   void keep_ends();
-  KeeperJournal::Exit exit_of(EndedAttempt ended);
+  KeeperJournal::Exit exit_of(JobId job, EndedAttempt ended);
   Status write_exits(const std::vector<KeeperJournal::Exit>& exits);
   Status sync_output(const std::vector<KeeperJournal::Exit>& exits);
   void settle(const KeeperJournal::Exit& exit);
+  void take_out(const Fence& fence);
+  void take_folder_back(KeptAttempt& run);
   void keep_again();
   void remove_folder(const Fence& fence);
   void tell_ended(const Fence& fence);
@@ -97,7 +101,8 @@ class KeptEnds {
   Moment began_at_;
   std::map<Fence, Inherited> inherited_;
   std::map<Fence, Kept> kept_;
-  std::vector<KeeperJournal::Exit> ended_;             ///< to be kept
+  std::vector<KeeperJournal::Exit> ended_;  ///< to be kept
+  std::vector<Fence> foreseen_;  ///< of these, in the journal already: their folders are free
   std::vector<std::unique_ptr<KeptAttempt>> emptied_;  ///< until `tidy`
   std::optional<Moment> keep_ends_at_;
   std::map<Fence, KeeperJournal::Exit> unkept_;  ///< whose exit could not be written yet

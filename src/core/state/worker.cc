@@ -56,6 +56,12 @@ std::size_t bytes_of(const TasksEnd& end) {
 
 }  // namespace
 
+std::vector<Fence> TasksOrder::attempts() const {
+  std::vector<Fence> all{first.fence};
+  for (const TaskId task : others) all.push_back({first.fence.epoch, first.fence.attempt, task});
+  return all;
+}
+
 void Worker::keeper_lost() {
   listed_ = false;
   known_.clear();
@@ -128,6 +134,7 @@ void Worker::take_answers(const WorkerView& view) {
 
 void Worker::compare(const WorkerView& view) {
   if (!first_own_) first_own_ = view.state.next_attempt();
+  ++looks_;
   reports_.clear();
   report_bytes_ = 0;
   ends_ = 0;
@@ -138,7 +145,7 @@ void Worker::compare(const WorkerView& view) {
     return !std::binary_search(placed.begin(), placed.end(), entry.first);
   });
   for (auto known = known_.begin(); known != known_.end();) {
-    const bool done = view.state.find_under_way(known->first) == nullptr &&
+    const bool done = known->second.placed_at_look != looks_ &&
                       settle_unplaced(view, known->first, known->second);
     known = done ? known_.erase(known) : std::next(known);
   }
@@ -165,10 +172,13 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   const TaskId last = placed.tasks.back().last;
   const bool saves = view.state.find_job(placed.job)->description->checkpoint.has_value();
   for (const TaskRange& range : placed.tasks) {
+    auto next_known = known_.lower_bound(placed.attempt_at(range.first));
     for (TaskId task = range.first; task <= range.last;) {
-      const auto known = known_.lower_bound(placed.attempt_at(task));
+      const auto known = next_known;
       const bool is_of_it = known != known_.end() && known->first.placing() == placed.name;
       if (is_of_it && known->first.task == task) {
+        ++next_known;
+        known->second.placed_at_look = looks_;
         if (saves && awaits_saving(known->first, known->second)) {
           ++task.value;
           continue;
@@ -272,16 +282,25 @@ void Worker::start(const WorkerView& view, const PlacedTasks& placed,
                    const std::vector<TaskRange>& next, std::size_t under_way) {
   const JobRecord& job = *view.state.find_job(placed.job);
   const std::size_t most = options_.most_ahead;
-  // Not one by one: each is a message.
+  // Not one by one: those that are alike are one message.
   if (under_way > most / 2) return;
+  TasksOrder* order = nullptr;
   for (const TaskRange& tasks : next) {
     for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
       if (under_way++ == most) return;
-      known_[placed.attempt_at(task)].limit = job.description->spec.time_limit.value_or(Duration{});
+      Known& known = known_[placed.attempt_at(task)];
+      known.limit = job.description->spec.time_limit.value_or(Duration{});
+      known.placed_at_look = looks_;
+      const std::uint32_t try_number = view.state.try_of(job.id, task);
+      if (order != nullptr && order->first.try_number == try_number &&
+          order->first.description.tree == job.tree_of(task)) {
+        order->others.push_back(task);
+        continue;
+      }
       since_.try_emplace(placed.name.attempt, view.clocks.now);
-      output_.start.push_back({placed.attempt_at(task), placed.job, placed.allocation,
-                               *job.description, view.state.try_of(job.id, task)});
-      output_.start.back().description.tree = job.tree_of(task);
+      order = &output_.start.emplace_back(TasksOrder{
+          {placed.attempt_at(task), placed.job, placed.allocation, *job.description, try_number}});
+      order->first.description.tree = job.tree_of(task);
     }
   }
 }

@@ -45,12 +45,17 @@ void Assignments::perform(WorkerOutput output) {
       parts_.keeper->send(wire::to_keeper::End{attempt});
   }
   for (const Fence& attempt : output.forget) {
+    if (parts_.attempts->is_unheard_of(attempt)) {
+      parts_.keeper->send(wire::to_keeper::Discard{attempt});
+      continue;
+    }
     parts_.keeper->send(wire::to_keeper::Forget{attempt});
     parts_.attempts->outcome_taken(attempt);
     parts_.ended->look_at(attempt);
   }
-  for (AttemptOrder& order : output.start) {
-    parts_.attempts->expect(order.fence, order.job, order.fence.task);
+  for (TasksOrder& order : output.start) {
+    // Of the others most are over before anybody could follow them.
+    parts_.attempts->expect(order.first.fence, order.first.job, order.first.fence.task);
     parts_.preparation->begin(std::move(order));
   }
   for (const auto& [attempt, time] : output.limit)

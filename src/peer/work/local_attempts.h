@@ -73,6 +73,8 @@ class LocalAttempts {
 
   /// Whether all that there are have been told: before that one may be missing here.
   bool complete() const { return complete_; }
+  /// Such as a task that the keeper has queued behind others.
+  bool is_unheard_of(const Fence& fence) const { return complete_ && !attempts_.contains(fence); }
   const LocalAttempt* find(const Fence& fence) const;
   /// The first of this task with a later fence than this one, or null: Fence{} begins.
   const LocalAttempt* next_of(JobId job, TaskId task, const Fence& after) const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <span>
 #include <utility>
 
 #include "gpl/wire/codec.h"
@@ -52,10 +53,32 @@ auto Preparation::then(std::map<Fence, Entry>& all, const Fence& attempt, F&& ne
   };
 }
 
-void Preparation::begin(AttemptOrder order) {
-  const Fence attempt = order.fence;
-  const auto [entry, is_new] = starting_.try_emplace(attempt, Starting{std::move(order), {}});
-  if (is_new) find_arguments(attempt, entry->second);
+void Preparation::begin(TasksOrder order) {
+  const Fence first = order.first.fence;
+  std::vector<Fence> attempts = order.attempts();
+  const auto [entry, is_new] =
+      starting_.try_emplace(first, Starting{std::move(order.first), std::move(attempts), {}});
+  if (is_new) find_arguments(first, entry->second);
+}
+
+void Preparation::keeper_lost() {
+  while (!starting_.empty()) {
+    const Fence last = starting_.begin()->second.attempts.back();
+    stop(last);
+  }
+}
+
+std::map<Fence, Preparation::Starting>::iterator Preparation::starting_with(const Fence& attempt) {
+  for (auto at = starting_.lower_bound({attempt.epoch, attempt.attempt, TaskId{0}});
+       at != starting_.end() && at->first <= attempt; ++at)
+    if (std::binary_search(at->second.attempts.begin(), at->second.attempts.end(), attempt))
+      return at;
+  return starting_.end();
+}
+
+void Preparation::fail(const Fence& attempt, const FailedToStart& failed) {
+  const auto starting = starting_.extract(attempt);
+  for (const Fence& each : starting.mapped().attempts) parts_.assignments->failed(each, failed);
 }
 
 /// Those of a function are a tree of their own, so that calls have the same copy of the code.
@@ -91,10 +114,9 @@ void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
 void Preparation::fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
                                 const Error& why) {
   if (tries_again(attempt, why, starting.failed_once)) return;
-  starting_.erase(attempt);
-  parts_.assignments->failed(attempt, FailedToStart{is_disk_full_for_long() ? ENOSPC : 0, 125,
-                                                    "cannot have the job's " + what + " on " +
-                                                        parts_.identity.name + ": " + why.message});
+  fail(attempt, FailedToStart{is_disk_full_for_long() ? ENOSPC : 0, 125,
+                              "cannot have the job's " + what + " on " + parts_.identity.name +
+                                  ": " + why.message});
 }
 
 void Preparation::find_python(const Fence& attempt, Starting& starting) {
@@ -125,20 +147,18 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
   const bool is_home = job->submitter.peer == parts_.identity.peer;
   std::vector<PeerId> from = parts_.linked(job->submitter.peer);
   if (here.ok()) return start(attempt, std::move(here).value());
-  const auto fail = [this, attempt](const Error& why) {
-    starting_.erase(attempt);
-    parts_.assignments->failed(attempt,
-                               FailedToStart{0, 125, "its secrets are gone: " + why.message});
+  const auto give_up = [this, attempt](const Error& why) {
+    fail(attempt, FailedToStart{0, 125, "its secrets are gone: " + why.message});
   };
-  if (is_home && from.empty()) return fail(here.error());
+  if (is_home && from.empty()) return give_up(here.error());
   parts_.far->ask_in_turn<wire::SecretsAre>(
       std::move(from), wire::AskSecrets{job->request},
       then(starting_, attempt,
-           [this, attempt, fail](Starting& asked, PeerId, Result<wire::SecretsAre> found) {
+           [this, attempt, give_up](Starting& asked, PeerId, Result<wire::SecretsAre> found) {
              if (found.ok()) return start(attempt, std::move(found.value().secrets));
              const Moment now = parts_.loop.now();
              if (!asked.secrets_due) asked.secrets_due = now + look_for_secrets;
-             now < *asked.secrets_due ? put_off(attempt) : fail(found.error());
+             now < *asked.secrets_due ? put_off(attempt) : give_up(found.error());
            }));
 }
 
@@ -154,10 +174,13 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
   }
   Starting starting = std::move(starting_.extract(attempt).mapped());
   const bool followed = parts_.watch->is_attached(starting.order.job);
-  parts_.keeper->send(wire::to_keeper::Start{std::move(starting.order), std::move(secrets),
-                                             followed, starting.remark.value_or(""),
-                                             starting.submitter});
-  parts_.watch->tell(attempt);
+  wire::to_keeper::Start start{std::move(starting.order), std::move(secrets), followed,
+                               starting.remark.value_or(""), starting.submitter};
+  start.order.fence = starting.attempts.front();
+  for (const Fence& each : std::span(starting.attempts).subspan(1))
+    start.others.push_back(each.task);
+  parts_.keeper->send(std::move(start));
+  for (const Fence& each : starting.attempts) parts_.watch->tell(each);
 }
 
 void Preparation::bring_files(const wire::from_keeper::NeedsFiles& needs) {
@@ -253,8 +276,11 @@ bool Preparation::stop(const Fence& attempt) {
     parts_.staging->cancel(attempt);
     if (brought.mapped().pin) parts_.pulls->release(*brought.mapped().pin);
   }
-  const auto stopped = starting_.extract(attempt);
-  if (stopped.empty()) return false;
+  const auto starting = starting_with(attempt);
+  if (starting == starting_.end()) return false;
+  std::erase(starting->second.attempts, attempt);
+  if (!starting->second.attempts.empty()) return true;
+  const auto stopped = starting_.extract(starting);
   parts_.pulls->release(stopped.mapped().pin);
   const JobId job = stopped.mapped().order.job;
   if (std::none_of(starting_.begin(), starting_.end(),

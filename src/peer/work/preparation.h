@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "gpl/core/attempt.h"
-#include "gpl/core/held_attempts.h"
 #include "gpl/core/result.h"
+#include "gpl/core/worker.h"
 #include "gpl/posix/loop.h"
 #include "gpl/wire/keeper_message.h"
 #include "peer/pool.h"
@@ -25,8 +25,9 @@ class Preparation {
   /// `overlays`: the owner allows them.
   explicit Preparation(Parts& parts, bool overlays = true) : parts_(parts), overlays_(overlays) {}
 
-  /// One that is being prepared goes on.
-  void begin(AttemptOrder order);
+  void begin(TasksOrder order);
+  /// Nothing that was begun is started: the worker knows it no more, and could not stop it.
+  void keeper_lost();
   /// Attempts that come one after the other use the same files: the keeper knows what it has.
   void bring_files(const wire::from_keeper::NeedsFiles& needs);
   /// A large tree is not brought and copied for nothing. False: it is with the keeper.
@@ -35,6 +36,7 @@ class Preparation {
  private:
   struct Starting {
     AttemptOrder order;
+    std::vector<Fence> attempts;             ///< that are to be started by it, and were not stopped
     std::optional<Moment> secrets_due;       ///< they were not found yet
     std::optional<std::string> remark = {};  ///< nothing: its Python is not found yet
     bool has_arguments = false;
@@ -55,6 +57,8 @@ class Preparation {
   template <class Entry, class F>
   static auto then(std::map<Fence, Entry>& all, const Fence& attempt, F&& next);
 
+  std::map<Fence, Starting>::iterator starting_with(const Fence& attempt);
+  void fail(const Fence& attempt, const FailedToStart& failed);
   void find_arguments(const Fence& attempt, Starting& starting);
   void fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
                      const Error& why);
@@ -72,7 +76,7 @@ class Preparation {
 
   Parts& parts_;
   bool overlays_;
-  std::map<Fence, Starting> starting_;
+  std::map<Fence, Starting> starting_;  ///< by what was the first of its attempts
   std::map<Fence, Bringing> bringing_;
   std::set<Fence> put_off_;
   std::optional<Strand> unpacking_;
