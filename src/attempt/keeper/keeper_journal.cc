@@ -7,7 +7,9 @@
 #include <cerrno>
 #include <utility>
 
+#ifndef __clang_analyzer__  // it takes the library's check for null as a sign that there is one
 #define XXH_INLINE_ALL
+#endif
 #include <xxhash.h>
 
 #include "gpl/core/bytes.h"
