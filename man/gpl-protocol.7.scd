@@ -582,7 +582,8 @@ one tells of them as lost, or of their exits where these were on disk.
 	is told of no grew.
 
 *4 running* (attempt, job, task, started at?)
-	It runs; not said of a task that is over at once, if another follows. When a peer connects, of all that have not ended: without _started at_ it is about to begin.
+	It runs; not said of a task that is over at once, if another follows. When a peer connects, of all that have not
+	ended: without _started at_ it is about to begin.
 
 *5 exec grew* (exec, stream, data)
 	At most 32 KiB. Streams: out, err.

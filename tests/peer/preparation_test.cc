@@ -16,6 +16,18 @@ TasksOrder order_of(const Fence& attempt, JobId job, JobDescription description)
   return {{attempt, job, {}, std::move(description)}};
 }
 
+JobDescription with_a_secret() {
+  JobDescription description;
+  description.spec.command = {"true"};
+  description.spec.secrets = {"TOKEN"};
+  return description;
+}
+
+JobId submit_at_lab2(SessionScene& scene, const JobDescription& description) {
+  const command::Submit submit{{9, 99}, {"", SessionScene::lab2, 0}, description, {}, Instant{1}};
+  return *scene.apply(submit).job;
+}
+
 }  // namespace
 
 TEST_CASE("an attempt that needs nothing is started in the same turn") {
@@ -39,13 +51,8 @@ TEST_CASE("secrets that nobody has now are looked for again after a while") {
     ++looks;
     home.say(question, wire::Refused{125, "they are gone", {}});
   };
-  JobDescription description;
-  description.spec.command = {"true"};
-  description.spec.secrets = {"TOKEN"};
-  const JobId job = *scene
-                         .apply(command::Submit{
-                             {9, 99}, {"", SessionScene::lab2, 0}, description, {}, Instant{1}})
-                         .job;
+  const JobDescription description = with_a_secret();
+  const JobId job = submit_at_lab2(scene, description);
   const Fence attempt = scene.place(job, SessionScene::self);
   Preparation preparation(scene.parts);
   preparation.begin(order_of(attempt, job, description));
@@ -65,13 +72,8 @@ TEST_CASE("of tasks that are prepared together only those are started that are s
   home.answers = [&](std::uint32_t question, const wire::Question&) {
     questions.push_back(question);
   };
-  JobDescription description;
-  description.spec.command = {"true"};
-  description.spec.secrets = {"TOKEN"};
-  const JobId job = *scene
-                         .apply(command::Submit{
-                             {9, 99}, {"", SessionScene::lab2, 0}, description, {}, Instant{1}})
-                         .job;
+  const JobDescription description = with_a_secret();
+  const JobId job = submit_at_lab2(scene, description);
   const Fence first = scene.place(job, SessionScene::self);
   const auto task = [&](std::uint64_t number) {
     return Fence{first.epoch, first.attempt, TaskId{number}};

@@ -465,15 +465,10 @@ void Keeper::queue(const wire::to_keeper::Start& start) {
 bool Keeper::admit_due(int most_a_placing) {
   const std::size_t queued = queued_.size();
   for (auto next = queued_.begin(); next != queued_.end();) {
-    const Fence fence = next->first;
-    int before = 0;
-    for (auto other = attempts_.lower_bound({fence.epoch, fence.attempt, TaskId{0}});
-         other != attempts_.end() && other->first < fence; ++other)
-      if (!other->second->over()) ++before;
-    if (before < most_a_placing)
+    if (is_among_next(attempts_, next->first, most_a_placing))
       admit(next++);
     else
-      next = queued_.upper_bound({fence.epoch, fence.attempt, TaskId{UINT64_MAX}});
+      next = queued_.upper_bound(last_placed_with(next->first));
   }
   return queued_.size() != queued;
 }

@@ -13,12 +13,19 @@ constexpr int copies_a_row = 2;
 constexpr std::size_t most_idle = 16;
 constexpr Duration idle_for = seconds(10);
 
-Fence first_placed_with(const Fence& fence) { return {fence.epoch, fence.attempt, TaskId{0}}; }
+}  // namespace
+
 Fence last_placed_with(const Fence& fence) {
   return {fence.epoch, fence.attempt, TaskId{std::numeric_limits<std::uint64_t>::max()}};
 }
 
-}  // namespace
+bool is_among_next(const PrivateCopies::Attempts& attempts, const Fence& fence, int count) {
+  int before = 0;
+  for (auto other = attempts.lower_bound({fence.epoch, fence.attempt, TaskId{0}});
+       other != attempts.end() && other->first < fence && before < count; ++other)
+    if (!other->second->over()) ++before;
+  return before < count;
+}
 
 void PrivateCopies::await(const Fence& fence, std::vector<wire::Secret> secrets) {
   awaiting_[fence].secrets = std::move(secrets);
@@ -45,7 +52,7 @@ bool PrivateCopies::step() {
     const auto run = attempts_.find(fence);
     if (run == attempts_.end() || !run->second->preparing()) continue;
     if (!awaiting.watch && !awaiting.asked) {
-      if (!is_due(fence)) {  // nor are those behind it
+      if (!is_among_next(attempts_, fence, copies_a_row)) {  // nor are those behind it
         next = awaiting_.upper_bound(last_placed_with(fence));
       } else if (!give_idle(awaiting, *run->second)) {
         awaiting.asked = true;
@@ -59,14 +66,6 @@ bool PrivateCopies::step() {
     if (progress == CopyWatch::Progress::watched) begin(waiting, std::move(awaiting.watch));
   }
   return goes_on;
-}
-
-bool PrivateCopies::is_due(const Fence& fence) const {
-  int before = 0;
-  for (auto other = attempts_.lower_bound(first_placed_with(fence));
-       other->first != fence && before < copies_a_row; ++other)
-    if (!other->second->over()) ++before;
-  return before < copies_a_row;
 }
 
 bool PrivateCopies::give_idle(Awaiting& awaiting, const KeptAttempt& run) {

@@ -70,8 +70,6 @@ class PrivateCopies {
     Moment until;
   };
 
-  /// Its turn is near.
-  bool is_due(const Fence& fence) const;
   bool give_idle(Awaiting& awaiting, const KeptAttempt& run);
   void begin(Waiting waiting, std::unique_ptr<CopyWatch> watch);
   Waiting next_for(const KeptAttempt& run);
@@ -85,5 +83,10 @@ class PrivateCopies {
   std::map<Fence, std::unique_ptr<CopyWatch>> watches_;  ///< of attempts that have begun
   std::vector<Idle> idle_;                               ///< the latest last
 };
+
+/// Fewer than `count` attempts of its placing come before it and are not over.
+bool is_among_next(const PrivateCopies::Attempts& attempts, const Fence& fence, int count);
+/// No attempt of its placing comes after this one.
+Fence last_placed_with(const Fence& fence);
 
 }  // namespace gpl::attempt
