@@ -458,7 +458,7 @@ that has to come.
 
 The keeper is single-threaded, since it forks. It hosts the keeper's part of ATTEMPTS AND LEASES. Tasks of a placing are
 told to it up to 256 ahead, in one message with one description. They wait in memory, and go with the peer's connection;
-four of a placing are admitted at a time. For each of these it:
+when fewer than three of a placing are left, up to ten are admitted in one go. For each of these it:
 
 . takes a folder that was made ahead, or that an attempt has left as it was, and puts the order in it (_order_,
   checksummed). Secrets come with the word to start, and are written nowhere. A device that somebody else holds is waited

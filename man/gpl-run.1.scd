@@ -246,9 +246,10 @@ gpl run --array 0-999%64 -- ./score.sh
 ls *.wav | gpl run --each-line - --out '*.mp3' -- ./encode.sh
 ```
 
-One job with many tasks. Each is a run of the command with its own number, *GPL_TASK_ID*, in a copy of the files of its
-own, wherever there is room; each counts as one that needs what the job needs. Short ones are given to a machine many at
-a time. With *--each-line* the line is the command's last word and *GPL_TASK_LINE*. Batch scripts find
+One job with many tasks, up to ten million. Each is a run of the command with its own number, *GPL_TASK_ID*, in a copy
+of the files of its own, wherever there is room; each counts as one that needs what the job needs. Short ones are given
+to a machine many at a time. Younger jobs wait for all of them, unless they have a higher *--priority*; %_N_ leaves them
+room. With *--each-line* the line is the command's last word and *GPL_TASK_LINE*. Batch scripts find
 *SLURM_ARRAY_TASK_ID*, *SLURM_ARRAY_TASK_MIN*, *SLURM_ARRAY_TASK_MAX*, *SLURM_ARRAY_TASK_COUNT* and *SLURM_ARRAY_JOB_ID*.
 
 Output comes line by line, each line whole and after its task's number: *[17] done*. On a terminal a line of progress

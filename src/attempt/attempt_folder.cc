@@ -30,8 +30,6 @@ constexpr int folder_flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
 constexpr std::size_t max_order_bytes = wire::frame_limit_bytes + std::size_t{64} * 1024;
 constexpr std::size_t max_mark_bytes = std::size_t{64} * 1024;
 constexpr std::string_view no_tree = "none";
-// The times of files are those of the last tick of the clock, of 10 ms at most.
-constexpr std::int64_t clock_tick_ms = 20;
 
 std::string encode_trace(const AttemptTrace& trace) {
   posix::Record record;
@@ -108,10 +106,9 @@ Status AttemptFolder::lock() const {
 bool AttemptFolder::try_lock() const { return ::flock(folder_.get(), LOCK_EX | LOCK_NB) == 0; }
 
 Status AttemptFolder::write_order(const AttemptOrder& order, const AttemptTrace& trace) {
-  const std::int64_t changed_ns = work_changed_ns();
-  const bool is_old = posix::wall_clock().since_epoch_ms - changed_ns / 1'000'000 > clock_tick_ms;
-  work_changed_ns_ = is_old ? changed_ns : 0;
-  order_.reset(::openat(folder_.get(), "order", O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (!order_.valid() || ::lseek(order_.get(), 0, SEEK_SET) != 0)
+    order_.reset(
+        ::openat(folder_.get(), "order", O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!order_.valid()) return posix::io_error("cannot make the file 'order' of an attempt");
   std::string frames;
   order_checksum_ = append_frame(frames, wire::encode(order), 0);
@@ -123,18 +120,6 @@ std::string AttemptFolder::next_trace(const AttemptTrace& trace) const {
   std::string frame;
   append_frame(frame, encode_trace(trace), order_checksum_);
   return frame;
-}
-
-std::int64_t AttemptFolder::work_changed_ns() const {
-  struct stat status;
-  return ::fstatat(folder_.get(), "work", &status, AT_SYMLINK_NOFOLLOW) == 0
-             ? posix::to_ns(status.st_ctim)
-             : 0;
-}
-
-bool AttemptFolder::has_untouched_work() const {
-  return (work_changed_ns_ != 0 && work_changed_ns() == work_changed_ns_) ||
-         posix::is_empty_private_folder(folder_.get(), "work");
 }
 
 Result<AttemptOrder> AttemptFolder::read_order() const {

@@ -50,7 +50,7 @@ AttemptRun::~AttemptRun() {
 }
 
 std::string AttemptRun::take_temp_folder() {
-  if (!has_temp_folder_ || !posix::is_empty_private_folder(AT_FDCWD, temp_folder_)) return {};
+  if (!has_temp_folder_ || !folder_.is_untouched_temp_folder(temp_folder_)) return {};
   has_temp_folder_ = false;
   return std::move(temp_folder_);
 }
@@ -135,12 +135,16 @@ void AttemptRun::place(Moment now) {
       });
 }
 
-void AttemptRun::make_ready(AttemptRun& before) {
-  const bool has_devices = order_.description.requirement.gpus > 0;
-  const bool chooses_devices = order_.allocation.devices.empty() && has_devices;
-  if (phase_ != Phase::placing || chooses_devices || !prepare().ok()) return;
+bool AttemptRun::make_ready() {
+  const bool chooses_devices =
+      order_.allocation.devices.empty() && order_.description.requirement.gpus > 0;
+  return phase_ == Phase::placing && !chooses_devices && prepare().ok();
+}
+
+void AttemptRun::line_up(AttemptRun& before) {
+  if (!make_ready()) return;
   // The devices are still those of the one before, and input is for one that has begun.
-  if (has_devices || order_.description.spec.pass_stdin) return;
+  if (order_.description.requirement.gpus > 0 || order_.description.spec.pass_stdin) return;
   if (before.phase_ != Phase::running || before.was_followed_ || !site_.may_begin) return;
   if (const auto until = site_.may_begin(order_.fence, &before.order_.fence))
     follow(before, std::min(*until, site_.loop.now() + follows_for));
@@ -169,7 +173,7 @@ void AttemptRun::take_turn(Moment now) {
     case Runner::Turn::come:
       phase_ = Phase::running;
       link_->reader = this;
-      take_output(std::move(ready_->out.read), std::move(ready_->err.read));
+      take_output(std::move(ready_->out), std::move(ready_->err));
       ready_.reset();
       if (ending_) runner_->end(grace_.count_ms);
       take_events(now);
@@ -231,7 +235,7 @@ Status AttemptRun::launch(const std::vector<posix::Fd>& device_locks) {
           start_by([&](const Launch& launch) { return runner_->start(launch); }, device_locks);
       !begun.ok())
     return begun;
-  take_output(std::move(ready_->out.read), std::move(ready_->err.read));
+  take_output(std::move(ready_->out), std::move(ready_->err));
   ready_.reset();
   return success();
 }
@@ -247,10 +251,7 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   for (const posix::Fd& lock : device_locks) launch.locks.push_back(lock.get());
   launch.mark = folder_.next_trace({temp_folder_, posix::wall_clock()});
   launch.mark_to = folder_.order_descriptor();
-  if (Status begun = start(launch); !begun.ok()) return begun;
-  ready_->out.write.reset();
-  ready_->err.write.reset();
-  return success();
+  return start(launch);
 }
 
 void AttemptRun::take_events(Moment now) {

@@ -38,8 +38,6 @@ constexpr std::int64_t tell_started_after_ms = 2;
 std::int64_t guard_now_ms() { return posix::awake_clock().since_epoch_ms; }
 std::int64_t boot_now_ms() { return posix::boot_clock().since_epoch_ms; }
 
-int above_stdio(int fd) { return fd > 2 ? fd : ::fcntl(fd, F_DUPFD_CLOEXEC, 3); }
-
 /// Words that end with a NUL byte: how many there are of each kind, the words of the command, its
 /// environment, its folder and its view.
 std::string pack(const posix::Command& command) {
@@ -89,8 +87,8 @@ class GuardProcess {
     while (true) {
       start();
       while (phase_ != Phase::over) {
-        wait();
-        take_orders();
+        const bool has_orders = wait();
+        if (has_orders) take_orders();
         reap();
         step();
       }
@@ -110,13 +108,14 @@ class GuardProcess {
   // A session of its own, out of reach of the terminal; nothing of the parent's kept open.
   void settle() {
     ::setsid();
+    (void)!::chdir("/");  // not to keep a file system busy
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     // So that `pkill -f 'gpl run'` meets the CLI and not the guard that cleans up after it.
     posix::set_process_title("gpl-guard");
-    for (const int number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE}) ::signal(number, SIG_IGN);
-    signals_ = posix::signals_not_by_default();
+    // All stay blocked here, and what is started has none to reset.
+    for (const int number : posix::signals_not_by_default()) ::signal(number, SIG_DFL);
     posix::Stdio& stdio = launch_.stdio;
-    stdio = {above_stdio(stdio.in), above_stdio(stdio.out), above_stdio(stdio.err)};
+    for (int* fd : {&stdio.in, &stdio.out, &stdio.err}) *fd = posix::above_stdio(*fd);
     std::vector<int> kept = launch_.locks;
     kept.insert(kept.end(), {link_.get(), stdio.in, stdio.out, stdio.err});
     if (launch_.mark_to >= 0) kept.push_back(launch_.mark_to);
@@ -137,7 +136,7 @@ class GuardProcess {
     posix::Program program = posix::find_program(launch_.command);
     report.failure = program.failure;
     if (report.failure.errno_value == 0 && write_mark(report.failure)) {
-      first_ = posix::spawn(program.path, launch_.command, launch_.stdio, report.failure, signals_);
+      first_ = posix::spawn(program.path, launch_.command, launch_.stdio, report.failure, {});
     }
     close_ends(launch_);
     report.kind = first_ > 0 ? GuardReport::Kind::started : GuardReport::Kind::failed_to_start;
@@ -145,7 +144,6 @@ class GuardProcess {
     reports_.push_back(report);
     tell_at_ms_ = guard_now_ms() + tell_started_after_ms;
     if (first_ < 0) leave();
-    ::chdir("/");  // not to keep a file system busy
   }
 
   bool write_mark(posix::SpawnFailure& failure) const {
@@ -159,9 +157,12 @@ class GuardProcess {
       if (fd > 2) ::close(fd);
   }
 
-  void wait() {
+  /// Whether there may be orders. Until its start is told they wake nobody: a short command is over
+  /// by then, and the next one is there.
+  bool wait() {
     pollfd events[] = {{link_.get(), POLLIN, 0}, {children_.get(), POLLIN, 0}};
-    if (parent_gone_) events[0].fd = -1;
+    const bool is_new = !reports_.empty();
+    if (parent_gone_ || is_new) events[0].fd = -1;
     constexpr std::int64_t longest_ms = 60'000;
     std::int64_t wait_ms = longest_ms;
     if (deadline_ms_) wait_ms = *deadline_ms_ - guard_now_ms();
@@ -170,8 +171,8 @@ class GuardProcess {
     const bool waits = deadline_ms_ || !reports_.empty() || next_;
     (void)::poll(events, 2, waits ? static_cast<int>(std::max<std::int64_t>(wait_ms, 0)) : -1);
     signalfd_siginfo info;
-    while (::read(children_.get(), &info, sizeof info) > 0) {
-    }
+    if (events[1].revents != 0) (void)!::read(children_.get(), &info, sizeof info);
+    return is_new || events[0].revents != 0;
   }
 
   void take_orders() {
@@ -412,7 +413,6 @@ class GuardProcess {
   posix::Fd link_;
   const bool stays_;
   posix::Fd children_;
-  std::vector<int> signals_;  ///< that are ignored here, and not by what is started
   std::uint32_t number_ = 1;  ///< of the attempt
   std::optional<Next> next_;  ///< begins when this one is over
   GuardOrder order_;

@@ -10,7 +10,7 @@
 
 namespace gpl::attempt {
 
-WriteSignals::WriteSignals(posix::Loop& loop) {
+WriteSignals::WriteSignals(posix::Loop& loop) : self_(::getpid()) {
   sigset_t both;
   ::sigemptyset(&both);
   for (const int number : {SIGRTMIN, SIGIO})
@@ -32,16 +32,16 @@ void WriteSignals::take() {
 
 WriteOrder::WriteOrder(WriteSignals& signals, const posix::Pipe& out, const posix::Pipe& err)
     : signals_(signals), pipes_{out.read.get(), err.read.get()} {
-  const pid_t self = ::getpid();
-  signals_.take();  // of those that had these numbers before
+  // Of those that had these numbers before.
+  if (std::exchange(signals_.was_written_, false)) signals_.take();
   for (const std::size_t stream : {0U, 1U}) {
     const int end = pipes_[stream];
     signals_.by_pipe_[end] = this;
-    if (::fcntl(end, F_SETOWN, self) == 0 && ::fcntl(end, F_SETSIG, SIGRTMIN) == 0)
-      written_ends_[stream].reset(
-          ::fcntl((stream == 0 ? out : err).write.get(), F_DUPFD_CLOEXEC, 3));
+    ::fcntl(end, F_SETOWN, signals_.self_);
+    ::fcntl(end, F_SETSIG, SIGRTMIN);
+    ::fcntl(end, F_SETFL, O_NONBLOCK | O_ASYNC);
+    ::fcntl((stream == 0 ? out : err).write.get(), F_SETFL, O_DIRECT);
   }
-  keep_order(true);
 }
 
 void WriteOrder::keep_order(bool keeps) {
@@ -49,7 +49,7 @@ void WriteOrder::keep_order(bool keeps) {
   early_ = {};
   for (const std::size_t stream : {0U, 1U}) {
     const int end = written_ends_[stream].get();
-    ::fcntl(pipes_[stream], F_SETFL, O_NONBLOCK | (keeps && end >= 0 ? O_ASYNC : 0));
+    ::fcntl(pipes_[stream], F_SETFL, O_NONBLOCK | (keeps ? O_ASYNC : 0));
     ::fcntl(end, F_SETFL, (::fcntl(end, F_GETFL) & ~O_DIRECT) | (keeps ? O_DIRECT : 0));
   }
 }
@@ -85,6 +85,7 @@ void WriteOrder::written(int pipe) {
 /// left was of a write that had to wait, and what is left over gets its turn in a moment.
 WriteOrder::Pieces WriteOrder::read(std::size_t ready, std::size_t most, Moment now) {
   if (keeps_order_) signals_.take();
+  signals_.was_written_ = true;
   std::array<std::size_t, 2> held{};
   for (std::size_t stream = 0; stream < held.size(); ++stream)
     if (int bytes = 0; ::ioctl(pipes_[stream], FIONREAD, &bytes) == 0)

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <sys/types.h>
+
 #include <array>
 #include <cstddef>
 #include <deque>
@@ -25,6 +27,8 @@ class WriteSignals {
   friend class WriteOrder;
   void take();
 
+  pid_t self_;
+  bool was_written_ = false;  ///< some may be left that are of pipes that are closed
   posix::Fd signals_;
   posix::Watch watch_;
   std::map<int, WriteOrder*> by_pipe_;
@@ -42,6 +46,9 @@ class WriteOrder {
   ~WriteOrder();
   WriteOrder(const WriteOrder&) = delete;
   WriteOrder& operator=(const WriteOrder&) = delete;
+
+  /// The ends that the job writes to, before the first `read`.
+  void keep_ends(posix::Fd out, posix::Fd err) { written_ends_ = {std::move(out), std::move(err)}; }
 
   using Pieces = std::vector<std::pair<std::size_t, std::string>>;  ///< of 0, stdout, or 1
   /// Some bytes if the pipe `ready` has any; it stops with the write that reaches `most`.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/random.h"
@@ -262,6 +263,20 @@ bool is_empty_private_folder(int above, const std::string& path) {
     }
   }
   return got == 0;
+}
+
+bool EmptyFolder::is_at(int at, const std::string& path) {
+  // The times of files are those of the last tick of the clock, of 10 ms at most.
+  constexpr std::int64_t tick_ns = 20'000'000;
+  const std::int64_t now_ns = wall_clock().since_epoch_ms * 1'000'000;
+  struct stat status;
+  if (::fstatat(at, path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return false;
+  const Seen seen{status.st_ino, to_ns(status.st_ctim)};
+  if (seen == seen_) return true;
+  if (!is_empty_private_folder(at, path)) return false;
+  const bool counts_fractions = status.st_ctim.tv_nsec != 0;
+  if (counts_fractions && now_ns - seen.second > tick_ns) seen_ = seen;
+  return true;
 }
 
 Result<bool> exists_at(int at, const std::string& path) {

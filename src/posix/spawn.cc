@@ -109,9 +109,9 @@ void reset_signals(const std::vector<int>& signals) {
 
 // The three can overlap each other and 0..2, so they are first moved out of the way.
 bool place_stdio(const Stdio& stdio) {
-  const int in = ::fcntl(stdio.in, F_DUPFD_CLOEXEC, 3);
-  const int out = ::fcntl(stdio.out, F_DUPFD_CLOEXEC, 3);
-  const int err = ::fcntl(stdio.err, F_DUPFD_CLOEXEC, 3);
+  const int in = above_stdio(stdio.in);
+  const int out = above_stdio(stdio.out);
+  const int err = above_stdio(stdio.err);
   return ::dup2(in, 0) == 0 && ::dup2(out, 1) == 1 && ::dup2(err, 2) == 2;
 }
 
@@ -157,6 +157,8 @@ std::string text_in(const Fd& file) {
 }
 
 }  // namespace
+
+int above_stdio(int fd) { return fd > 2 ? fd : ::fcntl(fd, F_DUPFD_CLOEXEC, 3); }
 
 std::vector<int> signals_not_by_default() {
   std::vector<int> found;
@@ -261,10 +263,10 @@ pid_t spawn(const std::string& program, const Command& command, const Stdio& std
   sigset_t all;
   sigset_t before;
   ::sigfillset(&all);
-  ::pthread_sigmask(SIG_SETMASK, &all, &before);
+  if (!signals.empty()) ::pthread_sigmask(SIG_SETMASK, &all, &before);
   const pid_t pid = vfork_and_become(prepared, &child_errno);
   const int vfork_errno = errno;
-  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  if (!signals.empty()) ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (pid < 0) {
     failure = SpawnFailure{vfork_errno, 125};
     return -1;

@@ -104,8 +104,9 @@ TEST_CASE("a job that is submitted held is not placed by its submit") {
   CHECK(cluster.state.placeable().empty());
 }
 
-TEST_CASE("an array of 2^32 tasks is one range, and so are its ends") {
+TEST_CASE("the largest array is one range, and so are its ends") {
   Cluster cluster;
+  CHECK(cluster.refused(cluster.submit(array_of(most_tasks + 1))).code == Code::invalid);
   cluster.add(array_of(most_tasks));
   CHECK(waiting_tasks(cluster.state, job1).size() == 1);
   CHECK(cluster.fine(cluster.cancel(job1)).ended == std::vector{job1});

@@ -47,14 +47,13 @@ TEST_CASE("what a job's spec or requirement refuses, its description does") {
 }
 
 TEST_CASE("an array has at least one task and at most 2^32, with numbers below 2^63") {
-  constexpr std::uint64_t half = std::uint64_t{1} << 32;
   CHECK(why_not(Array{task(0), 1}) == "");
-  CHECK(why_not(Array{tasks(5, half + 4), std::nullopt}) == "");
+  CHECK(why_not(Array{tasks(5, most_tasks + 4), std::nullopt}) == "");
   CHECK(why_not(Array{tasks(last_task, last_task), std::nullopt}) == "");
   CHECK(why_not(Array{tasks(1, 0), std::nullopt}) ==
         "array: its last task, 0, comes before its first, 1");
-  CHECK(why_not(Array{tasks(0, half), std::nullopt}) ==
-        "array: 4294967297 tasks, at most 4294967296");
+  CHECK(why_not(Array{tasks(0, most_tasks), std::nullopt}) ==
+        "array: 10000001 tasks, at most 10000000: let each task do more of the work");
   CHECK(why_not(Array{tasks(0, std::numeric_limits<std::uint64_t>::max()), std::nullopt}) ==
         "array: no task has a number above 9223372036854775807");
 }

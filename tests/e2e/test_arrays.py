@@ -156,7 +156,21 @@ def test_a_keeper_that_is_killed_loses_what_runs_and_what_it_has_not_heard_of(qu
     assert job["succeeded"] + job["failed"] == 800 and job["failed"] <= 2 * os.cpu_count(), err
 
 
+def test_what_a_task_leaves_behind_no_later_one_finds(queue):
+    """Folders go from task to task, and most of these leave them as they were."""
+    script = """ls -A . "$TMPDIR" | grep left; case $GPL_TASK_ID in *07) touch left;; *57) touch "$TMPDIR/left";; esac"""
+    done = queue("run", "--array", "0-999", "--", "sh", "-c", script)
+    assert (done.returncode, done.stdout) == (0, b""), done.stderr
+
+
+def test_the_largest_array_holds_up_no_job_of_a_higher_priority(queue):
+    largest = job_of(queue, ["--array", "1-10000000", "--", "true"])
+    assert queue("run", "--priority", "1", "--", "echo", "through").stdout == b"through\n"
+    assert queue("cancel", "--wait", largest).returncode == 0
+
+
 @pytest.mark.parametrize("words, near", [
+    (["--array", "0-3999999999"], "at most 10000000"),
     (["--array", "9-1"], "9-1"), (["--array", "x"], "x"), (["--array", "0-9%0"], "0-9%0"), (["--array", "%4"], "%4"),
     (["--each-line", "none"], "none"), (["--each-line", "/dev/null"], "no lines"),
     (["--max-failures", "0", "--array", "0-1"], "0"), (["--retry-on", "0"], "0"), (["--retry-on", "300"], "300"),

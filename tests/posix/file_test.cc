@@ -10,9 +10,11 @@
 #include <filesystem>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include "../forked.h"
 #include "../temporary_folder.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 
 TEST_SUITE("file") {
@@ -212,6 +214,31 @@ TEST_CASE("only a folder can be opened as one") {
   CHECK(open_folder(folder.path()).ok());
   CHECK(open_folder(folder / "absent").error().code == Code::not_found);
   CHECK_FALSE(open_folder(folder / "file").ok());
+}
+
+TEST_CASE("a folder that was seen empty is not taken for that once it has changed") {
+  const TemporaryFolder folder;
+  for (const char* name : {"filled", "opened", "replaced", "other"})
+    REQUIRE(::mkdirat(folder.fd(), name, 0700) == 0);
+  folder.write("other/file", "");
+  gpl::posix::EmptyFolder filled;
+  gpl::posix::EmptyFolder opened;
+  gpl::posix::EmptyFolder replaced;
+  // Until they are old enough to be remembered.
+  const gpl::Instant old = gpl::posix::wall_clock() + gpl::milliseconds(40);
+  for (bool last = false; !std::exchange(last, gpl::posix::wall_clock() > old);)
+    REQUIRE((filled.is_at(folder.fd(), "filled") && opened.is_at(folder.fd(), "opened") &&
+             replaced.is_at(folder.fd(), "replaced")));
+  folder.write("filled/file", "");
+  CHECK_FALSE(filled.is_at(folder.fd(), "filled"));
+  REQUIRE(::unlinkat(folder.fd(), "filled/file", 0) == 0);
+  CHECK(filled.is_at(folder.fd(), "filled"));
+  folder.write("filled/file", "");  // within the same tick of the clock
+  CHECK_FALSE(filled.is_at(folder.fd(), "filled"));
+  REQUIRE(::fchmodat(folder.fd(), "opened", 0755, 0) == 0);
+  CHECK_FALSE(opened.is_at(folder.fd(), "opened"));
+  CHECK_FALSE(replaced.is_at(folder.fd(), "other"));
+  CHECK_FALSE(replaced.is_at(folder.fd(), "absent"));
 }
 
 }  // TEST_SUITE("file")

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <fcntl.h>
+
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -14,6 +16,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/file.h"
 
 namespace gpl::attempt {
 
@@ -134,21 +137,24 @@ class AttemptFolder {
   /// Takes over what was staged in another folder; see staged_path_of.
   Status take_staged(const std::string& from) const;
   /// Of a `work` that was empty: it is as it was.
-  bool has_untouched_work() const;
+  bool has_untouched_work() const { return empty_work_.is_at(folder_.get(), "work"); }
+  /// The same of the TMPDIR of its attempt.
+  bool is_untouched_temp_folder(const std::string& path) const {
+    return empty_temp_.is_at(AT_FDCWD, path);
+  }
   Status remove_work() const;
 
  private:
   AttemptFolder(std::string path, posix::Fd folder)
       : path_(std::move(path)), folder_(std::move(folder)) {}
 
-  std::int64_t work_changed_ns() const;
-
   std::string path_;
   std::string temp_folder_;
   posix::Fd folder_;
   posix::Fd order_;  ///< to add to
   std::uint64_t order_checksum_ = 0;
-  std::int64_t work_changed_ns_ = 0;  ///< as of `write_order`; 0: that cannot be told
+  mutable posix::EmptyFolder empty_work_;
+  mutable posix::EmptyFolder empty_temp_;
 };
 
 }  // namespace gpl::attempt

@@ -80,9 +80,10 @@ class AttemptRun {
   void limit_to(std::optional<Duration> limit);
   /// What was in its way may not be there any more.
   void try_now() { place_at_ = {}; }
-  /// Its turn comes when `before` is over: what can be done before is, and where that is all it
-  /// begins then by itself.
-  void make_ready(AttemptRun& before);
+  /// Does what can be done before its turn; false: that has to wait.
+  bool make_ready();
+  /// Its turn comes when `before` is over: where it is ready, it begins then by itself.
+  void line_up(AttemptRun& before);
 
   /// To be called at the end of each turn in which something happened, and when `wake_at` is due.
   void step(Moment now);
@@ -121,7 +122,7 @@ class AttemptRun {
   /// Before anything is written to them.
   virtual void prepare_output(const posix::Pipe& /*out*/, const posix::Pipe& /*err*/) {}
   /// What the command writes comes out of these.
-  virtual void take_output(posix::Fd out, posix::Fd err) = 0;
+  virtual void take_output(posix::Pipe out, posix::Pipe err) = 0;
   /// In each step: carries what there is to carry.
   virtual void carry(Moment now) = 0;
   /// In each step once no process is left: whether all that was written has been taken.

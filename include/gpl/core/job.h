@@ -203,7 +203,8 @@ Result<ArrayText> parse_array(std::string_view text);
 /// The numbers of its tasks. Requires a shape that `validate` takes.
 TaskRange tasks_of(const JobShape& shape);
 
-inline constexpr std::uint64_t most_tasks = std::uint64_t{1} << 32;       ///< of a job
+/// Of a job. Every peer has a record in memory for each that ends otherwise than its neighbour.
+inline constexpr std::uint64_t most_tasks = 10'000'000;
 inline constexpr std::uint64_t last_task = (std::uint64_t{1} << 63) - 1;  ///< highest number of one
 inline constexpr std::size_t most_dependencies = 1024;
 

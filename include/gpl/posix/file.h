@@ -3,9 +3,11 @@
 #include <sys/types.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "gpl/core/result.h"
@@ -57,6 +59,16 @@ Result<std::vector<std::string>> names_in(int folder);
 
 /// Whether this is a folder of this user's, mode 0700, with nothing in it.
 bool is_empty_private_folder(int at, const std::string& path);
+
+/// The same question, asked again and again: one call to the system while nothing changes.
+class EmptyFolder {
+ public:
+  bool is_at(int at, const std::string& path);
+
+ private:
+  using Seen = std::pair<ino_t, std::int64_t>;  ///< and when it was changed last, in ns
+  std::optional<Seen> seen_;
+};
 
 /// Whether there is something at `path`, relative to the folder `at`; links are not followed. An
 /// Error where that cannot be told: not to be taken for a no by who would then remove or write

@@ -18,6 +18,9 @@ namespace gpl::posix {
 /// Closes every descriptor from 3 on that is not in `kept`: for a process that was just forked.
 void close_descriptors_but(std::vector<int> kept);
 
+/// `fd`, or a copy of it where it is 0, 1 or 2.
+int above_stdio(int fd);
+
 /// Makes ps, pgrep and pkill know this process by `title` (of which the short name keeps 15 bytes).
 /// It is written over the words that the process was started with: nothing may read those any more.
 void set_process_title(const char* title);

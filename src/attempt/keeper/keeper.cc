@@ -29,7 +29,9 @@ namespace {
 
 constexpr std::size_t most_execs = 64;
 // Of a placing: one runs, the guard has the next, the third gets the files of the first.
-constexpr int most_admitted = 4;
+constexpr int least_admitted = 3;
+// Some are made ready in one go, which takes a third less time than one by one.
+constexpr int most_admitted = 10;
 // What forbade one may have been a full disk.
 constexpr Duration overlays_again_after = seconds(60);
 
@@ -223,8 +225,8 @@ void Keeper::step() {
   step_attempts();
   ends_.step();
   // Where none of a placing is left, nothing else would lead to a step.
-  if (admit_due(1) || copies_go_on) goes_on_ = loop_.after({}, [this] { stir(); });
-  admit_due(most_admitted);
+  if (admit_due(1, 1) || copies_go_on) goes_on_ = loop_.after({}, [this] { stir(); });
+  admit_due(least_admitted, most_admitted);
   tell_growth();
   loop_.state()->write_at_end_of_turn([this] { tidy(); });
 }
@@ -263,7 +265,7 @@ void Keeper::step_attempts() {
       if (ending_) give_up(*run);
     }
     if (before != nullptr && before->order().fence.placing() == fence.placing())
-      run->make_ready(*before);
+      run->line_up(*before);
     before = (run->has_begun() || run->follows()) && !run->over() ? run.get() : nullptr;
     for (const wire::KeeperToPeer& news : run->take_news()) {
       const bool began = std::holds_alternative<wire::from_keeper::Running>(news);
@@ -275,7 +277,7 @@ void Keeper::step_attempts() {
       freed = fence.placing();
     }
     const std::uint64_t taken = run->input().taken();
-    if (peer_ && std::exchange(input_told_[fence], taken) != taken) {
+    if (peer_ && taken > 0 && std::exchange(input_told_[fence], taken) != taken) {
       tell(wire::from_keeper::InputTaken{fence, taken});
     }
   }
@@ -319,8 +321,8 @@ Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(AttemptOrder order,
   if (!folder.ok()) return std::move(folder).error();
   // After a pause: a cleaner of /tmp may have come by.
   if (std::string temp = attempts_.empty() ? folder.value().take_temp_folder() : ""; !temp.empty())
-    posix::is_empty_private_folder(AT_FDCWD, temp) ? folder.value().give_temp_folder(temp)
-                                                   : removal_.remove_temp_folder(temp);
+    folder.value().is_untouched_temp_folder(temp) ? folder.value().give_temp_folder(temp)
+                                                  : removal_.remove_temp_folder(temp);
   KeptOutput output =
       KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
   std::unique_ptr<Runner> runner = interpreters_.runner_for(order, submitter);
@@ -459,16 +461,16 @@ void Keeper::queue(const wire::to_keeper::Start& start) {
   };
   add(start.order.fence.task);
   for (const TaskId task : start.others) add(task);
-  admit_due(most_admitted);
+  admit_due(least_admitted, most_admitted);
 }
 
-bool Keeper::admit_due(int most_a_placing) {
+bool Keeper::admit_due(int least, int most) {
   const std::size_t queued = queued_.size();
   for (auto next = queued_.begin(); next != queued_.end();) {
-    if (is_among_next(attempts_, next->first, most_a_placing))
-      admit(next++);
-    else
-      next = queued_.upper_bound(last_placed_with(next->first));
+    const auto end = queued_.upper_bound(last_placed_with(next->first));
+    if (is_among_next(attempts_, next->first, least))
+      while (next != end && is_among_next(attempts_, next->first, most)) admit(next++);
+    next = end;
   }
   return queued_.size() != queued;
 }
@@ -490,6 +492,7 @@ void Keeper::admit(Queued::iterator queued) {
   begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
   if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
   begun.begin(start.secrets);
+  if (!is_among_next(attempts_, fence, 1)) begun.make_ready();
 }
 
 void Keeper::ask_for_files(const KeptAttempt& run) {

@@ -78,8 +78,9 @@ class Keeper {
   void hang_up();
   void obey(const wire::PeerToKeeper& message);
   void queue(const wire::to_keeper::Start& start);
-  /// Until so many of each placing have a folder and are not over. False: that was so.
-  bool admit_due(int most_a_placing);
+  /// Where fewer than `least` of a placing have a folder and are not over, up to `most`. False:
+  /// there is no such placing.
+  bool admit_due(int least, int most);
   void admit(Queued::iterator queued);
   void ask_for_files(const KeptAttempt& run);
   void take_staged(const wire::to_keeper::Staged& staged);

@@ -107,8 +107,9 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
     write_order_.emplace(*site().write_signals, out, err);
 }
 
-void KeptAttempt::take_output(posix::Fd out, posix::Fd err) {
-  output_.attach(std::move(out), std::move(err), write_order_ ? &*write_order_ : nullptr);
+void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
+  if (write_order_) write_order_->keep_ends(std::move(out.write), std::move(err.write));
+  output_.attach(std::move(out.read), std::move(err.read), write_order_ ? &*write_order_ : nullptr);
 }
 
 void KeptAttempt::carry(Moment now) {

@@ -48,7 +48,7 @@ class KeptAttempt : public AttemptRun {
  private:
   Result<posix::Fd> open_input() override;
   void prepare_output(const posix::Pipe& out, const posix::Pipe& err) override;
-  void take_output(posix::Fd out, posix::Fd err) override;
+  void take_output(posix::Pipe out, posix::Pipe err) override;
   void carry(Moment now) override;
   bool take_rest(Moment now) override;
 

@@ -208,8 +208,9 @@ void KeptEnds::take_out(const Fence& fence) {
 }
 
 void KeptEnds::take_folder_back(KeptAttempt& run) {
+  std::string temp = run.take_temp_folder();
   AttemptFolder folder = run.take_folder();
-  folder.give_temp_folder(run.take_temp_folder());
+  folder.give_temp_folder(std::move(temp));
   keeper_.beginning.folders.take_back(std::move(folder));
 }
 

@@ -77,9 +77,9 @@ Result<posix::Fd> EmbeddedAttempt::open_input() {
   return std::move(pipe.value().read);
 }
 
-void EmbeddedAttempt::take_output(posix::Fd out, posix::Fd err) {
-  open(out_, wire::OutputStream::out, std::move(out));
-  open(err_, wire::OutputStream::err, std::move(err));
+void EmbeddedAttempt::take_output(posix::Pipe out, posix::Pipe err) {
+  open(out_, wire::OutputStream::out, std::move(out.read));
+  open(err_, wire::OutputStream::err, std::move(err.read));
 }
 
 void EmbeddedAttempt::open(std::optional<Channel>& channel, wire::OutputStream stream,

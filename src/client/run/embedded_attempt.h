@@ -57,7 +57,7 @@ class EmbeddedAttempt : public attempt::AttemptRun {
   };
 
   Result<posix::Fd> open_input() override;
-  void take_output(posix::Fd out, posix::Fd err) override;
+  void take_output(posix::Pipe out, posix::Pipe err) override;
   void carry(Moment now) override;
   bool take_rest(Moment now) override;
 

@@ -105,7 +105,8 @@ struct Shapes {
       return invalid_description("array: no task has a number above " + std::to_string(last_task));
     if (array.tasks.count() > most_tasks)
       return invalid_description("array: " + std::to_string(array.tasks.count()) +
-                                 " tasks, at most " + std::to_string(most_tasks));
+                                 " tasks, at most " + std::to_string(most_tasks) +
+                                 ": let each task do more of the work");
     if (array.limit == std::uint64_t{0})
       return invalid_description("array: a limit of 0 tasks at a time would never begin");
     return success();
