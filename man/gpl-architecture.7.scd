@@ -72,7 +72,7 @@ gpl run ----socket---- gpl-guard ---- command ---- ...
 ```
 
 *gpl run* is single-threaded and a subreaper. The guard is a fork of it, in a session of its own, named
-gpl-guard. It ignores SIGINT, SIGTERM and SIGHUP, holds no descriptors but the socket and the lock of the job's
+gpl-guard. It keeps all signals blocked, holds no descriptors but the socket and the lock of the job's
 folder once the command has started, and is the subreaper of the attempt: whatever the command starts stays below it,
 daemons included. The command's first process leads a session and a process group of its own, and asks the
 kernel for SIGKILL when the guard ends.
@@ -458,7 +458,7 @@ that has to come.
 
 The keeper is single-threaded, since it forks. It hosts the keeper's part of ATTEMPTS AND LEASES. Tasks of a placing are
 told to it up to 256 ahead, in one message with one description. They wait in memory, and go with the peer's connection;
-when fewer than three of a placing are left, up to ten are admitted in one go. For each of these it:
+three of a placing are admitted, and up to ten in one go while it has few attempts. For each of these it:
 
 . takes a folder that was made ahead, or that an attempt has left as it was, and puts the order in it (_order_,
   checksummed). Secrets come with the word to start, and are written nowhere. A device that somebody else holds is waited

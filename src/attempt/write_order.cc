@@ -32,8 +32,7 @@ void WriteSignals::take() {
 
 WriteOrder::WriteOrder(WriteSignals& signals, const posix::Pipe& out, const posix::Pipe& err)
     : signals_(signals), pipes_{out.read.get(), err.read.get()} {
-  // Of those that had these numbers before.
-  if (std::exchange(signals_.was_written_, false)) signals_.take();
+  signals_.take();  // of those that had these numbers before
   for (const std::size_t stream : {0U, 1U}) {
     const int end = pipes_[stream];
     signals_.by_pipe_[end] = this;
@@ -85,7 +84,6 @@ void WriteOrder::written(int pipe) {
 /// left was of a write that had to wait, and what is left over gets its turn in a moment.
 WriteOrder::Pieces WriteOrder::read(std::size_t ready, std::size_t most, Moment now) {
   if (keeps_order_) signals_.take();
-  signals_.was_written_ = true;
   std::array<std::size_t, 2> held{};
   for (std::size_t stream = 0; stream < held.size(); ++stream)
     if (int bytes = 0; ::ioctl(pipes_[stream], FIONREAD, &bytes) == 0)

@@ -28,7 +28,6 @@ class WriteSignals {
   void take();
 
   pid_t self_;
-  bool was_written_ = false;  ///< some may be left that are of pipes that are closed
   posix::Fd signals_;
   posix::Watch watch_;
   std::map<int, WriteOrder*> by_pipe_;

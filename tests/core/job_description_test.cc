@@ -46,7 +46,7 @@ TEST_CASE("what a job's spec or requirement refuses, its description does") {
   CHECK(why_not(job) == "--cpus: at least 1");
 }
 
-TEST_CASE("an array has at least one task and at most 2^32, with numbers below 2^63") {
+TEST_CASE("an array has at least one task and at most ten million, with numbers below 2^63") {
   CHECK(why_not(Array{task(0), 1}) == "");
   CHECK(why_not(Array{tasks(5, most_tasks + 4), std::nullopt}) == "");
   CHECK(why_not(Array{tasks(last_task, last_task), std::nullopt}) == "");

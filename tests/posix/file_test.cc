@@ -237,7 +237,8 @@ TEST_CASE("a folder that was seen empty is not taken for that once it has change
   CHECK_FALSE(filled.is_at(folder.fd(), "filled"));
   REQUIRE(::fchmodat(folder.fd(), "opened", 0755, 0) == 0);
   CHECK_FALSE(opened.is_at(folder.fd(), "opened"));
-  CHECK_FALSE(replaced.is_at(folder.fd(), "other"));
+  REQUIRE(::renameat(folder.fd(), "other", folder.fd(), "replaced") == 0);
+  CHECK_FALSE(replaced.is_at(folder.fd(), "replaced"));
   CHECK_FALSE(replaced.is_at(folder.fd(), "absent"));
 }
 

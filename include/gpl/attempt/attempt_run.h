@@ -121,7 +121,7 @@ class AttemptRun {
   virtual Result<posix::Fd> open_input() = 0;
   /// Before anything is written to them.
   virtual void prepare_output(const posix::Pipe& /*out*/, const posix::Pipe& /*err*/) {}
-  /// What the command writes comes out of these.
+  /// What the command writes comes out of these. It has the other ends by now.
   virtual void take_output(posix::Pipe out, posix::Pipe err) = 0;
   /// In each step: carries what there is to carry.
   virtual void carry(Moment now) = 0;
@@ -148,7 +148,7 @@ class AttemptRun {
   Status prepare();
   Status prepare_command();
   Status launch(const std::vector<posix::Fd>& device_locks);
-  /// Has `start` begin it, with descriptors that are open only meanwhile.
+  /// Has `start` begin it, with an input that is open only meanwhile.
   Status start_by(const std::function<Status(const Launch&)>& start,
                   const std::vector<posix::Fd>& device_locks);
   void follow(AttemptRun& before, Moment until);

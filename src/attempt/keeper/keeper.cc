@@ -30,8 +30,10 @@ namespace {
 constexpr std::size_t most_execs = 64;
 // Of a placing: one runs, the guard has the next, the third gets the files of the first.
 constexpr int least_admitted = 3;
-// Some are made ready in one go, which takes a third less time than one by one.
+// Some are made ready in one go, which takes a fifth less time than one by one.
 constexpr int most_admitted = 10;
+// Not with more attempts than this: each has six descriptors, and a user only so many pipes.
+constexpr std::size_t few_attempts = 32;
 // What forbade one may have been a full disk.
 constexpr Duration overlays_again_after = seconds(60);
 
@@ -469,7 +471,9 @@ bool Keeper::admit_due(int least, int most) {
   for (auto next = queued_.begin(); next != queued_.end();) {
     const auto end = queued_.upper_bound(last_placed_with(next->first));
     if (is_among_next(attempts_, next->first, least))
-      while (next != end && is_among_next(attempts_, next->first, most)) admit(next++);
+      while (next != end &&
+             is_among_next(attempts_, next->first, attempts_.size() < few_attempts ? most : least))
+        admit(next++);
     next = end;
   }
   return queued_.size() != queued;
@@ -492,7 +496,7 @@ void Keeper::admit(Queued::iterator queued) {
   begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
   if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
   begun.begin(start.secrets);
-  if (!is_among_next(attempts_, fence, 1)) begun.make_ready();
+  if (attempts_.size() <= few_attempts && !is_among_next(attempts_, fence, 1)) begun.make_ready();
 }
 
 void Keeper::ask_for_files(const KeptAttempt& run) {
