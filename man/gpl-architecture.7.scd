@@ -326,7 +326,8 @@ that a leader may have given up and placed elsewhere.
 
 *Epochs.* When most voters are gone for good, *gpl peers recover* has one peer go on alone: it writes to its log that it
 is the only voter, and a new epoch. Each peer tells its epoch in the hello of a link, and peers of different epochs have
-none. Who knows the earlier one puts its log aside and joins anew, as the peer that it was.
+none. Who knows the earlier one puts its log aside and joins anew, as the peer that it was. It begins nothing
+of a placing of an earlier epoch that its keeper does not know: by its old log it may have run that, and forgotten it.
 
 *Trying again.* A task that failed waits before it is placed again: 100 ms after the first try, twice as long after each
 other, up to a minute. One that could not begin for a reason that lies in the machine (a device that is in use, a full

@@ -66,7 +66,8 @@ written, and not when no kept file matches.
 
 # EXIT STATUS
 
-0: every file that was asked for is here. 1: none matches, or something could not be written. 2: usage.
+0: every file that was asked for is here. 1: none matches, something could not be written, or a machine that ran tasks
+of the array cannot be reached. 2: usage.
 
 # EXAMPLES
 

@@ -27,7 +27,7 @@ among it, unless the disk takes nothing at all for a minute after the job's end,
 While *gpl run* or *gpl attach* follows it,
 nothing is ever left out: at the cap the job waits, as on any pipe.
 
-Of an array all tasks are printed, one after the other, each line after its task's number: *[17] done*. _JOB_._TASK_ is
+Of an array all tasks are printed, machine by machine as they began, each line after its task's number: *[17] done*. _JOB_._TASK_ is
 one of them, printed as it is.
 
 _JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*.

@@ -35,7 +35,9 @@ and it is no member any more. One that comes back after all joins anew, and ends
 *recover* makes the peer of this machine go on alone, with all that it knows of the queue, when the others that vote are
 gone for good: of two machines the one that led, of three two. It is refused while there is a leader. Peers that come
 back, or that were only cut off, follow the one that has taken over: what they alone had accepted since is void, and is
-left in _peer/log-before-..._ of their state folder. So make sure that the others are gone.
+left in _peer/log-before-..._ of their state folder. So make sure that the others are gone: the former leader
+of two, started again, leads alone if it does not meet this one within 5 s, and may then run queued jobs a second time. What was
+placed on such a peer before is never run again: it goes on, ends as it did there, or is lost.
 
 _PEER_ is its name, or its id where several have the name; without one it is the peer that is asked: that of this
 machine, or where it has none the one that *gpl-run*(1) would ask. It takes the cluster's key, or to be the owner of the

@@ -266,8 +266,9 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *14 release job* (job)
 	Answered with done.
 
-*15 rerun job* (request, job, again, tasks?)
-	The same description and tree as a new job, or these tasks of it; dependencies are left out. Refused for one that had secrets. Answered with
+*15 rerun job* (request, job, again, part? (tasks, limit?, after?))
+	The same description and tree as a new job, or these tasks of it, with that limit and after that job has ended;
+	its own dependencies are left out. Refused for one that had secrets. Answered with
 	submitted. _Again_ as of submit job.
 
 *16 signal task* (job, task, signal)

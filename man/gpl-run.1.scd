@@ -97,7 +97,8 @@ and ends with it.
 	How long nodes wait for each other before the start; 5m.
 
 *--max-failures* _N_
-	Cancels what is left of an array once _N_ of its tasks have failed.
+	Cancels what is left of an array once _N_ of its tasks have failed; of short ones some more may have run by then.
+	*gpl rerun --failed* takes the cancelled ones too.
 
 *--output-dir* _DIR_
 	Writes what each task of an array writes, its standard error too, to _DIR_/_TASK_.out, and not to standard output.
@@ -252,7 +253,7 @@ to a machine many at a time. Younger jobs wait for all of them, unless they have
 room. With *--each-line* the line is the command's last word and *GPL_TASK_LINE*. Batch scripts find
 *SLURM_ARRAY_TASK_ID*, *SLURM_ARRAY_TASK_MIN*, *SLURM_ARRAY_TASK_MAX*, *SLURM_ARRAY_TASK_COUNT* and *SLURM_ARRAY_JOB_ID*.
 
-Output comes line by line, each line whole and after its task's number: *[17] done*. On a terminal a line of progress
+Output comes line by line, each line whole (up to 64 KiB) and after its task's number: *[17] done*. On a terminal a line of progress
 stands in its place, and *gpl logs* has the output. *gpl run* exits with the code of the failing task of the lowest
 number, else 0, and says which have failed, and how to see and repeat them. Ctrl-C cancels all.
 
@@ -260,6 +261,7 @@ _JOB_._TASK_ is one task, and _JOB_._FIRST-LAST_ some, for *gpl logs*, *wait*, *
 one.
 
 The output of an array is on the machines where its tasks ran, and nowhere else: it is out of reach while they are.
+*gpl logs* and *gpl get* then bring the rest, say so, and fail.
 
 # WHAT A JOB NEEDS
 

@@ -35,8 +35,9 @@ int cancel(Call& call) {
   const int code = change_each(
       session, call.jobs, question, [&](const client::ChosenJob& job, const wire::Answer&) {
         if (!job.job.ended_at) return cancelled.push_back(job);
-        call.voice.say(name_of_job(job.job.id) + " had ended before" +
-                       (job.job.outcome ? ": " + client::outcome_words(*job.job.outcome) : ""));
+        call.voice.say(
+            name_of_job(job.job.id) + " had ended before" +
+            (job.job.outcome && !job.tasks ? ": " + client::outcome_words(*job.job.outcome) : ""));
       });
   if (!wait || cancelled.empty() || code == 125) return code;
   const posix::Timer word =

@@ -157,8 +157,9 @@ class Getting {
 void get_job(client::Session& session, const client::ChosenJob& chosen, bool several,
              Getting& getting) {
   const auto& [job, tasks] = chosen;
+  const auto task = tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt;
   Result<client::JobFiles> files =
-      client::JobFiles::ask(session, {job.id, std::nullopt, false, true}, tasks);
+      client::JobFiles::ask(session, {job.id, task, false, true}, tasks);
   if (!files.ok()) return getting.fail(files.error());
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
   const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
@@ -168,6 +169,9 @@ void get_job(client::Session& session, const client::ChosenJob& chosen, bool sev
                files.value().entries(), bring},
               several);
   for (const std::string& doubt : files.value().take_doubts()) complain(doubt);
+  // Of a single job its checkpoint is all that can be asked for.
+  if (const std::string& lacking = files.value().lacking(); !lacking.empty())
+    job.tasks > 1 ? getting.fail({Code::not_found, lacking}) : complain(lacking);
 }
 
 int get(Call& call) {

@@ -1,3 +1,5 @@
+#include <map>
+
 #include "commands.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/callers_python.h"
@@ -44,18 +46,34 @@ Result<std::string> lines_of(client::Session& session, JobId job) {
   }
 }
 
+/// A job, or a part of an array.
+struct Again {
+  const wire::JobSummary& job;
+  std::optional<ArrayPart> part;
+};
+
+/// The parts of an array share its limit: they run in rows, one part after the other in each.
+/// `made`: the jobs that have become of the parts before this one.
+Again again_of(const client::ChosenJob& old, std::uint64_t parts, const std::vector<JobId>& made) {
+  if (!old.tasks) return {old.job, std::nullopt};
+  ArrayPart part{*old.tasks};
+  const auto* array =
+      old.job.description ? std::get_if<Array>(&old.job.description->shape) : nullptr;
+  if (array != nullptr && array->limit) {
+    const std::uint64_t rows = std::min(parts, *array->limit);
+    part.limit = *array->limit / rows;
+    if (made.size() >= rows) part.after = made[made.size() - rows];
+  }
+  return {old.job, part};
+}
+
 /// What was typed for it, as far as its description tells: without all that was found then.
-Result<JobRequest> request_again(client::Session& session, const client::ChosenJob& chosen) {
+Result<JobRequest> request_again(client::Session& session, const Again& chosen) {
   JobRequest asked;
   JobDescription& job = asked.job = *chosen.job.description;
-  if (const auto& tasks = chosen.tasks) {
-    auto* array = std::get_if<Array>(&job.shape);
-    if (array == nullptr || !array->tasks.contains(tasks->first) ||
-        !array->tasks.contains(tasks->last))
-      return Error{Code::not_found, "it has no such tasks"};
-    array->tasks = *tasks;
-  }
   job.after.clear();
+  if (const Status some = chosen.part ? narrow_to(job, *chosen.part) : success(); !some.ok())
+    return some.error();
   job.tree.clear();
   if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
         return each.name.starts_with("GPL_GIT_");
@@ -87,7 +105,7 @@ void amend(JobRequest& asked, const JobRequest& more) {
   }
 }
 
-Result<JobId> rerun_as_now(client::Session& session, const client::ChosenJob& chosen,
+Result<JobId> rerun_as_now(client::Session& session, const Again& chosen,
                            const Surroundings& around, const JobRequest& more,
                            const client::Voice& voice) {
   Result<JobRequest> asked = request_again(session, chosen);
@@ -101,10 +119,10 @@ Result<JobId> rerun_as_now(client::Session& session, const client::ChosenJob& ch
                          : submission.error();
 }
 
-Result<JobId> rerun_as_it_was(client::Session& session, const client::ChosenJob& chosen) {
+Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen) {
   const Result<RequestId> id = client::draw_request_id();
   const auto made = id.ok() ? session.ask_for<wire::Submitted>(
-                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.tasks})
+                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.part})
                             : id.error();
   if (!made.ok()) return made.error();
   return made.value().job;
@@ -181,18 +199,23 @@ int rerun(Call& call) {
   std::vector<client::ChosenJob> as_then;
   Json made = Json::array();
   int code = 0;
+  std::map<JobId, std::uint64_t> parts;
+  std::map<JobId, std::vector<JobId>> made_of;
+  for (const client::ChosenJob& old : call.jobs) ++parts[old.job.id];
   for (const client::ChosenJob& old : call.jobs) {
     const bool is_anew = takes_files(old);
+    const Again again = again_of(old, parts[old.job.id], made_of[old.job.id]);
     const Result<JobId> job = is_anew
-                                  ? rerun_as_now(*call.session, old, around.value(), more.value(),
+                                  ? rerun_as_now(*call.session, again, around.value(), more.value(),
                                                  as_now.empty() ? call.voice : client::Voice(true))
-                                  : rerun_as_it_was(*call.session, old);
+                                  : rerun_as_it_was(*call.session, again);
     if (!job.ok()) {
       code = complain_of_answer(
           {Code::unsupported, name_of_job(old.job.id) + ": " + job.error().message}, *call.session);
       if (code == exit_failed) break;
       continue;
     }
+    made_of[old.job.id].push_back(job.value());
     (is_anew ? as_now : as_then).push_back(old);
     made.push_back({{"job", job.value()}, {"rerun_of", old.job.id}});
     if (!call.options.has("json"))

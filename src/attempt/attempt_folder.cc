@@ -82,12 +82,13 @@ Result<AttemptFolder> AttemptFolder::make(std::string path) {
     if (errno == EEXIST) return Error{Code::busy, path + " is there already"};
     return posix::io_error("cannot make the folder " + path);
   }
-  Result<AttemptFolder> folder = open(std::move(path));
-  if (!folder.ok()) return folder;
-  if (Status locked = folder.value().lock(); !locked.ok()) return std::move(locked).error();
-  if (::mkdirat(folder.value().descriptor(), "work", 0700) != 0)
-    return posix::io_error("cannot make the folder " + folder.value().work_path());
-  return folder;
+  Result<AttemptFolder> folder = open(path);
+  Status made = folder.ok() ? folder.value().lock() : folder.error();
+  if (made.ok() && ::mkdirat(folder.value().descriptor(), "work", 0700) != 0)
+    made = posix::io_error("cannot make the folder " + folder.value().work_path());
+  if (made.ok()) return folder;
+  ::rmdir(path.c_str());
+  return std::move(made).error();
 }
 
 Result<AttemptFolder> AttemptFolder::open(std::string path) {
@@ -234,7 +235,7 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {
     if (!made.value().rest_is_as_staged) return false;
     const auto& folders = made.value().folders;
     return std::all_of(folders.rbegin(), folders.rend(), [&](const std::string& folder) {
-      return ::rmdir((work_path() + "/" + folder).c_str()) == 0;
+      return posix::remove_tree_at(AT_FDCWD, work_path() + "/" + folder).ok();
     });
   };
   if (made.value().files.empty()) return is_as_staged();

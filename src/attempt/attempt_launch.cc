@@ -59,14 +59,10 @@ void choose_python(const EnvironmentSource& source, Variables& variables) {
 
 /// What the scripts of batch arrays read.
 void name_task_as_slurm(const EnvironmentSource& source, Variables& variables) {
-  const std::pair<const char*, std::uint64_t> values[] = {
-      {"SLURM_ARRAY_JOB_ID", source.job.value},
-      {"SLURM_ARRAY_TASK_ID", source.task.value},
-      {"SLURM_ARRAY_TASK_COUNT", source.array->count()},
-      {"SLURM_ARRAY_TASK_MIN", source.array->first.value},
-      {"SLURM_ARRAY_TASK_MAX", source.array->last.value},
-  };
-  for (const auto& [name, value] : values) variables[name] = std::to_string(value);
+  variables["SLURM_ARRAY_JOB_ID"] = std::to_string(source.job.value);
+  variables["SLURM_ARRAY_TASK_ID"] = std::to_string(source.task.value);
+  for (EnvironmentVariable& each : slurm_variables_of(*source.array))
+    variables[each.name] = std::move(each.value);
 }
 
 /// Makes the job use the Python environment that it was placed with, if any: a venv, conda's, or an

@@ -30,6 +30,7 @@ constexpr std::size_t checks_a_pass = 2000;
 constexpr std::ptrdiff_t most_sessions_of_a_key = 256;
 constexpr Duration joins_within = seconds(10);
 constexpr Duration serves_without_leader_after = seconds(10);
+constexpr Duration others_answer_within = seconds(5);
 constexpr Duration leave_at_most = seconds(10);
 constexpr Duration stop_at_most = seconds(2);
 constexpr Duration look_around_every = seconds(2);
@@ -141,6 +142,7 @@ struct Peer::State {
   std::optional<Error> failure;
   Scheduler scheduler;
   Parts parts;
+  Moment began_at = parts.loop.now();
   std::optional<Housekeeping> housekeeping;
   posix::Timer look;
   posix::Timer come_back;
@@ -336,8 +338,12 @@ Status Peer::State::open_consensus() {
 /// links, come back without a word in the log.
 Placements Peer::State::place(const ClusterState& state, Instant now) {
   const Instant later = now + milliseconds(200);
-  if (parts.disk.shortage() || !parts.can_place(state)) return Placements{{}, true, later};
-  const std::set<PeerId> away = parts.unlinked(state);
+  // One of the others may have taken the cluster over, and run what waits here.
+  const bool awaits_others = parts.loop.now() < began_at + others_answer_within &&
+                             parts.mesh->up().empty() && state.peers().size() > 1;
+  if (awaits_others || !parts.can_place(state)) return Placements{{}, true, later};
+  std::set<PeerId> away = parts.unlinked(state);
+  if (parts.disk.shortage()) away.insert(parts.identity.peer);
   Scheduler::Pass pass = scheduler.pass(state, now, checks_a_pass, away);
   if (!away.empty()) pass.again_at = std::min(pass.again_at.value_or(later), later);
   // A check takes some microseconds: most of the time is for others.
@@ -417,8 +423,11 @@ void Peer::State::join_epoch(std::uint64_t epoch) {
       "what its log had is in " +
       old);
   pause_sessions();
+  Proposals::Finished untold = parts.consensus->give_up_proposals();
   parts.consensus.reset();
-  Status done = set_mark(parts.state_folder, joined_mark);
+  parts.assignments->tell_worker().joined_anew(epoch);
+  Status done = write_epoch(parts.state_folder, epoch, Epoch::joined);
+  if (done.ok()) done = set_mark(parts.state_folder, joined_mark);
   if (done.ok() && ::unlink((parts.state_folder + founded_mark).c_str()) != 0 && errno != ENOENT)
     done = posix::io_error("cannot remove " + parts.state_folder + founded_mark);
   if (done.ok() && ::rename(folder.c_str(), old.c_str()) != 0)
@@ -431,6 +440,7 @@ void Peer::State::join_epoch(std::uint64_t epoch) {
     return parts.loop.stop();
   }
   parts.mesh->set_epoch(epoch);
+  for (auto& [told, result] : untold) told(std::move(result));
 }
 
 void Peer::State::stop() {

@@ -150,7 +150,7 @@ TEST_CASE("a folder is as it was staged when nothing in it is new, changed or go
            made.value().rest_is_as_staged;
   };
   CHECK(left_by([](const auto&) {}));
-  CHECK(left_by([](const auto& folder) { folder.write("a/__pycache__/one.pyc", "x"); }));
+  CHECK_FALSE(left_by([](const auto& folder) { folder.write("a/__pycache__/one.pyc", "x"); }));
   CHECK_FALSE(left_by([](const auto& folder) { folder.write("two", "3"); }));
   CHECK_FALSE(left_by([](const auto& folder) { folder.write("a/three", "3"); }));
   CHECK_FALSE(left_by([](const auto& folder) { std::filesystem::remove(folder / "a/one"); }));

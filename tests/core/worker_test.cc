@@ -311,4 +311,21 @@ TEST_CASE("an outcome that cannot be, and long words, are put into a form that t
   CHECK(std::holds_alternative<Lost>(scene.cluster.outcome(job)));
 }
 
+TEST_CASE("a peer that has joined anew begins nothing that was placed on it before") {
+  Scene scene;
+  scene.begin();
+  scene.cluster.fine(scene.cluster.submit(one_task(), {{task(0), lab1, cpus(1)}}));
+  scene.cluster.fine(command::SetEpoch{5, scene.cluster.now()});
+  scene.cluster.fine(scene.cluster.submit(one_task(), {{task(0), lab1, cpus(1)}}));
+  scene.worker.joined_anew(5);
+  scene.look();
+  CHECK(scene.started().empty());  // not before it has heard of that epoch's leader
+  scene.renew();
+  scene.look();
+  CHECK(scene.started() == std::vector{Fence{5, AttemptId{2}, TaskId{0}}});
+  const auto reports = all_of<command::Report>(scene.out.report);
+  REQUIRE(reports.size() == 1);
+  CHECK(std::holds_alternative<Lost>(reports.front().ends.front().outcome));
+}
+
 }  // TEST_SUITE("worker")

@@ -160,15 +160,16 @@ class Cluster:
         try:
             for number in range(count):
                 self.add(settings[number] if number < len(settings) else "")
-            self.settle(count)
+            if count:
+                self.settle(count)
         except BaseException:
             self.end()
             raise
 
-    def add(self, settings="", options=()):
+    def add(self, settings="", options=(), node=None):
         """One more, with those lines of configuration."""
         number = len(self.nodes) + 1
-        node = Node(self.gpl, self.base / f"lab{number}", f"lab{number}")
+        node = node or Node(self.gpl, self.base / f"lab{number}", f"lab{number}")
         self.nodes.append(node)
         join = []
         if number > 1:

@@ -208,12 +208,12 @@ class Peer:
     def __init__(self, place, *options):
         self.place, self.options, self.process = place, options, None
 
-    def start(self, wait=True):
+    def start(self, wait=True, before=()):
         # To a file: a pipe that nobody reads would stop it.
         self.log = self.place.base / "peer.log"
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                [self.place.gpl, "worker", *self.options], env=self.place.env, cwd=self.place.base,
+                [*before, self.place.gpl, "worker", *self.options], env=self.place.env, cwd=self.place.base,
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if wait:
             eventually(self.serves, 20, "that the peer serves")

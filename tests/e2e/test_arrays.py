@@ -6,7 +6,7 @@ import signal
 import time
 
 import pytest
-from conftest import eventually, lines
+from conftest import Peer, eventually, lines
 
 
 def numbered_lines(data):
@@ -75,7 +75,9 @@ def test_after_too_many_failures_the_rest_is_cancelled(queue):
     assert done.returncode == 1
     job = str(json.loads(done.stdout)["job"])
     [shown] = json.loads(queue("status", "--json", job).stdout)["jobs"]
-    assert shown["failed"] == 10_000 and shown["tasks"] == 10_000
+    assert 3 <= shown["failed"] == 10_000 - shown["cancelled"] < 5000 and "--max-failures" in shown["why"]
+    assert f"{shown['cancelled']} stopped by --max-failures (0-9999)" in done.stderr.decode()
+    assert queue("status", "-q", "--failed", job).stdout.decode() == f"{job}.0-9999\n"
 
 
 def test_only_some_codes_are_tried_again(queue):
@@ -161,6 +163,74 @@ def test_what_a_task_leaves_behind_no_later_one_finds(queue):
     script = """ls -A . "$TMPDIR" | grep left; case $GPL_TASK_ID in *07) touch left;; *57) touch "$TMPDIR/left";; esac"""
     done = queue("run", "--array", "0-999", "--", "sh", "-c", script)
     assert (done.returncode, done.stdout) == (0, b""), done.stderr
+
+
+def test_what_python_has_compiled_no_later_task_finds(queue):
+    (queue.work / "file").write_text("")
+    done = queue("run", "--array", "0-11%1", "--", "sh", "-c", "mkdir __pycache__ && touch __pycache__/x.pyc && sleep 0.02")
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("how", [[], ["--as-it-was"]])
+def test_tasks_that_are_run_again_see_the_whole_array_and_share_its_limit(queue, how):
+    script = ('[ -e "$0" ] || exit $((GPL_TASK_ID % 2)); mkdir "$0/lock" && sleep 0.2 && rmdir "$0/lock" && '
+              "echo $SLURM_ARRAY_TASK_MIN $SLURM_ARRAY_TASK_MAX $SLURM_ARRAY_TASK_COUNT")
+    assert queue("run", "--array", "2-7%1", "--", "sh", "-c", script, str(queue.base / "mended")).returncode == 1
+    (queue.base / "mended").mkdir()
+    again = queue("rerun", "--failed", *how, "last").stdout.decode().split()
+    assert len(again) == 3 and queue("wait", *again).returncode == 0
+    assert [queue("logs", job).stdout for job in again] == [b"2 7 6\n"] * 3
+
+
+def test_one_task_is_followed_to_its_own_end(queue):
+    job = job_of(queue, ["--array", "0-1%1", "--", "sh", "-c", "echo hi; sleep $((GPL_TASK_ID * 600))"])
+    assert queue("logs", "-f", f"{job}.0", timeout=20).stdout == b"hi\n"
+    for command in ("logs", "get"):
+        none = queue(command, f"{job}.9")
+        assert none.returncode == 1 and b"no such tasks" in none.stderr
+    assert queue("cancel", "--wait", job).returncode == 0
+
+
+def test_a_silent_task_has_an_empty_file(queue):
+    for words in (["0-1", "--", "echo", "old"], ["0-2", "--", "true"]):
+        assert queue("run", "--output-dir", "logs", "--array", *words).returncode == 0
+    assert [(queue.work / "logs" / f"{task}.out").read_text() for task in range(3)] == [""] * 3
+
+
+def test_why_tasks_could_not_start_is_told(queue):
+    done = queue("run", "--array", "0-3", "--", "./none")
+    assert done.returncode == 127 and b"./none: No such file" in done.stderr
+
+
+def test_cancelled_tasks_do_not_count_for_the_rate(queue):
+    job = job_of(queue, ["--array", "0-99999%1", "--", "sleep", "0.5"])
+    assert queue("cancel", f"{job}.100-99999").returncode == 0
+    assert queue("wait", f"{job}.0").returncode == 0
+    assert re.search(r"; (1/s|\d+/h), ", queue("status", job).stdout.decode())
+    assert queue("cancel", "--wait", job).returncode == 0
+
+
+def test_silent_tasks_that_end_while_the_peer_is_away_leave_no_folder(queue, peer):
+    began, gate = queue.base / "began", queue.base / "gate"
+    script = f"touch left; rm left; mkdir d; touch {began}; until [ -e {gate} ]; do sleep 0.05; done; rm {began}"
+    job = job_of(queue, ["--array", "0-0", "--", "sh", "-c", script])
+    eventually(began.exists, 10)
+    peer.kill()
+    gate.touch()
+    eventually(lambda: not began.exists(), 10)
+    time.sleep(0.3)
+    peer.restart()
+    assert queue("wait", job).returncode == 0
+    eventually(lambda: not list(queue.state.glob("gpl/*/attempts/[0-9]*")), 10)
+
+
+def test_few_descriptors_are_enough(run):
+    peer = Peer(run, "--cpus", "2")
+    peer.start(before=["prlimit", "--nofile=64:64"])
+    try:
+        assert run("run", "--array", "0-299", "--", "echo", timeout=25).stdout.count(b"\n") == 300
+    finally:
+        peer.end()
 
 
 def test_the_largest_array_holds_up_no_job_of_a_higher_priority(queue):

@@ -1,10 +1,13 @@
 """Who belongs to a cluster: it grows, hands over, is left, and is asked from outside."""
+import contextlib
 import hashlib
 import os
+import shutil
+import subprocess
 import time
 
 import pytest
-from cluster import Cluster, numbered, numbers, own_words
+from cluster import Cluster, Node, numbered, numbers, own_words
 from conftest import as_root, eventually
 from processes import everybody
 
@@ -212,6 +215,106 @@ def test_who_is_left_takes_the_cluster_over_and_the_others_follow(run, gpl):
         assert first.status()["leader"] == second.name
         assert first("run", "--on", first.name, "--", "echo", "both", timeout=30).stdout == b"both\n"
         assert first("wait", str(later), timeout=20).returncode == 0
+
+
+def test_a_founder_that_has_led_alone_for_a_moment_runs_nothing_again_of_what_it_had(run, gpl):
+    """Its own log takes the outcomes, and is void."""
+    with Cluster(gpl, run.base, 2) as cluster:
+        first, second = cluster.nodes
+        ran, gate = run.base / "ran", run.base / "gate"
+        script = f"echo $GPL_TASK_ID >> {ran}; [ $GPL_TASK_ID -lt 12 ] || until [ -e {gate} ]; do sleep 0.05; done"
+        job = second.submit("--on", first.name, "--array", "0-199%1", "--", "sh", "-c", script)
+        eventually(lambda: ran.exists() and "12" in ran.read_text().split(), 20)  # and 13 was placed with it
+        first.kill()
+        eventually(lambda: second.status()["leader"] is None, 20, "that nobody leads")
+        assert second("peers", "recover").returncode == 0
+        second.pause()
+        gate.touch()
+        first.restart()
+        eventually(lambda: "199" in ran.read_text(), 40, "that it has gone on alone")
+        assert first("wait", str(job), timeout=20).returncode == 0
+        second.resume()
+        second("wait", str(job), timeout=40)
+        assert ran.read_text().split().count("13") == 1
+        assert first("run", "--on", first.name, "--", "echo", "back", timeout=30).stdout == b"back\n"
+
+
+def test_a_founder_that_comes_back_asks_the_other_before_it_places(run, gpl):
+    with Cluster(gpl, run.base, 2) as cluster:
+        first, second = cluster.nodes
+        ran, gate = run.base / "ran", run.base / "gate"
+        before = second.submit("--on", first.name, "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.05; done")
+        job = second.submit("--after", f"{before}:any", "--no-stage", "--", "sh", "-c", f"echo $GPL_PEER >> {ran}")
+        eventually(lambda: second.runs(before), 10)
+        first.kill()
+        gate.touch()
+        eventually(lambda: second.status()["leader"] is None, 20, "that nobody leads")
+        assert second("peers", "recover").returncode == 0
+        second.pause()
+        first.restart()
+        assert first("wait", str(before), timeout=20).returncode == 0
+        time.sleep(0.5)
+        second.resume()
+        assert second("wait", str(before), str(job), timeout=40).returncode == 0
+        assert len(ran.read_text().split()) == 1
+
+
+def test_a_founder_whose_report_was_under_way_when_it_met_the_new_epoch_reports_again(run, gpl):
+    with Cluster(gpl, run.base, 2) as cluster:
+        first, second = cluster.nodes
+        job = second.submit("--on", first.name, "--array", "0-39", "--", "sleep", "0.1")
+        eventually(lambda: second.job(job)["succeeded"] > 0, 20)
+        first.lose()
+        eventually(lambda: second.status()["leader"] is None, 20, "that nobody leads")
+        assert second("peers", "recover").returncode == 0
+        second.pause()
+        first.restart()
+        eventually(lambda: first.status()["leader"] == first.name, 20, "that it leads alone")
+        slow_disk = subprocess.Popen(["strace", "-fq", "-o", os.devnull, "-e", "trace=fdatasync", "-e",
+                                      "inject=fdatasync:delay_enter=1000000", "-p", str(first.process.pid)])
+        try:
+            time.sleep(1.5)
+            second.resume()
+            eventually(lambda: "taken over" in first.log.read_text(), 30)
+        finally:
+            slow_disk.terminate()
+            slow_disk.wait()
+        assert second("run", "--on", first.name, "--", "echo", "back", timeout=40).stdout == b"back\n"
+
+
+def test_the_queue_goes_on_while_the_leaders_disk_is_full(run, gpl):
+    with contextlib.ExitStack() as stack:
+        leader = Node(gpl, run.base / "lab1", "lab1")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m,mode=0700", "tmpfs", leader.place.state], check=True)
+        stack.callback(subprocess.run, ["umount", "--lazy", leader.place.state], check=True)
+        cluster = stack.enter_context(Cluster(gpl, run.base, 0))
+        cluster.add(node=leader)
+        other = cluster.add()
+        cluster.settle(2)
+        before = other.submit("--on", other.name, "--", "sleep", "600")
+        job = other.submit("--after", f"{before}:any", "--on", other.name, "--", "true")
+        # Into what is kept for jobs that run.
+        (leader.place.state / "ballast").write_bytes(bytes(shutil.disk_usage(leader.place.state).free - MEG))
+        assert other("cancel", str(before)).returncode == 0
+        assert other("wait", str(job), timeout=20).returncode == 0
+
+
+def test_what_a_peer_that_is_away_has_of_an_array_is_told_to_be_missing(three):
+    home, (_, away) = three.leader(), three.followers()
+    count = 3 * os.cpu_count()  # all at once: each peer has some
+    job = home.submit("--array", f"0-{count - 1}", "--", "sh", "-c", "echo $GPL_PEER | tee r$GPL_TASK_ID; sleep 2")
+    assert home("wait", str(job), timeout=30).returncode == 0
+    where = dict(line.strip("[").split("] ") for line in home("logs", str(job)).stdout.decode().splitlines())
+    here = [task for task, name in where.items() if name != away.name]
+    assert len(here) < count
+    assert away.stop() == 0
+    logs = home("logs", str(job), timeout=30)
+    assert (logs.returncode, len(logs.stdout.splitlines())) == (125, len(here)) and away.name.encode() in logs.stderr
+    got = home("get", str(job), "--into", "got", timeout=30)
+    assert got.returncode == 1 and away.name.encode() in got.stderr
+    assert sorted(os.listdir(home.place.work / "got")) == sorted(f"r{task}" for task in here)
+    assert home("logs", f"{job}.{here[0]}", timeout=30).returncode == 0
+    assert home("get", f"{job}.{here[0]}", "--into", "one", timeout=30).returncode == 0
 
 
 def test_one_of_three_takes_the_cluster_over(three):

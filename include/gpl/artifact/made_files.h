@@ -22,7 +22,7 @@ struct StartMark {
 
 struct MadeFiles {
   std::vector<Entry> files;  ///< and links, ordered by path
-  /// Ordered by path.
+  /// Those that were not staged, and Python's caches, with whatever is in them. Ordered by path.
   std::vector<std::string> folders;
   /// But for these all is there as it was staged, with nothing more: another command may have it.
   bool rest_is_as_staged = false;

@@ -32,8 +32,9 @@ class JobFiles {
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
                                     const std::string& target, bool shows_progress = false,
                                     const artifact::Sparing& sparing = {});
-  /// For a person, since the last call: why these may not be all, and what was brought while the
-  /// job wrote it.
+  /// Why these may not be all; "": they are.
+  const std::string& lacking() const { return lacking_; }
+  /// For a person, since the last call: what was brought while the job wrote it.
   std::vector<std::string> take_doubts() { return std::exchange(doubts_, {}); }
   /// Tells the peer that it need not keep what was brought.
   Status forget_brought();
@@ -46,6 +47,7 @@ class JobFiles {
   JobId job_;
   std::vector<wire::ResultFile> files_;
   std::vector<wire::ResultFile> brought_;
+  std::string lacking_;
   std::vector<std::string> doubts_;
 };
 

@@ -65,6 +65,8 @@ class JobOutput {
   std::vector<wire::Position> begin_anew();
   /// The job has ended: lines that are not, are shown as they are.
   void finish();
+  /// With a `task_folder`: for those of them that have written nothing.
+  void add_empty_files(TaskRange tasks);
   bool drained() const { return out_.drained() && err_.drained(); }
 
  private:

@@ -37,6 +37,7 @@ struct RunReport {
   std::optional<attempt::FirstProcessEnded> usage;  ///< not known of another machine's
   bool made_nothing = false;  ///< as far as is known before its results are asked for
   Results results;
+  std::optional<TaskId> failed_task;  ///< of an array: whose outcome it is
 };
 
 /// Whether one of `patterns` takes `path`: a shell's globs, `*` within a folder's name and `**`

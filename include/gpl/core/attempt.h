@@ -55,6 +55,8 @@ using Outcome = std::variant<Exited, Signalled, TimedOut, Cancelled, FailedToSta
 std::string_view name_of(const Outcome& outcome);
 /// What it is when a person ended it: Cancelled, by the signal that the outcome tells of.
 Cancelled cancelled_by(const Outcome& outcome);
+/// Whether a command that ended so was begun: then there is output of it, even if none.
+bool has_begun(const Outcome& outcome);
 /// Code::invalid for one that no process can have: an exit code over 255, say.
 Status validate(const Outcome& outcome);
 

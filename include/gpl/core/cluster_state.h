@@ -79,6 +79,9 @@ struct JobRecord {
   std::uint64_t end_number = 0;
   /// It has ended, and `description` is a row: the whole one was handed out (Applied::abridged).
   bool is_abridged = false;
+  /// Of an array: the peers that have run tasks of it, and have their output and files; ascending.
+  std::vector<PeerId> workers;
+  bool failed_too_often = false;  ///< for its `max_failures`: the rest was cancelled
 
   bool has_ended() const { return ended_at.has_value(); }
   /// What its next try begins with, or null. A node without one of its own has that of node 0.

@@ -186,6 +186,20 @@ std::vector<ContentId> trees_of(const JobDescription& job);
 /// Of its first data set of that kind; "": it has none.
 ContentId tree_of(const JobDescription& job, DataSet::Kind kind);
 
+/// What batch scripts know of the array as a whole.
+std::vector<EnvironmentVariable> slurm_variables_of(TaskRange array);
+
+/// Which tasks of an array are run again, and beside which others of it.
+struct ArrayPart {
+  TaskRange tasks;
+  std::optional<std::uint64_t> limit = {};  ///< in place of the array's
+  std::optional<JobId> after = {};          ///< has another part, and ends first
+  friend bool operator==(const ArrayPart&, const ArrayPart&) = default;
+};
+/// Its tasks still see the whole array in SLURM_ARRAY_TASK_*: they may share work out by that.
+/// Code::not_found where it has no such tasks.
+Status narrow_to(JobDescription& job, const ArrayPart& part);
+
 /// The first words, for a line: 1,000 bytes at most, and "..." where there is more.
 std::vector<std::string> shortened(const std::vector<std::string>& command);
 /// What is needed of a job that has ended, to list it and to find its output and files. Valid if

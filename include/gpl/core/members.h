@@ -68,10 +68,12 @@ constexpr decltype(auto) with_members(T& value, Visit&& visit) {
   GPL_MEMBERS(19, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s)
   GPL_MEMBERS(20, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t)
   GPL_MEMBERS(21, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u)
+  GPL_MEMBERS(23, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w)
   GPL_MEMBERS(28, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w, x, y, z, aa,
               ab)
 #undef GPL_MEMBERS
-  static_assert(count <= 21 || count == 28, "with_members knows no struct of so many members");
+  static_assert(count <= 21 || count == 23 || count == 28,
+                "with_members knows no struct of so many members");
 }
 
 namespace detail {

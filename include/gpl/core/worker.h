@@ -113,6 +113,11 @@ class Worker {
   /// The peer leaves its cluster, or stays after all: it does not come back by itself.
   void leaves(bool leaving) { leaving_ = leaving; }
 
+  /// The cluster was taken over in this epoch, without this peer. By the log that it had it may
+  /// have run and forgotten what the cluster has placed on it before.
+  void joined_anew(std::uint64_t epoch);
+  bool is_from_before_joining(const PlacingName& name) const { return name.epoch < joined_in_; }
+
   /// Another leads, or the log was opened anew: asks at once.
   void leader_changed();
   void renewed(const Renewed& answer);
@@ -173,6 +178,7 @@ class Worker {
   std::uint64_t looks_ = 0;
   /// Placings from this one on were made when this life had begun: no other began them.
   std::optional<AttemptId> first_own_;
+  std::uint64_t joined_in_ = 0;  ///< epoch
 
   Moment asked_at_;
   Moment ask_at_;

@@ -37,9 +37,13 @@ Result<Identity> make_identity(const std::string& state, std::optional<std::uint
 /// there is made. Code::invalid for a damaged one.
 Result<auth::KeyPair> static_key(const std::string& state);
 
-/// The cluster's epoch as this peer knows it: STATE/peer/epoch; 0 until it was taken over once.
-std::uint64_t read_epoch(const std::string& state);
-Status write_epoch(const std::string& state, std::uint64_t epoch);
+enum class Epoch {
+  known,   ///< the cluster's, as this peer knows it: STATE/peer/epoch
+  joined,  ///< the last one for which it had to put its log aside: STATE/peer/joined-epoch
+};
+/// 0 until there is such a one.
+std::uint64_t read_epoch(const std::string& state, Epoch which = Epoch::known);
+Status write_epoch(const std::string& state, std::uint64_t epoch, Epoch which = Epoch::known);
 
 /// The cluster as people are told it: the first 4 hex digits of its id.
 std::string short_name(std::uint64_t cluster);

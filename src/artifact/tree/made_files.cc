@@ -75,6 +75,8 @@ class Search {
       }
     }
     if (S_ISDIR(status.st_mode)) {
+      if (depth >= deepest_folder) has_more_ = true;
+      if (name == "__pycache__") folders_.push_back(path);
       if (name == "__pycache__" || depth >= deepest_folder) return success();
       if (mark_.staged != nullptr) look_for_folder(path, status);
       return look_into(folder, name, path + "/", depth + 1);

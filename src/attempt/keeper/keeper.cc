@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -36,6 +37,15 @@ constexpr int most_admitted = 10;
 constexpr std::size_t few_attempts = 32;
 // What forbade one may have been a full disk.
 constexpr Duration overlays_again_after = seconds(60);
+
+/// With more attempts than this none is admitted before its turn: those that run need the
+/// descriptors.
+std::size_t count_roomy_attempts() {
+  constexpr rlim_t share_of_each = 32;
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  return limit.rlim_max / share_of_each;
+}
 
 std::string pid_namespace() {
   std::array<char, 128> name = {};
@@ -467,13 +477,15 @@ void Keeper::queue(const wire::to_keeper::Start& start) {
 }
 
 bool Keeper::admit_due(int least, int most) {
+  static const std::size_t roomy = count_roomy_attempts();
+  const auto ahead = [&] {
+    return attempts_.size() >= roomy ? 1 : attempts_.size() >= few_attempts ? least : most;
+  };
   const std::size_t queued = queued_.size();
   for (auto next = queued_.begin(); next != queued_.end();) {
     const auto end = queued_.upper_bound(last_placed_with(next->first));
     if (is_among_next(attempts_, next->first, least))
-      while (next != end &&
-             is_among_next(attempts_, next->first, attempts_.size() < few_attempts ? most : least))
-        admit(next++);
+      while (next != end && is_among_next(attempts_, next->first, ahead())) admit(next++);
     next = end;
   }
   return queued_.size() != queued;

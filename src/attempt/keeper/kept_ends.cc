@@ -311,6 +311,9 @@ void KeptEnds::tell_all() const {
     const KeeperJournal::Exit& exit = kept.exit;
     keeper_.tell(wire::from_keeper::Ended{exit.job, exit.task, exit.ended, exit.acknowledged,
                                           exit.left_nothing});
+    // By which the peer knows that it need not be kept.
+    if (!exit.left_nothing && kept.out_bytes + kept.err_bytes == 0)
+      keeper_.tell(wire::from_keeper::Grew{fence, 0, 0, true});
   }
 }
 

@@ -150,8 +150,7 @@ Result<JobFiles> JobFiles::ask(Session& session, const wire::AskResults& questio
     return file.is_folder || (tasks && !tasks->contains(file.task));
   });
   JobFiles all(session, question.job, std::move(files));
-  if (!made.value().lacking.empty())
-    all.doubts_.push_back(made.value().lacking + "; its checkpoint is here");
+  all.lacking_ = std::move(made.value().lacking);
   return all;
 }
 

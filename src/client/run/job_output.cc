@@ -153,6 +153,13 @@ void JobOutput::add_to_file(const std::string& tag, wire::OutputStream stream,
   if (!written.ok()) told_.failed(stream, errno);
 }
 
+void JobOutput::add_empty_files(TaskRange tasks) {
+  if (task_folder_.empty()) return;
+  for (TaskId task = tasks.first; task <= tasks.last; ++task.value)
+    if (const std::string tag = std::to_string(task.value); !in_files_.contains(tag))
+      add_to_file(tag, wire::OutputStream::out, {});
+}
+
 void JobOutput::finish() {
   for (const auto& [key, line] : std::exchange(unfinished_, {})) {
     const auto& [task, attempt, stream] = key;

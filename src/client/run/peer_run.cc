@@ -63,17 +63,23 @@ void say_failed_tasks(Session& session, const RunReport& report, const Voice& vo
     again.append(" ").append(number).append(words);
   }
   const bool are_more = job.failed_tasks.size() > most_named;
+  const std::string rest = job.why.empty() || job.cancelled == 0
+                               ? ""
+                               : ", " + std::to_string(job.cancelled) + " " + job.why;
+  if (const auto* failed = std::get_if<FailedToStart>(&*report.outcome))
+    voice.complain(failed->message);
   voice.say(
-      std::to_string(job.failed) + " of " + std::to_string(job.tasks) + " failed (" + tasks +
-      (are_more ? ", ..." : "") + "): gpl logs " + number +
-      std::to_string(job.failed_tasks.front().first.value) + "; again: gpl rerun" +
+      std::to_string(job.failed) + " of " + std::to_string(job.tasks) + " failed" + rest + " (" +
+      tasks + (are_more ? ", ..." : "") + "): gpl logs " + number +
+      std::to_string(report.failed_task.value_or(job.failed_tasks.front().first).value) +
+      "; again: gpl rerun" +
       (are_more ? " \"$(gpl status -q --failed " + std::to_string(job.id.value) + ")\"" : again));
 }
 
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
-  if (attachment.is_array)
+  if (attachment.array)
     say_failed_tasks(session, report, voice);
   else
     say_outcome(report, attachment.spec, voice);
@@ -329,6 +335,8 @@ void Attendance::told(wire::Answer&& answer) {
   } else if (auto* ended = std::get_if<wire::JobEnded>(&answer)) {
     ended_ = std::move(*ended);
     output_.finish();
+    if (attachment_.array && !std::holds_alternative<Cancelled>(ended_->outcome))
+      output_.add_empty_files(*attachment_.array);
     // What it wrote is all here: a connection that is lost from now on does not matter.
     question_.forget();
   } else if (const auto* refused = std::get_if<wire::Refused>(&answer)) {
@@ -376,7 +384,7 @@ void Attendance::interrupt(int number) {
     cancel_on_submit_ = number;
     return;
   }
-  if (attachment_.is_array || attachment_.targets.of_gang || attachment_.is_retried) {
+  if (attachment_.array || attachment_.targets.of_gang || attachment_.is_retried) {
     exit_instead_ = 128 + number;
     return cancel();
   }
@@ -442,6 +450,7 @@ RunReport Attendance::report() const {
     report.made_nothing = task_->made_nothing;
   }
   if (ended_) report.outcome = ended_->outcome;
+  if (ended_) report.failed_task = ended_->failed_task;
   report.exit_status = exit_status();
   report.interrupted = exit_instead_.has_value();
   return report;
@@ -513,6 +522,10 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     return brought;
   };
   results = bring_results(made.value().entries(), spec, bring, voice);
+  if (!made.value().lacking().empty()) {
+    voice.complain(made.value().lacking());
+    results.complete = results.complete && spec.outputs.empty();
+  }
   if (results.kept.empty()) return results;
   std::string words = count_kept(results.kept, staged) + " stayed";
   if (!report.peer.empty()) words += " on " + report.peer;

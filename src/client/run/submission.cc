@@ -149,6 +149,8 @@ Status Submission::take_data(Session& session, const DataWish& wish) {
   Result<JobFiles> files =
       JobFiles::ask(session, {job, std::nullopt, false, chosen.value().job.state == "ended"});
   if (!files.ok()) return std::move(files).error();
+  if (chosen.value().job.tasks > 1 && !files.value().lacking().empty())
+    return Error{Code::not_found, "--data: job " + wish.job + ": " + files.value().lacking()};
   std::vector<artifact::Entry> wanted = files.value().entries();
   std::erase_if(wanted, [&](const artifact::Entry& file) {
     return file.path != wish.path && !file.path.starts_with(wish.path + "/");

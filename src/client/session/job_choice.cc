@@ -214,8 +214,9 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     Result<JobSelector> selector =
         is_job_name(word) ? selector_by_name(session, word, scope) : parse_job_selector(word);
     if (!selector.ok()) return std::move(selector).error();
+    const bool names_tasks = !is_job_name(word) && word.find('.') != std::string::npos;
     Result<std::vector<wire::JobSummary>> jobs =
-        list_jobs(session, queries_of(selector.value(), scope), scope.details);
+        list_jobs(session, queries_of(selector.value(), scope), scope.details || names_tasks);
     if (!jobs.ok()) return std::move(jobs).error();
     const std::size_t missed = missing.size();
     // Of a range those that there are; one that was named by its number has to be there.
@@ -229,8 +230,15 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     for (wire::JobSummary& job : jobs.value()) {
       const auto ranges = tasks_chosen(selector.value(), job.id);
       if (ranges.size() > at_a_time) job.failed_tasks = {};  // thousands of copies of thousands
-      for (const auto& tasks : ranges) chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
+      for (const auto& tasks : ranges) {
+        const TaskRange all = job.description ? tasks_of(job.description->shape) : TaskRange{};
+        if (tasks && job.description && (tasks->last < all.first || all.last < tasks->first))
+          missing.push_back({Code::not_found, name_of_job(job.id) + " has no such tasks"});
+        else
+          chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
+      }
     }
+    if (scope.missing == nullptr && !missing.empty()) return missing.front();
   }
   if (scope.missing != nullptr) *scope.missing = std::move(missing);
   std::vector<ChosenJob> listed;

@@ -75,7 +75,9 @@ std::string task_words(const wire::JobSummary& job, Instant now) {
 
 std::string headline(const wire::JobSummary& job, Instant now) {
   std::string line = name_of_job(job.id) + ": ";
-  if (job.outcome) return line + outcome_words(*job.outcome) + "\n";
+  if (job.outcome)
+    return line + outcome_words(*job.outcome) +
+           (job.description && !job.why.empty() ? ", " + printable(job.why) : "") + "\n";
   line += state_words(job);
   const Instant since = job.started_at.value_or(job.submitted_at);
   line += " for " + format_short(now - since);
@@ -192,7 +194,7 @@ std::string state_words(const wire::JobSummary& job) {
 }
 
 std::string rate_words(const wire::JobSummary& job, Instant now) {
-  const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
+  const std::uint64_t done = job.succeeded + job.failed;
   if (!job.started_at || done == 0 || now <= *job.started_at || job.outcome) return "";
   const double passed = static_cast<double>((now - *job.started_at).count_ms) / 1000.0;
   const double rate = static_cast<double>(done) / passed;
@@ -201,7 +203,7 @@ std::string rate_words(const wire::JobSummary& job, Instant now) {
     words = std::to_string(static_cast<std::uint64_t>(rate)) + "/s";
   else
     words = std::to_string(static_cast<std::uint64_t>(rate * 3600.0)) + "/h";
-  const double left = static_cast<double>(job.tasks - done) / rate;
+  const double left = static_cast<double>(job.tasks - done - job.cancelled) / rate;
   return words + ", " + format_short(milliseconds(static_cast<std::int64_t>(left * 1000.0))) +
          " left";
 }

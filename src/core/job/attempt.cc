@@ -30,6 +30,12 @@ Cancelled cancelled_by(const Outcome& outcome) {
                      outcome)};
 }
 
+bool has_begun(const Outcome& outcome) {
+  const auto* cancelled = std::get_if<Cancelled>(&outcome);
+  return !std::holds_alternative<FailedToStart>(outcome) &&
+         !std::holds_alternative<Lost>(outcome) && (cancelled == nullptr || cancelled->signal != 0);
+}
+
 Status validate(const Outcome& outcome) {
   const auto* exited = std::get_if<Exited>(&outcome);
   if (exited != nullptr && (exited->code < 0 || exited->code > 255))

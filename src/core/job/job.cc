@@ -294,6 +294,25 @@ std::vector<std::string> shortened(const std::vector<std::string>& command) {
   return words;
 }
 
+Status narrow_to(JobDescription& job, const ArrayPart& part) {
+  auto* array = std::get_if<Array>(&job.shape);
+  if (array == nullptr || !array->tasks.contains(part.tasks.first) ||
+      !array->tasks.contains(part.tasks.last))
+    return Error{Code::not_found, "it has no such tasks"};
+  for (const EnvironmentVariable& whole : slurm_variables_of(array->tasks))
+    if (std::ranges::count(job.spec.env, whole.name, &EnvironmentVariable::name) == 0)
+      job.spec.env.push_back(whole);
+  *array = {part.tasks, part.limit ? part.limit : array->limit};
+  if (part.after) job.after.push_back({*part.after, After::any});
+  return success();
+}
+
+std::vector<EnvironmentVariable> slurm_variables_of(TaskRange array) {
+  return {{"SLURM_ARRAY_TASK_COUNT", std::to_string(array.count())},
+          {"SLURM_ARRAY_TASK_MIN", std::to_string(array.first.value)},
+          {"SLURM_ARRAY_TASK_MAX", std::to_string(array.last.value)}};
+}
+
 JobDescription abridged(const JobDescription& job) {
   JobDescription row;
   row.spec.command = shortened(job.spec.command);

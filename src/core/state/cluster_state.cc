@@ -425,7 +425,8 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
     return std::tie(job.id, job.request, job.submitter, job.submitted_at, job.held, job.cancelled,
                     job.waiting_count, job.under_way_count, job.ended_count, job.failed_count,
                     job.ended_at, job.overlaps, job.ran_on, job.started_at, job.batch,
-                    job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged);
+                    job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged,
+                    job.workers, job.failed_too_often);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -291,12 +291,15 @@ void StateChange::end(const Part& part, const Outcome& outcome) {
   else
     job.started_at = std::min(job.started_at.value_or(began.value_or(placed.placed_at)),
                               began.value_or(placed.placed_at));
+  if (std::holds_alternative<Array>(job.description->shape) && has_begun(outcome)) {
+    const auto place = std::lower_bound(job.workers.begin(), job.workers.end(), placed.peer);
+    if (place == job.workers.end() || *place != placed.peer) job.workers.insert(place, placed.peer);
+  }
   leave(part);
   add_ended(id, part.tasks, outcome);
   if (is_success(outcome) || !has_failed_too_often(id)) return;
-  const std::uint64_t most = *state_.jobs.find(id)->description->max_failures;
-  fail_rest(id, std::to_string(most) + (most == 1 ? " task has" : " tasks have") +
-                    " failed (--max-failures)");
+  write_job(id).failed_too_often = true;
+  end_rest(id, Cancelled{});
 }
 
 /// What a person has cancelled is no failure.
@@ -555,13 +558,14 @@ void StateChange::lose(const std::vector<Part>& parts, const std::string& why) {
     if (on_loss == OnLoss::fail && !others.empty() && !state_.jobs.find(placed.job)->gang)
       failed.insert(placed.job);
   }
-  for (const JobId job : failed) fail_rest(job, why + " (on-loss is fail)");
+  for (const JobId job : failed)
+    end_rest(job, FailedToStart{0, 125, "not begun: " + why + " (on-loss is fail)"});
 }
 
 /// A job that must not lose an attempt, or has failed too often: what has not begun never will,
 /// what runs is ended.
-void StateChange::fail_rest(JobId job, const std::string& why) {
-  end_waiting(job, {TaskId{0}, TaskId{last_task}}, FailedToStart{0, 125, "not begun: " + why});
+void StateChange::end_rest(JobId job, const Outcome& of_waiting) {
+  end_waiting(job, {TaskId{0}, TaskId{last_task}}, of_waiting);
   tell_all_to_end(job);
 }
 

@@ -77,7 +77,7 @@ class StateChange {
   bool has_failed_too_often(JobId job) const;
   bool may_begin_elsewhere(const Part& part, const TasksEnd& end);
   void lose_part(const Part& part, const std::string& why);
-  void fail_rest(JobId job, const std::string& why);
+  void end_rest(JobId job, const Outcome& of_waiting);
   void tell_all_to_end(JobId job);
   void add_ended(JobId job, TaskRange tasks, const Outcome& outcome);
   void fence_off(const FencedAttempt& attempt);

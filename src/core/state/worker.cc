@@ -88,6 +88,12 @@ void Worker::saved(const Fence& fence) {
     known->second.save = Known::Save::over;
 }
 
+void Worker::joined_anew(std::uint64_t epoch) {
+  joined_in_ = epoch;
+  current_.reset();
+  first_own_.reset();
+}
+
 void Worker::leader_changed() {
   unanswered_ = 0;
   ask_at_ = {};
@@ -267,6 +273,9 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       alike.last = std::min(alike.last, TaskId{placed.begun->task.value - 1});
     if (is_cancelled) {
       add_end(ends, {alike, Cancelled{}});
+    } else if (is_from_before_joining(placed.name)) {
+      add_end(ends, {alike, Lost{"its peer was away when the cluster was taken over (gpl peers "
+                                 "recover), and may have run it"}});
     } else if (may_have_begun || had_begun) {
       add_end(ends, {alike, Lost{lives ? "its keeper does not know it any more"
                                        : "its machine was restarted, or its keeper's files were "

@@ -390,6 +390,14 @@ std::optional<PeerId> ClientSession::worker_of(JobId job, std::optional<TaskId> 
   return std::nullopt;
 }
 
+std::vector<PeerId> ClientSession::silent_workers(JobId id, const Answering::Notes& told) const {
+  const JobRecord* job = parts_.known_job(id);
+  std::vector<PeerId> silent = job != nullptr ? job->workers : std::vector<PeerId>();
+  std::erase_if(silent,
+                [&](PeerId peer) { return peer == parts_.identity.peer || told.contains(peer); });
+  return silent;
+}
+
 std::string ClientSession::who_may_have_run(JobId id, const Answering::Notes& told) const {
   const ClusterState* state = parts_.consensus->state();
   if (state == nullptr || state->find_job(id) == nullptr) return "";

@@ -78,6 +78,8 @@ class ClientSession {
   /// Of a job that has run, and of which nobody knows anything who has told: the other peers, which
   /// cannot be reached. One of them has what is asked for, and may come back. "": it is nowhere.
   std::string who_may_have_run(JobId job, const Answering::Notes& told) const;
+  /// Other peers that have run tasks of an array, and are not among those that have told.
+  std::vector<PeerId> silent_workers(JobId job, const Answering::Notes& told) const;
   /// The client takes what it is told too slowly for more.
   bool is_full() const;
   void close_after_writing() { connection_->close_after_writing(); }

@@ -170,16 +170,6 @@ class FollowAttemptAnswer : public Answering {
   std::unique_ptr<AttemptFollower> follower_;
 };
 
-bool have_ended(const ClusterState& state, JobId job, TaskRange tasks) {
-  std::uint64_t ended = 0;
-  for (const EndedTasks& run : state.ended(job)) {
-    const TaskId first = std::max(run.tasks.first, tasks.first);
-    const TaskId last = std::min(run.tasks.last, tasks.last);
-    if (first <= last) ended += TaskRange{first, last}.count();
-  }
-  return ended == tasks.count();
-}
-
 class WaitAnswer : public Answering {
  public:
   WaitAnswer(ClientSession& session, OpenQuestion question, wire::WaitFor asked)
@@ -211,8 +201,7 @@ class WaitAnswer : public Answering {
   bool tell_end(const ClusterState& state, JobId id) {
     const JobRecord* job = state.find_job(id);
     if (job == nullptr && !is_forgotten(state, id)) return false;
-    if (job != nullptr && !job->has_ended() && !(tasks_ && have_ended(state, id, *tasks_)))
-      return false;
+    if (job != nullptr && !have_ended(&state, id, tasks_)) return false;
     answer(job != nullptr
                ? end_of(state, id, tasks_)
                : wire::JobEnded{id, std::nullopt, Lost{"the job is not known any more"}});

@@ -66,6 +66,13 @@ class FollowArrayAnswer : public Answering {
   void take(PeerId from, wire::Answer told);
   void search();
   void conclude();
+  /// Then those who are away have run others.
+  bool has_its_one_task() const {
+    const JobRecord* job = parts().known_job(asked_.job);
+    return was_given_some_ && job != nullptr && !job->gang && asked_.tasks &&
+           asked_.tasks->count() == 1 &&
+           parts().known_state()->try_of(job->id, asked_.tasks->first) == 1;
+  }
 
   wire::Follow asked_;  ///< with the positions after what others have told
   std::unique_ptr<ArrayFollower> here_;
@@ -74,6 +81,7 @@ class FollowArrayAnswer : public Answering {
   std::deque<Piece> on_the_way_;
   bool is_over_here_ = false;
   bool searches_ = false;
+  bool was_given_some_ = false;
   std::string away_;  ///< who has some of it, and does not answer
 };
 
@@ -119,6 +127,7 @@ void FollowArrayAnswer::told(PeerId peer, Result<wire::Answer> said) {
 void FollowArrayAnswer::take(PeerId from, wire::Answer told) {
   if (const auto* output = std::get_if<wire::Output>(&told)) {
     on_the_way_.push_back({from, output->data.size()});
+    was_given_some_ = true;
     if (from != PeerId{}) note_given(asked_, *output);
     return answer(std::move(told));
   }
@@ -138,22 +147,25 @@ void FollowArrayAnswer::search() {
     std::vector<PeerId> found;
     for (const auto& [peer, known] : notes)
       if (known.has_output && !sources_.contains(peer)) found.push_back(peer);
+    for (const PeerId peer : session().silent_workers(asked_.job, notes))
+      if (!sources_.contains(peer) && !has_its_one_task()) found.push_back(peer);
     for (const PeerId peer : found) ask(peer);
     if (!found.empty()) return;
-    if (!away_.empty())
+    if (!away_.empty() && !has_its_one_task())
       return refuse(Error{Code::not_found, "the rest of the output of " + name_of_job(asked_.job) +
                                                " is with " + away_ +
                                                ", which cannot be reached now"});
     const ClusterState* state = parts().consensus->state();
     if (!asked_.live || state == nullptr) return answer(wire::Done{});
-    answer(end_of(*state, asked_.job));
+    answer(end_of(*state, asked_.job, asked_.tasks));
   });
 }
 
 void FollowArrayAnswer::conclude() {
   const bool are_over = std::all_of(sources_.begin(), sources_.end(),
                                     [](const auto& entry) { return entry.second.is_over; });
-  const bool has_ended_here = !asked_.live || has_ended(parts().consensus->state(), asked_.job);
+  const bool has_ended_here =
+      !asked_.live || have_ended(parts().consensus->state(), asked_.job, asked_.tasks);
   if (is_over_here_ && are_over && has_ended_here && !searches_) search();
 }
 

@@ -17,6 +17,7 @@
 #include "gpl/core/text.h"
 #include "gpl/peer/offer.h"
 #include "peer/clients/admission.h"
+#include "peer/output/follower.h"
 
 namespace gpl::peer {
 namespace {
@@ -103,12 +104,14 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
   summary.where.push_back("and " + std::to_string(more) + " more");
 }
 
+/// With those that were cancelled because of them: they are to be run again, too.
 void tell_failed_tasks(const ClusterState& state, std::size_t most, wire::JobSummary& summary) {
+  const bool with_cancelled = state.find_job(summary.id)->failed_too_often;
   for (const EndedTasks& run : state.ended(summary.id)) {
-    if (std::holds_alternative<Cancelled>(run.outcome))
-      summary.cancelled += run.tasks.count();
-    else if (run.outcome != Outcome(Exited{0}) && summary.tasks > 1 &&
-             summary.failed_tasks.size() < most)
+    const bool is_cancelled = std::holds_alternative<Cancelled>(run.outcome);
+    if (is_cancelled) summary.cancelled += run.tasks.count();
+    if ((is_cancelled ? with_cancelled : run.outcome != Outcome(Exited{0})) && summary.tasks > 1 &&
+        summary.failed_tasks.size() < most)
       put_failed(summary.failed_tasks, run.tasks);
   }
   summary.failed -= summary.cancelled;
@@ -129,14 +132,8 @@ void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNo
   // What ended at once was never told to have started.
   summary.started_at = job.started_at ? job.started_at : notes.started_at;
   if (!job.ran_on.empty()) summary.where = {job.ran_on};
-  const std::vector<EndedTasks> ended = state.ended(summary.id);
-  const auto failed = std::find_if(ended.begin(), ended.end(), [](const EndedTasks& tasks) {
-    return tasks.outcome != Outcome(Exited{0});
-  });
-  if (failed != ended.end())
-    summary.outcome = failed->outcome;
-  else if (!ended.empty())
-    summary.outcome = ended.front().outcome;
+  summary.outcome = end_of(state, job.id).outcome;
+  if (job.failed_too_often) summary.why = "stopped by --max-failures";
 }
 
 void tell_waiting(const ClusterState& state, const JobRecord& job, Instant now,

@@ -81,10 +81,12 @@ void ResultsAnswer::look() {
   });
 }
 
-/// A checkpoint is there for when the machine that ran the job is not.
+/// A checkpoint is there for when the machine that ran the job is not. Tasks of an array stand each
+/// for itself.
 bool ResultsAnswer::takes_a_part() const {
   const JobRecord* job = parts().known_job(asked_.job);
-  return asked_.so_far && !was_refused_ && job != nullptr && !job->checkpoints.empty();
+  return !was_refused_ && job != nullptr &&
+         (!job->workers.empty() || (asked_.so_far && !job->checkpoints.empty()));
 }
 
 void ResultsAnswer::look_elsewhere() {
@@ -179,6 +181,13 @@ void ResultsAnswer::found(const Notes& notes) {
   for (const auto& [peer, known] : notes)
     if (known.ran) workers_.insert(peer);
   const ClusterState* state = parts().consensus->state();
+  for (const PeerId peer : session().silent_workers(asked_.job, notes)) {
+    if (state->find_peer(peer) != nullptr)
+      workers_.insert(peer);
+    else
+      failed_ = Error{Code::not_found, "what it made on " + parts().names.of(peer) +
+                                           " has left the cluster with that peer"};
+  }
   // Of a gang that has ended well, one node's are not taken for all.
   if (const JobRecord* job = state != nullptr ? state->find_job(asked_.job) : nullptr;
       job != nullptr && job->gang && job->failed_count == 0)
@@ -234,7 +243,12 @@ void ResultsAnswer::gathered() {
   if (!awaited_.empty()) return;
   if (failed_ && (newest_.empty() || !takes_a_part())) return refuse(*failed_);
   wire::Results results;
-  if (failed_) results.lacking = failed_->message;
+  const JobRecord* job = parts().known_job(asked_.job);
+  // Of one task that was tried once, no other peer has anything.
+  if (failed_ && job->workers.empty())
+    results.lacking = failed_->message + "; its checkpoint is here";
+  else if (failed_ && (!asked_.task || parts().known_state()->try_of(job->id, *asked_.task) > 1))
+    results.lacking = failed_->message;
   results.kept_until = kept_until_;
   for (auto& [place, file] : newest_) results.files.push_back(std::move(file));
   answer(std::move(results));

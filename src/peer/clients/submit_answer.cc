@@ -208,12 +208,12 @@ class RerunAnswer : public SubmitAnswer {
       if (!job.spec.secrets.empty())
         return refuse(
             Error{Code::unsupported, "it had secrets, which are gone with it: submit it again"});
-      if (auto* array = std::get_if<Array>(&job.shape); array != nullptr && rerun_.tasks)
-        array->tasks = *rerun_.tasks;
       // The new one is the asker's, and must not name paths that a later rerun would take from
       // there.
       if (!is_own_) job.spec.data = job.spec.stage = {};
       job.after.clear();  // it has ended otherwise than they can ask, or they have ended
+      if (const Status some = rerun_.part ? narrow_to(job, *rerun_.part) : success(); !some.ok())
+        return refuse(some.error());
       SubmitAnswer::begin();
     });
   }
@@ -232,10 +232,6 @@ void submit_job(ClientSession& session, const OpenQuestion& question, wire::Subm
 void rerun_job(ClientSession& session, const OpenQuestion& question, const wire::RerunJob& asked) {
   const JobRecord* job = session.job_for(question, asked.job, true);
   if (job == nullptr) return;
-  if (asked.tasks &&
-      !(std::holds_alternative<Array>(job->description->shape) && are_tasks_of(*job, *asked.tasks)))
-    return session.refuse(question,
-                          Error{Code::not_found, name_of_job(asked.job) + " has no such tasks"});
   session.work_on<RerunAnswer>(question, asked, *job);
 }
 

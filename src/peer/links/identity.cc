@@ -108,16 +108,18 @@ Result<auth::KeyPair> static_key(const std::string& state) {
   return pair;
 }
 
-std::uint64_t read_epoch(const std::string& state) {
+static const char* file_of(Epoch which) { return which == Epoch::known ? "epoch" : "joined-epoch"; }
+
+std::uint64_t read_epoch(const std::string& state, Epoch which) {
   const Result<std::string> text =
-      posix::read_file_at(AT_FDCWD, folder_of(state) + "/epoch", most_identity_bytes);
+      posix::read_file_at(AT_FDCWD, folder_of(state) + "/" + file_of(which), most_identity_bytes);
   return text.ok() ? number_in<std::uint64_t>(text.value()).value_or(0) : 0;
 }
 
-Status write_epoch(const std::string& state, std::uint64_t epoch) {
+Status write_epoch(const std::string& state, std::uint64_t epoch, Epoch which) {
   const Result<posix::Fd> folder = posix::open_folder(folder_of(state));
   if (!folder.ok()) return folder.error();
-  return posix::replace_file_at(folder.value().get(), "epoch", std::to_string(epoch),
+  return posix::replace_file_at(folder.value().get(), file_of(which), std::to_string(epoch),
                                 posix::Durability::synced);
 }
 

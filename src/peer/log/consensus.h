@@ -86,6 +86,11 @@ class Consensus {
   }
   /// See Proposals::withdraw.
   bool withdraw(const RequestId& request) { return proposals_.withdraw(request); }
+  /// Before this goes while the peer stays: who has to be told what.
+  Proposals::Finished give_up_proposals() {
+    proposals_.fail({Code::io, "the cluster was taken over (gpl peers recover)"});
+    return proposals_.take_finished();
+  }
   /// As one entry of the log; `done` is told what the first of them did.
   void propose_together(std::vector<Command> commands, Done done);
   /// Whoever leads how far the log is. It may be lost.

@@ -39,7 +39,7 @@ void ArrayFollower::advance() {
   if (!is_over()) return;
   finished_ = true;
   if (question_.live)
-    answer_(end_of(*parts_.consensus->state(), question_.job));
+    answer_(end_of(*parts_.consensus->state(), question_.job, question_.tasks));
   else
     answer_(wire::Done{});
 }
@@ -88,8 +88,7 @@ void ArrayFollower::give() {
 bool ArrayFollower::is_over() const {
   if (!open_.empty() || !parts_.attempts->complete()) return false;
   if (!question_.live) return true;
-  const ClusterState* state = parts_.consensus->state();
-  return state != nullptr && has_ended(state, question_.job);
+  return have_ended(parts_.consensus->state(), question_.job, question_.tasks);
 }
 
 void ArrayFollower::taken(std::uint64_t bytes) {

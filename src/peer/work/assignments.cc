@@ -9,7 +9,9 @@
 namespace gpl::peer {
 
 Assignments::Assignments(Parts& parts)
-    : parts_(parts), worker_({}, parts.identity.peer, posix::some_number()) {}
+    : parts_(parts), worker_({}, parts.identity.peer, posix::some_number()) {
+  worker_.joined_anew(read_epoch(parts.state_folder, Epoch::joined));
+}
 
 void Assignments::look_again() {
   if (std::exchange(looks_, true)) return;
@@ -32,9 +34,24 @@ void Assignments::look() {
   const ClusterState* state = parts_.known_state();
   if (state == nullptr) return;
   parts_.neighbours->settle(*state, parts_.identity.peer);
+  recall_outcomes(*state);
   worker_.look({{parts_.loop.now(), posix::wall_clock()}, *state, parts_.consensus->applied()});
   again_ = parts_.loop.at(worker_.wake_at(), [this] { look_again(); });
   perform(worker_.take_output());
+}
+
+/// That only a log had taken which is void now, as far as their attempts are still here.
+void Assignments::recall_outcomes(const ClusterState& state) {
+  if (state.epoch() == 0) return;
+  for (const AttemptId id : state.placed_on(parts_.identity.peer)) {
+    const PlacedTasks& placed = *state.find_placed(id);
+    if (!worker_.is_from_before_joining(placed.name)) continue;
+    for (const Fence& fence : parts_.attempts->of(placed.job)) {
+      const LocalAttempt& attempt = *parts_.attempts->find(fence);
+      if (attempt.outcome && attempt.outcome_taken && state.find_under_way(fence) == &placed)
+        worker_.ended({fence, attempt.started_at, *attempt.outcome, posix::wall_clock()});
+    }
+  }
 }
 
 void Assignments::perform(WorkerOutput output) {

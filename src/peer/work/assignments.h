@@ -30,6 +30,7 @@ class Assignments {
 
  private:
   void look();
+  void recall_outcomes(const ClusterState& state);
   void perform(WorkerOutput output);
 
   Parts& parts_;

@@ -1,6 +1,23 @@
 #include "peer/work/job_news.h"
 
+#include <algorithm>
+
 namespace gpl::peer {
+
+bool have_ended(const ClusterState* state, JobId job, const std::optional<TaskRange>& tasks) {
+  if (has_ended(state, job)) return true;
+  const JobRecord* record = state != nullptr ? state->find_job(job) : nullptr;
+  if (record == nullptr || record->gang || !tasks) return false;
+  const auto count_among = [&](TaskRange other) -> std::uint64_t {
+    const TaskRange both{std::max(other.first, tasks->first), std::min(other.last, tasks->last)};
+    return both.first <= both.last ? both.count() : 0;
+  };
+  const std::uint64_t wanted = count_among(tasks_of(record->description->shape));
+  if (record->ended_count < wanted) return false;
+  std::uint64_t ended = 0;
+  for (const EndedTasks& run : state->ended(job)) ended += count_among(run.tasks);
+  return ended == wanted;
+}
 
 struct JobNews::Book {
   std::map<std::uint64_t, HeardOf> heard;

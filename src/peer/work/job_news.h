@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -28,12 +29,8 @@ inline bool has_ended(const ClusterState* state, JobId job) {
   return record != nullptr ? record->has_ended() : is_forgotten(*state, job);
 }
 
-/// Whether a command that ended so was begun: then there is output of it, even if none.
-inline bool has_begun(const Outcome& outcome) {
-  const auto* cancelled = std::get_if<Cancelled>(&outcome);
-  return !std::holds_alternative<FailedToStart>(outcome) &&
-         !std::holds_alternative<Lost>(outcome) && (cancelled == nullptr || cancelled->signal != 0);
-}
+/// The same of some of its tasks.
+bool have_ended(const ClusterState* state, JobId job, const std::optional<TaskRange>& tasks);
 
 /// Tells those who wait for jobs that something of them has changed: at the end of the turn, once
 /// for all that happened in it. And now and then unasked, so that nobody waits for ever because
