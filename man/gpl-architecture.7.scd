@@ -303,7 +303,9 @@ and the node does not campaign; the log then begins after the mark.
 An attempt is one try at one task on one peer. Tasks of one job are placed together, many at a time where they are
 short: a placing has a number, the peer, what is allocated to it, and ranges of tasks, which run there one after the
 other. The log has one record of each placing, and one of how many tasks ended, so a million tasks cost it little. How
-many there are in one is chosen such that they take about two seconds (_batch_ of a job). Four parts deal with it, all pure: _core/state/cluster_state_ (what the
+many there are in one is chosen such that they take about two seconds (_batch_ of a job). After six seconds, when the
+job is held, or when its peer takes no more work, the peer gives back all but the task whose turn it is, as far as its
+keeper says that they have not begun; the batch is then one again. Four parts deal with it, all pure: _core/state/cluster_state_ (what the
 log says, on every peer), _core/state/worker_ (what a peer does about its own attempts), _core/state/held_attempts_ (what
 its keeper decides without it) and _core/state/coordinator_ (what a leader does about peers, made anew on each election).
 

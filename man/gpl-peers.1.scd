@@ -30,14 +30,16 @@ a restart of the peer included.
 *resume* lets new jobs be started there again.
 
 *forget* gives a peer up that is unreachable: its attempts end as lost (or are tried elsewhere, with _--on-loss retry_),
-and it is no member any more. One that comes back after all joins anew, and ends what it still ran.
+and it is no member any more. Where it has attempts with a lease, that happens only once the lease is over (3 minutes
+unless the job says otherwise); if another peer has become the leader meanwhile, say it again. One that comes back after all joins anew, and ends what it still ran.
 
 *recover* makes the peer of this machine go on alone, with all that it knows of the queue, when the others that vote are
 gone for good: of two machines the one that led, of three two. It is refused while there is a leader. Peers that come
 back, or that were only cut off, follow the one that has taken over: what they alone had accepted since is void, and is
-left in _peer/log-before-..._ of their state folder. So make sure that the others are gone: the former leader
-of two, started again, leads alone if it does not meet this one within 5 s, and may then run queued jobs a second time. What was
-placed on such a peer before is never run again: it goes on, ends as it did there, or is lost.
+left in _peer/log-before-..._ of their state folder. So make sure that the others are gone: a majority of
+the former voters, started again, goes on by itself if it does not meet this peer within 5 s, and may then run queued jobs a
+second time. So that their jobs are not taken for new ones, a million job numbers are left out. What was
+placed on such a peer before goes on, ends as it did there, or is lost; only *--on-loss retry* runs it again.
 
 _PEER_ is its name, or its id where several have the name; without one it is the peer that is asked: that of this
 machine, or where it has none the one that *gpl-run*(1) would ask. It takes the cluster's key, or to be the owner of the

@@ -236,7 +236,7 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	_Last bytes_: of a stream without a position no more than so much of what it has.
 	The output of a job, attempt after attempt, from these positions on, or from the start of a stream that has none; of an
 	array that of its tasks, or of these, as they write. Answered with output, at last with task ended (unless it is an
-	array) and job ended. Not _live_: what there
+	array) and job ended, once these tasks have. Not _live_: what there
 	is now, then done. _Attached_: nothing that the job writes may be dropped, so at its cap it waits; and status tells
 	when this client is gone.
 
@@ -266,7 +266,7 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *14 release job* (job)
 	Answered with done.
 
-*15 rerun job* (request, job, again, part? (tasks, limit?, after?))
+*15 rerun job* (request, job, again, part?)
 	The same description and tree as a new job, or these tasks of it, with that limit and after that job has ended;
 	its own dependencies are left out. Refused for one that had secrets. Answered with
 	submitted. _Again_ as of submit job.
@@ -512,8 +512,9 @@ one tells of them as lost, or of their exits where these were on disk.
 	start. One that the keeper knows is passed over. _Remark_: what its stderr begins with. _Others_: tasks of the same
 	placing that are started in the same way. Those whose turn is far are dropped when the connection ends.
 
-*2 end* (attempt)
-	By SIGTERM, after 10 s by SIGKILL. What has not begun never will.
+*2 end* (attempt, only waiting)
+	By SIGTERM, after 10 s by SIGKILL. What has not begun never will. _Only waiting_: not if it has begun, or may at any
+	moment.
 
 *3 forget* (attempt)
 	The cluster has its outcome, or does not want it: it need not be told again.
@@ -791,7 +792,7 @@ are fingerprints, so nobody probes for one or defends it, and questions carry no
 *placing name* (epoch, attempt)
 
 *tasks end* (tasks, outcome, outlived lease, refusal, began)
-	Tasks of a placing that ended alike. Refusal: none, cannot, not now: they never began, and may on another peer.
+	Tasks of a placing that ended alike. Refusal: none, cannot, not now, given back: they never began, and may on another peer.
 
 *position* (task, attempt, stream, offset)
 	Streams: out, err. A number of an attempt.
@@ -853,6 +854,8 @@ environment, on, labels..., python?, data...)
 	Shapes: single, array, gang, service.
 
 *array* (tasks, limit?)
+
+*array part* (tasks, limit?, after?)
 
 *gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?)
 

@@ -28,7 +28,7 @@ _JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*
 
 *--failed*
 	Only those of these jobs that failed, and of arrays only the tasks that did: a job for each run of them. They
-	share the array's %_N_, for which some wait for others.
+	share the array's %_N_, for which some wait for others: cancelling one that waits lets the next one begin.
 
 *--as-it-was*
 	With the files that it had, whatever has become of the folder.

@@ -102,6 +102,7 @@ and ends with it.
 
 *--output-dir* _DIR_
 	Writes what each task of an array writes, its standard error too, to _DIR_/_TASK_.out, and not to standard output.
+	Silent tasks get an empty file at the end, unless some were cancelled.
 
 *--out* _PATTERN_
 	Brings back the new and changed files that match, to the current folder, when the job has ended,

@@ -168,7 +168,7 @@ Result<std::vector<client::ChosenJob>> failed_among(std::vector<client::ChosenJo
       if (tasks) range = {std::max(range.first, tasks->first), std::min(range.last, tasks->last)};
       if (range.first <= range.last) failed.push_back({job, range});
     }
-    if (known < job.failed)
+    if (known < client::count_to_run_again(job))
       return Error{
           Code::unsupported,
           name_of_job(job.id) +

@@ -72,7 +72,7 @@ int print_selector(client::Session& session, const std::vector<wire::JobSummary>
         chosen.push_back({choice.job, tasks});
         named += tasks.count();
       }
-    if (named < job.failed)
+    if (named < client::count_to_run_again(job))
       complain(name_of_job(job.id) + ": only the first " + counted(named, "failed task") +
                " fit into one word");
   }

@@ -235,7 +235,10 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {
     if (!made.value().rest_is_as_staged) return false;
     const auto& folders = made.value().folders;
     return std::all_of(folders.rbegin(), folders.rend(), [&](const std::string& folder) {
-      return posix::remove_tree_at(AT_FDCWD, work_path() + "/" + folder).ok();
+      const std::string path = work_path() + "/" + folder;
+      // Another that is not empty has staged files, which were moved with it.
+      return path.ends_with("/__pycache__") ? posix::remove_tree_at(AT_FDCWD, path).ok()
+                                            : ::rmdir(path.c_str()) == 0;
     });
   };
   if (made.value().files.empty()) return is_as_staged();

@@ -142,7 +142,7 @@ struct Peer::State {
   std::optional<Error> failure;
   Scheduler scheduler;
   Parts parts;
-  Moment began_at = parts.loop.now();
+  Moment began_at = parts.loop.now();  ///< to dial the others
   std::optional<Housekeeping> housekeeping;
   posix::Timer look;
   posix::Timer come_back;
@@ -170,6 +170,7 @@ Status Peer::State::start() {
   housekeeping.emplace(parts);
   if (Status opened = open_consensus(); !opened.ok()) return opened;
   if (Status marked = set_mark(parts.state_folder, founded_mark); !marked.ok()) return marked;
+  began_at = parts.loop.now();
   parts.keeper->start();
   if (begin == Begin::joined)
     without_leader = parts.loop.after(joins_within, [this] {
@@ -340,7 +341,7 @@ Placements Peer::State::place(const ClusterState& state, Instant now) {
   const Instant later = now + milliseconds(200);
   // One of the others may have taken the cluster over, and run what waits here.
   const bool awaits_others = parts.loop.now() < began_at + others_answer_within &&
-                             parts.mesh->up().empty() && state.peers().size() > 1;
+                             parts.mesh->up().size() + 1 < state.peers().size();
   if (awaits_others || !parts.can_place(state)) return Placements{{}, true, later};
   std::set<PeerId> away = parts.unlinked(state);
   if (parts.disk.shortage()) away.insert(parts.identity.peer);

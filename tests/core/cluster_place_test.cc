@@ -9,8 +9,8 @@ using namespace gpl::test;
 
 TEST_CASE("what is placed has the next number and the present epoch, whatever tasks it has") {
   Cluster cluster;
-  cluster.fine(command::SetEpoch{3, cluster.now()});
   cluster.add(array_of(5));
+  cluster.fine(command::SetEpoch{3, cluster.now()});
   const auto place = cluster.place(job1, tasks(1, 2), cpus(2));
   CHECK(cluster.fine(place).placed == std::vector{AttemptId{1}});
   const PlacedTasks* placed = cluster.state.find_placed(AttemptId{1});

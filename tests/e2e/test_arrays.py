@@ -171,6 +171,13 @@ def test_what_python_has_compiled_no_later_task_finds(queue):
     assert done.returncode == 0, done.stderr
 
 
+def test_a_folder_that_a_task_has_moved_is_whole_for_the_next(queue):
+    (queue.work / "data").mkdir()
+    (queue.work / "data" / "file").write_text("")
+    done = queue("run", "--array", "0-11%1", "--", "sh", "-c", "cat data/file && mv data old && mkdir data && sleep 0.02")
+    assert done.returncode == 0, done.stderr
+
+
 @pytest.mark.parametrize("how", [[], ["--as-it-was"]])
 def test_tasks_that_are_run_again_see_the_whole_array_and_share_its_limit(queue, how):
     script = ('[ -e "$0" ] || exit $((GPL_TASK_ID % 2)); mkdir "$0/lock" && sleep 0.2 && rmdir "$0/lock" && '
@@ -195,6 +202,8 @@ def test_a_silent_task_has_an_empty_file(queue):
     for words in (["0-1", "--", "echo", "old"], ["0-2", "--", "true"]):
         assert queue("run", "--output-dir", "logs", "--array", *words).returncode == 0
     assert [(queue.work / "logs" / f"{task}.out").read_text() for task in range(3)] == [""] * 3
+    assert queue("run", "--output-dir", "stopped", "--array", "0-9999%1", "--max-failures", "1", "--", "false").returncode == 1
+    assert not (queue.work / "stopped" / "9999.out").exists()
 
 
 def test_why_tasks_could_not_start_is_told(queue):
@@ -222,6 +231,28 @@ def test_silent_tasks_that_end_while_the_peer_is_away_leave_no_folder(queue, pee
     peer.restart()
     assert queue("wait", job).returncode == 0
     eventually(lambda: not list(queue.state.glob("gpl/*/attempts/[0-9]*")), 10)
+
+
+@pytest.mark.parametrize("why", ["hold", "drain", "slow"])
+def test_tasks_that_were_placed_ahead_are_given_back(queue, why):
+    """Short ones, so that many are placed at once; then one that lasts."""
+    ran, gate = queue.base / "ran", queue.base / "gate"
+    script = f"echo $GPL_TASK_ID >> {ran}; [ $GPL_TASK_ID != 12 ] || until [ -e {gate} ]; do sleep 0.05; done"
+    job = job_of(queue, ["--array", "0-299" + ("%2" if why == "slow" else "%1"), "--", "sh", "-c", script])
+    eventually(lambda: ran.exists() and "12" in ran.read_text().split(), 20)
+    if why == "slow":
+        eventually(lambda: len(ran.read_text().split()) == 300, 30, "that the other slot has run the rest")
+        gate.touch()
+    else:
+        assert queue(*{"hold": ["hold", job], "drain": ["peers", "drain", "--no-wait"]}[why]).returncode == 0
+        time.sleep(1)
+        gate.touch()
+        assert queue("wait", f"{job}.12").returncode == 0
+        time.sleep(0.5)
+        assert "14" not in ran.read_text().split()
+        assert queue(*{"hold": ["release", job], "drain": ["peers", "resume"]}[why]).returncode == 0
+    assert queue("wait", job, timeout=30).returncode == 0
+    assert sorted(map(int, ran.read_text().split())) == list(range(300))
 
 
 def test_few_descriptors_are_enough(run):

@@ -259,6 +259,21 @@ def test_a_founder_that_comes_back_asks_the_other_before_it_places(run, gpl):
         assert len(ran.read_text().split()) == 1
 
 
+def test_a_job_after_a_takeover_gets_nothing_of_a_void_one(run, gpl):
+    with Cluster(gpl, run.base, 2) as cluster:
+        first, second = cluster.nodes
+        second.kill()
+        void = first.submit("--on", first.name, "--", "touch", "void")
+        assert first("wait", str(void), timeout=30).returncode == 0
+        first.kill()
+        second.restart()
+        eventually(lambda: second("peers", "recover").returncode == 0, 30)
+        first.restart()
+        cluster.settle()
+        assert first("run", "--on", first.name, "--out", "*", "--", "touch", "new", timeout=30).returncode == 0
+        assert os.listdir(first.place.work) == ["new"]
+
+
 def test_a_founder_whose_report_was_under_way_when_it_met_the_new_epoch_reports_again(run, gpl):
     with Cluster(gpl, run.base, 2) as cluster:
         first, second = cluster.nodes

@@ -140,6 +140,10 @@ void SimKeeper::end(const Fence& fence) {
   if (processes_.contains(fence) && held_->end(fence)) terminate(fence, secs(10));
 }
 
+void SimKeeper::end_waiting(const Fence& fence) {
+  if (processes_.contains(fence) && !processes_.at(fence).begun) end(fence);
+}
+
 void SimKeeper::current(Moment at) {
   world_.tell(name_, [&] {
     return "hears that the state was current at " + std::to_string(at.since_boot_ms) + " ms";

@@ -39,6 +39,7 @@ class SimKeeper {
   void greet();  ///< it has connected, and is told all
   void begin(const AttemptOrder& order);
   void end(const Fence& fence);
+  void end_waiting(const Fence& fence);
   void forget(const Fence& fence) { kept_.erase(fence); }
   void current(Moment at);
 

@@ -35,6 +35,8 @@ inline bool is_waiting(const wire::JobSummary& job) {
 
 /// A job that a person ended by Ctrl-C has not.
 bool has_failed(const wire::JobSummary& job);
+/// Its tasks that failed, and those that were cancelled for that.
+std::uint64_t count_to_run_again(const wire::JobSummary& job);
 
 /// Whether a word for jobs is taken for their --name, or a pattern of such.
 bool is_job_name(const std::string& word);

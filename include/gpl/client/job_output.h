@@ -90,6 +90,7 @@ class JobOutput {
   void add_lines(const wire::Position& at, const std::string& data);
   void show_lines(const wire::Position& at, std::string_view lines);
   std::string sort_ranks(wire::OutputStream stream, std::string_view lines);
+  std::string path_of(const std::string& tag) const { return task_folder_ + "/" + tag + ".out"; }
   void add_to_file(const std::string& tag, wire::OutputStream stream, std::string_view data);
   void handed_on(const wire::Position& end, std::uint64_t bytes);
   void count_taken(std::uint64_t bytes);

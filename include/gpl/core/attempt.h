@@ -156,6 +156,8 @@ struct TasksEnd {
     none = 0,
     cannot = 1,   ///< it cannot begin them: another one may
     not_now = 2,  ///< its disk is full, or what they need is taken by others than gpl
+    /// Those before them take long, their job is held, or the peer takes no more: any peer may.
+    given_back = 3,
   };
   Refusal refusal = Refusal::none;
   bool began = false;  ///< needed only where the outcome does not tell

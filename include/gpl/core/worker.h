@@ -54,6 +54,8 @@ struct WorkerOptions {
   /// Tasks of a placing that are told to the keeper before their turn: what ends at once is
   /// followed at once.
   std::size_t most_ahead = 256;
+  /// A placing is meant to be two seconds of work. What of it still waits after this is given back.
+  Duration give_back_after = seconds(6);
   std::size_t most_report_bytes = std::size_t{256} * 1024;  ///< about: they have to fit an entry
 };
 
@@ -75,7 +77,8 @@ struct TasksOrder {
 /// What a worker wants done: to be performed whole, in the order of the members.
 struct WorkerOutput {
   std::vector<Fence> end;
-  std::vector<Fence> forget;  ///< outcomes that the cluster has
+  std::vector<Fence> end_waiting;  ///< only if they have not begun
+  std::vector<Fence> forget;       ///< outcomes that the cluster has
   std::vector<TasksOrder> start;
   std::vector<std::pair<Fence, std::optional<Duration>>> limit;  ///< of time, where it may be new
   std::vector<Fence> save;  ///< they have ended, which is told once their checkpoints are `saved`
@@ -116,7 +119,10 @@ class Worker {
   /// The cluster was taken over in this epoch, without this peer. By the log that it had it may
   /// have run and forgotten what the cluster has placed on it before.
   void joined_anew(std::uint64_t epoch);
-  bool is_from_before_joining(const PlacingName& name) const { return name.epoch < joined_in_; }
+  /// Not while `state` is still that of the old log.
+  bool is_from_before_joining(const ClusterState& state, const PlacingName& name) const {
+    return name.epoch < joined_in_ && joined_in_ <= state.epoch();
+  }
 
   /// Another leads, or the log was opened anew: asks at once.
   void leader_changed();
@@ -138,12 +144,21 @@ class Worker {
     Moment seen_at;  ///< that it had started
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
+    bool asked_back = false;
     std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
     std::uint64_t placed_at_look = 0;  ///< the last one at which the state had it
     enum class Save { not_asked, asked, over } save = Save::not_asked;
   };
+  /// Of a placing here.
+  struct Row {
+    Moment seen_at;
+    std::optional<Moment> since = {};  ///< what its next report counts from
+    /// Tasks behind this one are not begun here any more: the cluster may have been told so.
+    std::optional<TaskId> last_kept = {};
+  };
 
   void ask(Moment now);
+  void consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row);
   void take_answers(const WorkerView& view);
   void compare(const WorkerView& view);
   void compare(const WorkerView& view, const PlacedTasks& placed);
@@ -189,7 +204,7 @@ class Worker {
   std::size_t report_bytes_ = 0;        ///< of these
   std::uint64_t ends_ = 0;              ///< in these
   Moment reported_at_;                  ///< the last time
-  std::map<AttemptId, Moment> since_;   ///< of placings here: what their next report counts from
+  std::map<PlacingName, Row> rows_;
   Moment report_at_;
   Moment wake_at_;
   WorkerOutput output_;

@@ -352,6 +352,8 @@ struct JobEnded {
 
 struct JobSummary {
   static constexpr std::size_t may_grow_beyond = 25;
+  /// `why` of an array whose `failed_tasks` are with those that were cancelled for them.
+  static constexpr const char* stopped_by_failures = "stopped by --max-failures";
   JobId id;
   std::string name;
   Submitter submitter;

@@ -32,7 +32,7 @@ struct KeeperHello {
   std::string instance;  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
   friend bool operator==(const KeeperHello&, const KeeperHello&) = default;
 };
-inline constexpr std::uint32_t keeper_protocol = 6;
+inline constexpr std::uint32_t keeper_protocol = 7;
 
 enum class OutputStream : std::uint8_t { out = 0, err = 1 };
 
@@ -75,6 +75,7 @@ struct TakeCopy {
 /// End it: SIGTERM, after a while SIGKILL. What has not begun never will.
 struct End {
   Fence attempt;
+  bool only_waiting = false;  ///< not if it has begun, or may at any moment
   friend bool operator==(const End&, const End&) = default;
 };
 /// The cluster has its outcome, or does not want it: it need not be told again.

@@ -144,7 +144,7 @@ std::string JobOutput::sort_ranks(wire::OutputStream stream, std::string_view li
 /// Both streams in one, as they come. What an earlier run has left there goes.
 void JobOutput::add_to_file(const std::string& tag, wire::OutputStream stream,
                             std::string_view data) {
-  const std::string path = task_folder_ + "/" + tag + ".out";
+  const std::string path = path_of(tag);
   const bool is_first = in_files_.insert(tag).second;
   const posix::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | (is_first ? O_TRUNC : O_APPEND), 0666));
@@ -154,10 +154,12 @@ void JobOutput::add_to_file(const std::string& tag, wire::OutputStream stream,
 }
 
 void JobOutput::add_empty_files(TaskRange tasks) {
-  if (task_folder_.empty()) return;
-  for (TaskId task = tasks.first; task <= tasks.last; ++task.value)
-    if (const std::string tag = std::to_string(task.value); !in_files_.contains(tag))
-      add_to_file(tag, wire::OutputStream::out, {});
+  for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
+    const std::string tag = std::to_string(task.value);
+    if (in_files_.contains(tag)) continue;
+    if (!posix::Fd(::creat(path_of(tag).c_str(), 0666)).valid())
+      return told_.failed(wire::OutputStream::out, errno);
+  }
 }
 
 void JobOutput::finish() {

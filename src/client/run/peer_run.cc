@@ -116,6 +116,8 @@ class Attendance {
   Status stay(wire::Question first, std::optional<JobId> job);
   /// Whether there is a job: else `stay` failed before.
   bool submitted() const { return job_.has_value(); }
+  /// For the silent tasks of an array that has ended, if all have run.
+  void add_empty_files();
   /// Without results. Requires that `stay` succeeded.
   RunReport report() const;
 
@@ -335,8 +337,6 @@ void Attendance::told(wire::Answer&& answer) {
   } else if (auto* ended = std::get_if<wire::JobEnded>(&answer)) {
     ended_ = std::move(*ended);
     output_.finish();
-    if (attachment_.array && !std::holds_alternative<Cancelled>(ended_->outcome))
-      output_.add_empty_files(*attachment_.array);
     // What it wrote is all here: a connection that is lost from now on does not matter.
     question_.forget();
   } else if (const auto* refused = std::get_if<wire::Refused>(&answer)) {
@@ -441,6 +441,16 @@ void Attendance::output_failed(wire::OutputStream stream, int error) {
   cancel();
 }
 
+void Attendance::add_empty_files() {
+  if (!ended_ || !attachment_.array || attachment_.targets.task_folder.empty()) return;
+  if (std::holds_alternative<FailedToStart>(ended_->outcome)) return;
+  if (ended_->failed_task) {
+    const auto list = session_.ask_for<wire::JobList>(ask_about(*job_));
+    if (!list.ok() || list.value().jobs.empty() || list.value().jobs.front().cancelled > 0) return;
+  }
+  output_.add_empty_files(*attachment_.array);
+}
+
 RunReport Attendance::report() const {
   RunReport report;
   report.job = job_.value_or(JobId{});
@@ -473,6 +483,7 @@ Result<RunReport> run_on_peer(Session& session, Submission& submission,
     Attendance attendance(session, attachment, voice);
     Status stayed = attendance.stay(submission.question(!attachment.shows_progress), std::nullopt);
     if (stayed.ok()) {
+      attendance.add_empty_files();
       return settle(session, attendance.report(), attachment, &submission.staged(), voice);
     }
     // The tree was safe on that connection alone, and another one has refused the job.
@@ -489,6 +500,7 @@ Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attac
   Attendance attendance(session, attachment, voice);
   Status stayed = attendance.stay(follow, job);
   if (!stayed.ok()) return std::move(stayed).error();
+  attendance.add_empty_files();
   return settle(session, attendance.report(), attachment, nullptr, voice);
 }
 

@@ -66,6 +66,10 @@ bool is_job_name(const std::string& word) {
   return word != "last" && word != "all" && word.find_first_not_of("0123456789,.-L") != word.npos;
 }
 
+std::uint64_t count_to_run_again(const wire::JobSummary& job) {
+  return job.failed + (job.why == wire::JobSummary::stopped_by_failures ? job.cancelled : 0);
+}
+
 bool has_failed(const wire::JobSummary& job) {
   if (job.tasks > 1 && job.cancelled == 0) return job.failed > 0;
   return job.failed > 0 && job.outcome != Outcome(Signalled{SIGINT, false}) &&

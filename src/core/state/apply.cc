@@ -230,6 +230,7 @@ Status apply(State& state, const command::Report& report, Effect& effect) {
   if (Status valid = check_report(report); !valid.ok()) return valid;
   StateChange change(state, effect.applied, report.at);
   std::uint64_t taken = 0;
+  bool some_came_back = false;
   std::optional<JobId> job;
   const TaskId first = report.ends.front().tasks.first;
   if (const PlacedTasks* placed = find_placing(state, report.placing);
@@ -243,13 +244,15 @@ Status apply(State& state, const command::Report& report, Effect& effect) {
     for (const TaskRange& range : ranges) {
       change.take_end({report.placing.attempt, range}, end);
       taken += range.count();
+      if (end.refusal == TasksEnd::Refusal::given_back) some_came_back = true;
     }
     if (note_that_outlived(state, report, end, change)) effect.applied.given_up = true;
   }
   if (taken == 0 && !effect.applied.given_up)
     return not_under_way(report.placing,
                          {report.ends.front().tasks.first, report.ends.back().tasks.last});
-  if (taken > 0) change.adapt_batch(*job, taken, report.took);
+  // Then those before them say nothing of how long the next ones take.
+  if (taken > 0) change.adapt_batch(*job, some_came_back ? 0 : taken, report.took);
   change.settle();
   return success();
 }
@@ -476,6 +479,9 @@ Status apply(State& state, const command::SetEpoch& set, Effect& effect) {
   if (set.epoch < epoch)
     return Error{Code::invalid, "the epoch is " + std::to_string(epoch) + " and never goes down"};
   effect.changed = set.epoch != epoch;
+  // Peers that were away may have given these numbers to jobs of their own, and have their files.
+  constexpr std::uint64_t jobs_left_out = 1'000'000;
+  if (effect.changed) state.counters.next_job.value += jobs_left_out;
   state.counters.epoch = set.epoch;
   return success();
 }

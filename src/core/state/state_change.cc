@@ -298,7 +298,8 @@ void StateChange::end(const Part& part, const Outcome& outcome) {
   leave(part);
   add_ended(id, part.tasks, outcome);
   if (is_success(outcome) || !has_failed_too_often(id)) return;
-  write_job(id).failed_too_often = true;
+  JobRecord& failed = write_job(id);
+  if (failed.waiting_count + failed.under_way_count > 0) failed.failed_too_often = true;
   end_rest(id, Cancelled{});
 }
 
@@ -422,7 +423,8 @@ void StateChange::end_try(JobId id) {
 /// Of what its peer refused: another one is there that has not, or this one may take it later.
 bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   constexpr Duration later = seconds(30);
-  if (end.refusal == TasksEnd::Refusal::none) return false;
+  if (end.refusal == TasksEnd::Refusal::none || end.refusal == TasksEnd::Refusal::given_back)
+    return false;
   const PlacedTasks& placed = *state_.placed.find(part.placing);
   const PeerId refuses = placed.peer;
   const JobId id = placed.job;
@@ -481,7 +483,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     const Part other{part.placing, range};
     if (const auto* lost = std::get_if<Lost>(&end.outcome))
       lose({other}, lost->why);
-    else if (may_begin_elsewhere(other, end))
+    else if (end.refusal == TasksEnd::Refusal::given_back || may_begin_elsewhere(other, end))
       queue_again(other, {});
     else
       end_or_try_again(other, end.outcome);

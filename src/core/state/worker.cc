@@ -29,6 +29,9 @@ Outcome outcome_for_log(Outcome outcome) {
 
 /// Whether it never began for a reason that lies in this machine.
 TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
+  // Whether a person has cancelled it, the state knows.
+  if (std::holds_alternative<Cancelled>(ended.outcome) && !ended.started_at)
+    return TasksEnd::Refusal::given_back;
   const auto* failed = std::get_if<FailedToStart>(&ended.outcome);
   if (failed == nullptr || ended.started_at || failed->exit != 125) return TasksEnd::Refusal::none;
   return failed->errno_value != 0 ? TasksEnd::Refusal::not_now : TasksEnd::Refusal::cannot;
@@ -90,6 +93,7 @@ void Worker::saved(const Fence& fence) {
 
 void Worker::joined_anew(std::uint64_t epoch) {
   joined_in_ = epoch;
+  answers_.clear();
   current_.reset();
   first_own_.reset();
 }
@@ -147,8 +151,8 @@ void Worker::compare(const WorkerView& view) {
   is_urgent_ = false;
   const std::vector<AttemptId> placed = view.state.placed_on(self_);
   for (const AttemptId id : placed) compare(view, *view.state.find_placed(id));
-  std::erase_if(since_, [&](const auto& entry) {
-    return !std::binary_search(placed.begin(), placed.end(), entry.first);
+  std::erase_if(rows_, [&](const auto& entry) {
+    return !std::binary_search(placed.begin(), placed.end(), entry.first.attempt);
   });
   for (auto known = known_.begin(); known != known_.end();) {
     const bool done = known->second.placed_at_look != looks_ &&
@@ -163,7 +167,7 @@ void Worker::compare(const WorkerView& view) {
     return wake(reported_at_ + options_.tell_progress_every);
   for (const Command& command : reports_)
     if (const auto* told = std::get_if<command::Report>(&command))
-      since_[told->placing.attempt] = now;
+      if (const auto row = rows_.find(told->placing); row != rows_.end()) row->second.since = now;
   reporting_ = true;
   reported_at_ = now;
   output_.report = std::move(reports_);
@@ -176,6 +180,8 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   std::vector<TaskRange> next;
   std::size_t under_way = 0;
   const TaskId last = placed.tasks.back().last;
+  Row& row = rows_.try_emplace(placed.name, Row{view.clocks.now}).first->second;
+  consider_giving_back(view, placed, row);
   const bool saves = view.state.find_job(placed.job)->description->checkpoint.has_value();
   for (const TaskRange& range : placed.tasks) {
     auto next_known = known_.lower_bound(placed.attempt_at(range.first));
@@ -200,6 +206,9 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
         else
           look_after(view, placed, known->first, known->second, task == last);
         if (!ended) ++under_way;
+        if (!ended && row.last_kept && task > *row.last_kept &&
+            !std::exchange(known->second.asked_back, true))
+          output_.end_waiting.push_back(known->first);
         ++task.value;
         continue;
       }
@@ -212,6 +221,21 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   }
   start(view, placed, next, under_way);
   if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
+}
+
+/// All but the one whose turn it is.
+void Worker::consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row) {
+  if (row.last_kept || placed.tasks.front().first == placed.tasks.back().last) return;
+  const Moment due = row.seen_at + options_.give_back_after;
+  const bool is_closed = offer_ && !offer_->closed.empty();
+  if (view.clocks.now < due && !is_closed && !view.state.find_job(placed.job)->held)
+    return wake(due);
+  for (const TaskRange& range : placed.tasks)
+    for (TaskId task = range.first; task <= range.last; ++task.value) {
+      row.last_kept = task;
+      const auto known = known_.find(placed.attempt_at(task));
+      if (known == known_.end() || !known->second.ended) return;
+    }
 }
 
 namespace {
@@ -258,6 +282,7 @@ void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const
 void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, TaskRange tasks,
                             std::vector<TasksEnd>& ends, std::vector<TaskRange>& next) {
   const bool lives = view.state.find_peer(self_)->life == life_;
+  const std::optional<TaskId> last_kept = rows_.at(placed.name).last_kept;
   const bool may_have_begun = !lives && placed.name.attempt < *first_own_;
   for (TaskId task = tasks.first; task <= tasks.last;) {
     TaskRange alike{task, tasks.last};
@@ -273,14 +298,17 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       alike.last = std::min(alike.last, TaskId{placed.begun->task.value - 1});
     if (is_cancelled) {
       add_end(ends, {alike, Cancelled{}});
-    } else if (is_from_before_joining(placed.name)) {
+    } else if (is_from_before_joining(view.state, placed.name)) {
       add_end(ends, {alike, Lost{"its peer was away when the cluster was taken over (gpl peers "
                                  "recover), and may have run it"}});
     } else if (may_have_begun || had_begun) {
       add_end(ends, {alike, Lost{lives ? "its keeper does not know it any more"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
+    } else if (lives && last_kept && task > *last_kept) {
+      add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
+      if (last_kept) alike.last = std::min(alike.last, *last_kept);
       next.push_back(alike);
     }
     task = TaskId{alike.last.value + 1};
@@ -306,7 +334,7 @@ void Worker::start(const WorkerView& view, const PlacedTasks& placed,
         order->others.push_back(task);
         continue;
       }
-      since_.try_emplace(placed.name.attempt, view.clocks.now);
+      if (auto& since = rows_.at(placed.name).since; !since) since = view.clocks.now;
       order = &output_.start.emplace_back(TasksOrder{
           {placed.attempt_at(task), placed.job, placed.allocation, *job.description, try_number}});
       order->first.description.tree = job.tree_of(task);
@@ -331,8 +359,7 @@ void Worker::report_ends(const WorkerView& view, const PlacedTasks& placed,
   ends_ += count;
   if (count == all || ends_ >= options_.most_untold) is_urgent_ = true;
   const Moment now = view.clocks.now;
-  const auto since = since_.find(placed.name.attempt);
-  const Duration took = since != since_.end() ? now - since->second : Duration{};
+  const Duration took = now - rows_.at(placed.name).since.value_or(now);
   if (began_at) began_at = time_of_beginning(view, placed, *began_at);
   report(command::Report{placed.name, std::move(ends), began_at, took, view.clocks.at}, bytes);
 }

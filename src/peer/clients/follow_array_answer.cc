@@ -115,7 +115,9 @@ void FollowArrayAnswer::told(PeerId peer, Result<wire::Answer> said) {
     if (!job->has_ended()) source.away_since.reset();
   }
   if (!source.away_since) source.away_since = now;
-  if (now - *source.away_since < (asked_.live ? follower_waits_for_peer : looker_waits_for_peer)) {
+  const bool has_left = state != nullptr && state->find_peer(peer) == nullptr;
+  if (!has_left &&
+      now - *source.away_since < (asked_.live ? follower_waits_for_peer : looker_waits_for_peer)) {
     source.again = parts().loop.after(ask_peer_again_after, [this, peer] { ask(peer); });
     return;
   }
@@ -147,14 +149,25 @@ void FollowArrayAnswer::search() {
     std::vector<PeerId> found;
     for (const auto& [peer, known] : notes)
       if (known.has_output && !sources_.contains(peer)) found.push_back(peer);
-    for (const PeerId peer : session().silent_workers(asked_.job, notes))
-      if (!sources_.contains(peer) && !has_its_one_task()) found.push_back(peer);
+    std::vector<std::string> gone;
+    for (const PeerId peer : session().silent_workers(asked_.job, notes)) {
+      if (sources_.contains(peer) || has_its_one_task()) continue;
+      if (parts().known_state()->find_peer(peer) != nullptr)
+        found.push_back(peer);
+      else
+        gone.push_back(parts().names.of(peer));
+    }
     for (const PeerId peer : found) ask(peer);
     if (!found.empty()) return;
     if (!away_.empty() && !has_its_one_task())
-      return refuse(Error{Code::not_found, "the rest of the output of " + name_of_job(asked_.job) +
-                                               " is with " + away_ +
-                                               ", which cannot be reached now"});
+      return refuse(Error{Code::not_found,
+                          "the rest of the output of " + name_of_job(asked_.job) + " is with " +
+                              away_ +
+                              ", which cannot be reached now; gpl get brings the files that can"});
+    if (!gone.empty())
+      return refuse(Error{Code::not_found, "what tasks of " + name_of_job(asked_.job) +
+                                               " wrote on " + in_words(gone) +
+                                               " has left the cluster with it"});
     const ClusterState* state = parts().consensus->state();
     if (!asked_.live || state == nullptr) return answer(wire::Done{});
     answer(end_of(*state, asked_.job, asked_.tasks));

@@ -133,7 +133,7 @@ void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNo
   summary.started_at = job.started_at ? job.started_at : notes.started_at;
   if (!job.ran_on.empty()) summary.where = {job.ran_on};
   summary.outcome = end_of(state, job.id).outcome;
-  if (job.failed_too_often) summary.why = "stopped by --max-failures";
+  if (job.failed_too_often) summary.why = wire::JobSummary::stopped_by_failures;
 }
 
 void tell_waiting(const ClusterState& state, const JobRecord& job, Instant now,
@@ -192,6 +192,8 @@ void tell_rates(const ClusterState& state, Instant now, wire::ClusterStatus& sta
     const JobRecord* job = state.job_up_to(JobId{id});
     return job != nullptr ? std::optional(job->submitted_at) : std::nullopt;
   });
+  // A takeover leaves numbers out.
+  status.submitted_lately = std::min<std::uint64_t>(status.submitted_lately, state.job_count());
   const ClusterState::Ends& ends = state.ends();
   if (ends.empty()) return;
   status.ended_lately = of_last_minute(ends.rbegin()->first, now, [&](std::uint64_t number) {

@@ -241,13 +241,16 @@ void ResultsAnswer::told(PeerId peer, const Result<wire::Answer>& said) {
 
 void ResultsAnswer::gathered() {
   if (!awaited_.empty()) return;
+  if (asked_.task)
+    std::erase_if(newest_, [&](const auto& each) { return each.first.first != *asked_.task; });
   if (failed_ && (newest_.empty() || !takes_a_part())) return refuse(*failed_);
   wire::Results results;
   const JobRecord* job = parts().known_job(asked_.job);
   // Of one task that was tried once, no other peer has anything.
   if (failed_ && job->workers.empty())
     results.lacking = failed_->message + "; its checkpoint is here";
-  else if (failed_ && (!asked_.task || parts().known_state()->try_of(job->id, *asked_.task) > 1))
+  else if (failed_ && (!asked_.task || job->description->checkpoint ||
+                       parts().known_state()->try_of(job->id, *asked_.task) > 1))
     results.lacking = failed_->message;
   results.kept_until = kept_until_;
   for (auto& [place, file] : newest_) results.files.push_back(std::move(file));

@@ -45,7 +45,7 @@ void Assignments::recall_outcomes(const ClusterState& state) {
   if (state.epoch() == 0) return;
   for (const AttemptId id : state.placed_on(parts_.identity.peer)) {
     const PlacedTasks& placed = *state.find_placed(id);
-    if (!worker_.is_from_before_joining(placed.name)) continue;
+    if (!worker_.is_from_before_joining(state, placed.name)) continue;
     for (const Fence& fence : parts_.attempts->of(placed.job)) {
       const LocalAttempt& attempt = *parts_.attempts->find(fence);
       if (attempt.outcome && attempt.outcome_taken && state.find_under_way(fence) == &placed)
@@ -55,12 +55,14 @@ void Assignments::recall_outcomes(const ClusterState& state) {
 }
 
 void Assignments::perform(WorkerOutput output) {
-  for (const Fence& attempt : output.end) {
+  const auto end = [this](const Fence& attempt, bool only_waiting) {
     if (parts_.preparation->stop(attempt))
       failed(attempt, Cancelled{});
     else
-      parts_.keeper->send(wire::to_keeper::End{attempt});
-  }
+      parts_.keeper->send(wire::to_keeper::End{attempt, only_waiting});
+  };
+  for (const Fence& attempt : output.end) end(attempt, false);
+  for (const Fence& attempt : output.end_waiting) end(attempt, true);
   for (const Fence& attempt : output.forget) {
     if (parts_.attempts->is_unheard_of(attempt)) {
       parts_.keeper->send(wire::to_keeper::Discard{attempt});
