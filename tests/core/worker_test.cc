@@ -328,4 +328,25 @@ TEST_CASE("a peer that has joined anew begins nothing that was placed on it befo
   CHECK(std::holds_alternative<Lost>(reports.front().ends.front().outcome));
 }
 
+TEST_CASE(
+    "what waits behind a slow task is asked back until the keeper says that it has not begun") {
+  Scene scene;
+  scene.begin();
+  scene.cluster.fine(scene.cluster.submit(array_of(3), {{tasks(0, 2), lab1, cpus(1)}}));
+  scene.look();
+  const std::vector<Fence> all = scene.started();
+  REQUIRE(all.size() == 3);
+  CHECK(scene.out.end_waiting.empty());
+  for (const std::int64_t later_ms : {6000, 250}) {
+    scene.now_ms += later_ms;
+    scene.look();
+    CHECK(scene.out.end_waiting == std::vector{all[1], all[2]});
+    CHECK(scene.out.report.empty());
+  }
+  scene.worker.ended({all[2], std::nullopt, Cancelled{}, scene.cluster.now()});
+  scene.settle();
+  CHECK(scene.cluster.job(job1).waiting_count == 1);
+  CHECK(scene.cluster.job(job1).ended_count == 0);
+}
+
 }  // TEST_SUITE("worker")

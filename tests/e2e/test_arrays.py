@@ -245,11 +245,11 @@ def test_tasks_that_were_placed_ahead_are_given_back(queue, why):
         gate.touch()
     else:
         assert queue(*{"hold": ["hold", job], "drain": ["peers", "drain", "--no-wait"]}[why]).returncode == 0
-        time.sleep(1)
+        time.sleep(2)
         gate.touch()
         assert queue("wait", f"{job}.12").returncode == 0
         time.sleep(0.5)
-        assert "14" not in ran.read_text().split()
+        assert "13" not in ran.read_text().split()
         assert queue(*{"hold": ["release", job], "drain": ["peers", "resume"]}[why]).returncode == 0
     assert queue("wait", job, timeout=30).returncode == 0
     assert sorted(map(int, ran.read_text().split())) == list(range(300))

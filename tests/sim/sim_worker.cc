@@ -218,12 +218,8 @@ void SimWorker::perform(WorkerOutput output) {
     else
       own_->worker.ended({fence, std::nullopt, Cancelled{}, machine_.clock().wall()});
   }
-  for (const Fence& fence : output.end_waiting) {
-    if (own_->preparing.erase(fence) == 0)
-      to_keeper([fence](SimKeeper& keeper) { keeper.end_waiting(fence); });
-    else
-      own_->worker.ended({fence, std::nullopt, Cancelled{}, machine_.clock().wall()});
-  }
+  for (const Fence& fence : output.end_waiting)
+    to_keeper([fence](SimKeeper& keeper) { keeper.end_waiting(fence); });
   for (const Fence& fence : output.forget) {
     if (setup_.planted_bug == PlantedBug::other_placing) report_for_another(fence);
     to_keeper([fence](SimKeeper& keeper) { keeper.forget(fence); });

@@ -144,7 +144,7 @@ class Worker {
     Moment seen_at;  ///< that it had started
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
-    bool asked_back = false;
+    Moment ask_back_at;             ///< again
     std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
     std::uint64_t placed_at_look = 0;  ///< the last one at which the state had it
     enum class Save { not_asked, asked, over } save = Save::not_asked;
@@ -153,11 +153,13 @@ class Worker {
   struct Row {
     Moment seen_at;
     std::optional<Moment> since = {};  ///< what its next report counts from
-    /// Tasks behind this one are not begun here any more: the cluster may have been told so.
+    /// Tasks behind this one are ordered only to be asked back: the keeper has to know, since this
+    /// process may be gone before the cluster does.
     std::optional<TaskId> last_kept = {};
   };
 
   void ask(Moment now);
+  void ask_back(Moment now, const Fence& fence, Known& known);
   void consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row);
   void take_answers(const WorkerView& view);
   void compare(const WorkerView& view);

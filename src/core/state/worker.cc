@@ -206,9 +206,8 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
         else
           look_after(view, placed, known->first, known->second, task == last);
         if (!ended) ++under_way;
-        if (!ended && row.last_kept && task > *row.last_kept &&
-            !std::exchange(known->second.asked_back, true))
-          output_.end_waiting.push_back(known->first);
+        if (!ended && row.last_kept && task > *row.last_kept)
+          ask_back(view.clocks.now, known->first, known->second);
         ++task.value;
         continue;
       }
@@ -220,7 +219,18 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
     }
   }
   start(view, placed, next, under_way);
+  if (row.last_kept && !next.empty()) wake(view.clocks.now + options_.ask_again);
   if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
+}
+
+/// The keeper may not have it yet, or its guard may have had it just then.
+void Worker::ask_back(Moment now, const Fence& fence, Known& known) {
+  if (known.started_at) return;
+  if (known.ask_back_at <= now) {
+    known.ask_back_at = now + options_.ask_again;
+    output_.end_waiting.push_back(fence);
+  }
+  wake(known.ask_back_at);
 }
 
 /// All but the one whose turn it is.
@@ -282,7 +292,6 @@ void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const
 void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, TaskRange tasks,
                             std::vector<TasksEnd>& ends, std::vector<TaskRange>& next) {
   const bool lives = view.state.find_peer(self_)->life == life_;
-  const std::optional<TaskId> last_kept = rows_.at(placed.name).last_kept;
   const bool may_have_begun = !lives && placed.name.attempt < *first_own_;
   for (TaskId task = tasks.first; task <= tasks.last;) {
     TaskRange alike{task, tasks.last};
@@ -305,10 +314,7 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       add_end(ends, {alike, Lost{lives ? "its keeper does not know it any more"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
-    } else if (lives && last_kept && task > *last_kept) {
-      add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
-      if (last_kept) alike.last = std::min(alike.last, *last_kept);
       next.push_back(alike);
     }
     task = TaskId{alike.last.value + 1};

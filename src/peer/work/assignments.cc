@@ -48,21 +48,23 @@ void Assignments::recall_outcomes(const ClusterState& state) {
     if (!worker_.is_from_before_joining(state, placed.name)) continue;
     for (const Fence& fence : parts_.attempts->of(placed.job)) {
       const LocalAttempt& attempt = *parts_.attempts->find(fence);
-      if (attempt.outcome && attempt.outcome_taken && state.find_under_way(fence) == &placed)
+      // One that never began there may have been placed again, and run.
+      if (attempt.outcome && attempt.started_at && attempt.outcome_taken &&
+          state.find_under_way(fence) == &placed)
         worker_.ended({fence, attempt.started_at, *attempt.outcome, posix::wall_clock()});
     }
   }
 }
 
 void Assignments::perform(WorkerOutput output) {
-  const auto end = [this](const Fence& attempt, bool only_waiting) {
+  for (const Fence& attempt : output.end) {
     if (parts_.preparation->stop(attempt))
       failed(attempt, Cancelled{});
     else
-      parts_.keeper->send(wire::to_keeper::End{attempt, only_waiting});
-  };
-  for (const Fence& attempt : output.end) end(attempt, false);
-  for (const Fence& attempt : output.end_waiting) end(attempt, true);
+      parts_.keeper->send(wire::to_keeper::End{attempt});
+  }
+  for (const Fence& attempt : output.end_waiting)
+    parts_.keeper->send(wire::to_keeper::End{attempt, true});
   for (const Fence& attempt : output.forget) {
     if (parts_.attempts->is_unheard_of(attempt)) {
       parts_.keeper->send(wire::to_keeper::Discard{attempt});
