@@ -140,9 +140,9 @@ TEST_CASE("a task whose turn is far is ended without a folder, and dropped when 
   CHECK(scene.find<from::Ended>(task_of_first(10))->left_nothing);
   CHECK(scene.find<from::Ended>(task_of_first(10))->job == JobId{1});
   scene.connect();
-  CHECK(scene.count<from::Running>() == 4);
-  for (std::uint64_t task = 0; task < 4; ++task) scene.send(to::End{task_of_first(task)});
-  REQUIRE(scene.until([&] { return scene.ended.size() == 5; }));
+  CHECK(scene.count<from::Running>() == 10);
+  for (std::uint64_t task = 0; task < 10; ++task) scene.send(to::End{task_of_first(task)});
+  REQUIRE(scene.until([&] { return scene.ended.size() == 11; }));
   scene.send(to::Retire{});
   CHECK(scene.keeper_exit() == 0);
 }

@@ -486,7 +486,7 @@ TEST_CASE("a peer of another protocol is told which one is spoken here") {
   scene.start_keeper();
   scene.connect();
   scene.connect_raw();
-  scene.send(KeeperHello{7, 9, "later", ""});
+  scene.send(KeeperHello{keeper_protocol + 1, keeper_protocol + 3, "later", ""});
   CHECK(scene.hung_up());
   CHECK(scene.keeper_hello.newest_protocol == keeper_protocol);
   scene.connect();

@@ -173,7 +173,8 @@ TEST_CASE("who asks how far the log is, is answered once somebody leads") {
   scene.consensus->ask({7, Moment{5}});
   run_ready(*scene.loop);
   CHECK(scene.renewed.empty());
-  scene.lead();
+  // It may be ready by now, if its disk was quick.
+  scene.until([&] { return scene.ready > 0 && scene.consensus->leads(); });
   CHECK(scene.leader_changes == 1);
   scene.consensus->ask({7, Moment{6}});
   scene.until([&] { return !scene.renewed.empty(); });
