@@ -156,7 +156,9 @@ void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_
 
 Result<std::vector<client::ChosenJob>> failed_among(std::vector<client::ChosenJob> chosen) {
   std::vector<client::ChosenJob> failed;
-  for (auto& [job, tasks] : chosen) {
+  for (client::ChosenJob& each : chosen) {
+    wire::JobSummary job = std::move(each.job);
+    const std::optional<TaskRange> tasks = each.tasks;
     if (!client::has_failed(job)) continue;
     if (job.tasks == 1) {
       failed.push_back({job, tasks});

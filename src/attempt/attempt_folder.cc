@@ -82,12 +82,13 @@ Result<AttemptFolder> AttemptFolder::make(std::string path) {
     if (errno == EEXIST) return Error{Code::busy, path + " is there already"};
     return posix::io_error("cannot make the folder " + path);
   }
-  Result<AttemptFolder> folder = open(path);
+  const std::string made_at = path;
+  Result<AttemptFolder> folder = open(std::move(path));
   Status made = folder.ok() ? folder.value().lock() : folder.error();
   if (made.ok() && ::mkdirat(folder.value().descriptor(), "work", 0700) != 0)
     made = posix::io_error("cannot make the folder " + folder.value().work_path());
   if (made.ok()) return folder;
-  ::rmdir(path.c_str());
+  ::rmdir(made_at.c_str());
   return std::move(made).error();
 }
 
