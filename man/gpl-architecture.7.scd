@@ -387,6 +387,10 @@ What is not reached, by *--on-loss*:
 :  queued again once its lease is over
 :  the job ends
 
+The wish of *gpl peers forget* is an entry. Whoever leads drops the peer once it has been silent for 10 s by that leader's
+count, and its leases are over. A member of the log that has no record and is silent for 10 s loses its vote, and its place
+once it is not linked.
+
 A peer that comes back counts as up only after what was given up there has ended (or 15 s have passed: what takes
 longer cannot be killed), or its devices would be given away during the grace.
 
@@ -418,7 +422,7 @@ gpl-guard, one for each attempt that runs: the command and all that it starts
 ```
 
 _peer/parts_ is what a peer is made of, in the order of its making; each part uses the earlier ones through it. _peer/peer_
-brings them together: what the keeper, the log, other peers and time say goes to whom it concerns. The rooms:
+brings them together: what the log, other peers and time say goes to whom it concerns. The rooms:
 
 _log_
 	_consensus_ has the log: a _replica_ over the real disk, the _leader_ and its coordinator, and their timers. When the
@@ -426,13 +430,15 @@ _log_
 	whoever leads, _membership_ decides about voters.
 
 _work_
-	_keeper_link_ finds or starts the keeper, _lender_ says at once what is offered. _assignments_ hosts the worker of
+	_keeper_link_ finds or starts the keeper, _keeper_news_ passes on what that says.
+	_lender_ says at once what is offered. _assignments_ hosts the worker of
 	ATTEMPTS AND LEASES, and does what it wants done. _preparation_ brings attempts their files and secrets, and then tells
 	the keeper to start them; _staging_ copies the files; _ended_attempts_ puts away what they made. _local_attempts_ is
 	what the keeper has told of the attempts here; _job_news_ tells, once a turn, those who wait for a job that something of
 	it has changed.
 
 _clients_
+	_reception_ lets clients in.
 	_client_session_ is one client. _answers_ has a function for each question, in a source for each kind of them
 	(_submit_answer_, _follow_answer_, ...). What takes a while is an _answering_: an object for the question, all of them
 	in one map of the session. What another peer has to answer is handed on to it. _admission_ judges a submit and makes
@@ -505,7 +511,8 @@ they are a MiB, and a quarter of its size, the next one is taken. *gpl status JO
 writes snapshots, and wait while it does.
 
 Ends are numbered in the order of the log. A job is forgotten a week after its end, or once 20,000 others have ended after it,
-but not while the leader has files of it or a job waits for it; its outputs go with it. The leader goes on every 2 s from
+but not while a job waits for it or a peer has files of it: the leader asks each, and spares for its week what ran on one
+that does not say. Its outputs go with it. The leader goes on every 2 s from
 where it had stopped, and once an hour from the start (_peer/work/housekeeping_). Of attached runs that made nothing the newest
 thousand are kept. Weeks are counted by each peer in time that its machine was up (_peer/work/job_ages_): dates are of
 several machines, any of which may be wrong.
@@ -517,7 +524,7 @@ has indexes for what *gpl status* shows; places in the queue are counted up to 1
 - all is looked at once when the state is loaded or replaced, a keeper comes or goes, or a lone peer leaves;
 - once an hour, the jobs that have files or secrets here;
 - all attempts here of one job, when its results are asked for or it is forgotten; the jobs that had a data set that is removed;
-- the peers, to place a job and to count leases;
+- the peers, to place a job, to count leases and to prune;
 - syncs when the log is opened, in a new epoch, and for *gpl peers drain* and *resume*.
 
 # THE PEERS OF A CLUSTER
@@ -532,8 +539,8 @@ consensus and renewals. The mesh says the first words, and which of two links st
 addresses (_peer/links/peer_dialer_): seeds, mDNS (_peer/links/discovery_), what others tell, and _STATE/peer/peers_
 (_peer/links/address_book_). An address always comes from a socket: a peer is known where its connection came from or
 where it was reached, never by what a machine believes of itself, so 127.0.1.1 and docker0 are told to nobody. A name
-is looked up on a thread, anew each time. A copy of a state folder is noticed by the number that each process draws:
-of two the later ends.
+is looked up on a thread, anew each time. A copy of a state folder does not start (_STATE/peer/inode_ names its own inode). One of
+a whole disk is noticed by the number that each process draws: of two the later ends.
 
 *Questions.* There is one way to ask another peer something (_peer/links/far_sessions_): a session like a client's, with
 the same questions and some for peers alone, on a connection beside the link. It is made when something is asked, and
@@ -684,6 +691,10 @@ Where this version is more exact than the design it was built to, or differs:
   _--on-loss retry_, one task): for the moment until it is in the log as well, status says that it runs.
 - Of two peers the one that has dialled the link dials the connections beside it as well, since that way is known to be
   open, whatever firewalls there are.
+- A placing has no mark: it is meant to be two seconds of work, so all of it is what a mark would let begin. The
+  keeper syncs no closer one either: with its machine, the tasks of a placing that have no outcome on disk are lost.
+- A copied state folder does not become a new peer by itself: it may be all that is left of the old one, and only a person
+  knows. It is refused, with both ways out.
 - Addresses of peers are not in the log: they are hints, which the handshake confirms.
 
 # LINKING

@@ -15,7 +15,8 @@ queue, what is known of its jobs, their output, and the files that they made. Th
 configuration and the runs of *gpl run --local* stay; of a cluster that never had another machine, the key goes too. The
 other peers go on with the queue; of the last one, the next *gpl worker* founds a new cluster.
 
-It is refused while jobs run here (of the last peer: while any has not ended), unless they are to be ended.
+It is refused while jobs run here (of the last peer: while any has not ended), unless they are to be ended. Clients
+that are attached to an array get up to 10 seconds to read what its tasks have written here.
 
 To stop the peer and keep all that, send its process SIGTERM, *gpl-worker*(1).
 

@@ -24,21 +24,23 @@ lab2  drained  learner  10.0.0.8:7457  0/8   0/31 GiB    -              rack=2
 ```
 
 *drain* keeps new jobs from being started on a peer, and returns once none is left there: before an upgrade of the
-machine, or its end. What runs there goes on to its end. Interrupted, it drains all the same. It lasts until *resume*,
+machine, or its end. What runs there goes on to its end; of an array a slot may yet begin the task whose turn it is. Interrupted, it drains all the same. It lasts until *resume*,
 a restart of the peer included.
 
 *resume* lets new jobs be started there again.
 
 *forget* gives a peer up that is unreachable: its attempts end as lost (or are tried elsewhere, with _--on-loss retry_),
-and it is no member any more. Where it has attempts with a lease, that happens only once the lease is over (3 minutes
-unless the job says otherwise); if another peer has become the leader meanwhile, say it again. One that comes back after all joins anew, and ends what it still ran.
+and it is no member any more. Where it has attempts with a lease, that happens only once the lease is over (3
+minutes): a line says so, and until then the peer shows as _given up_, whoever leads. If it answers
+again before that, it stays. One that comes back later joins anew, and ends what it still ran.
 
 *recover* makes the peer of this machine go on alone, with all that it knows of the queue, when the others that vote are
 gone for good: of two machines the one that led, of three two. It is refused while there is a leader. Peers that come
 back, or that were only cut off, follow the one that has taken over: what they alone had accepted since is void, and is
 left in _peer/log-before-..._ of their state folder. So make sure that the others are gone: a majority of
 the former voters, started again, goes on by itself if it does not meet this peer within 5 s, and may then run queued jobs a
-second time. So that their jobs are not taken for new ones, a million job numbers are left out. What was
+second time. So that their jobs are not taken for new ones, a million job numbers are left out. Say it on one machine only: of two that
+take over, one gives way when they meet, and its jobs had the numbers of the other's. What was
 placed on such a peer before goes on, ends as it did there, or is lost; only *--on-loss retry* runs it again.
 
 _PEER_ is its name, or its id where several have the name; without one it is the peer that is asked: that of this

@@ -166,8 +166,8 @@ _peer.sock_ and _keeper.sock_ have mode 0600: only the owner of the peer, and ro
 
 *drain peer*, *resume peer*, *forget peer*, *leave cluster* and *ask health* are for who may everything, and *recover
 cluster* for who may everything over _peer.sock_. *follow
-attempt*, *fetch manifest*, *fetch chunks*, *ask job notes*, *keep copy* and *ask secrets* are for peers (purpose 3 or
-4) alone. What may not be asked is refused.
+attempt*, *fetch manifest*, *fetch chunks*, *ask job notes*, *ask kept jobs*, *keep copy* and *ask secrets* are for peers
+(purpose 3 or 4) alone. What may not be asked is refused.
 
 *Whose a job is.* A job that came over _peer.sock_ is of a peer and a uid. One that came over TCP is of the client's
 static key: its owner is the 16 hex digits that *KEYS* makes of it, whichever peer is asked, with whichever key. So a
@@ -238,7 +238,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	array that of its tasks, or of these, as they write. Answered with output, at last with task ended (unless it is an
 	array) and job ended, once these tasks have. Not _live_: what there
 	is now, then done. _Attached_: nothing that the job writes may be dropped, so at its cap it waits; and status tells
-	when this client is gone.
+	when this client is gone. A peer that takes no work and has none tells another one done as soon as it has told all of
+	an array: it is not missed when it goes.
 
 *7 taken* (question, bytes)
 	The client has handed on so many more bytes of that question's output. Not answered.
@@ -328,8 +329,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 	For peers. Answered with job notes.
 
 *31 forget peer* (peer)
-	A peer that is unreachable is given up, and every attempt there is lost. _Peer_ as of drain peer. Answered with done.
-	The leader does it: another peer that is asked relays it there.
+	A peer that is unreachable is given up, and every attempt there is lost. _Peer_ as of drain peer. Answered with done
+	once it is forgotten, or the log has the wish and leases are still running.
 
 *32 keep copy* (request, home, trees..., secrets...)
 	For peers. Be a second holder of a job that is being submitted: of its secrets and its trees. What is
@@ -366,6 +367,9 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 
 *42 forget job* (job, everything)
 	What it made goes, on all peers. Answered with done.
+
+*43 ask kept jobs* (jobs...)
+	Of which of these the peer keeps files: the leader prunes none of those. Answered with kept jobs.
 
 # WHAT A PEER ANSWERS
 
@@ -456,6 +460,9 @@ submitted lately, ended lately, more ended) _(+)_
 
 *26 environment found* (peer, is askers)
 	The id of one that has it, or "". _Is askers_: the question came from that very machine.
+
+*27 kept jobs* (jobs...)
+	To ask kept jobs.
 
 # FLOW OF OUTPUT AND INPUT
 
@@ -742,6 +749,10 @@ command has the time at which it was made.
 *17 checkpoint* (attempt, tree, was, holders..., at)
 	The task's next try begins with this tree. Refused unless the attempt is under way and the tree until now is _was_.
 
+*18 give up peer* (peer, at)
+	A person wants it forgotten; refused unless it is down. The leader does that once its leases are over, unless a peer up
+	comes first.
+
 # FUNCTIONS
 
 Numbers are of 8 bytes, the lowest first. The _calls_ of a job spec are records behind a table of where each begins, and
@@ -890,9 +901,10 @@ waiting, running, succeeded, failed, outcome?, where..., why, position, kept fil
 bytes, client gone, description?, failed tasks..., cancelled, checkpoint, is own) _(+)_
 	States: the words queued, held, blocked, starting, running, ended. The position in the queue is from 1, and 0 for what
 	is not queued, or behind the first 10,000. _Left out_ is output that was not kept. The description with _details_ alone.
+	_Why_ is "stopped by --max-failures" of an array that was; then _failed tasks_ has those that were cancelled for it too.
 
 *peer summary* (id, view, state, up at, cpus lent, memory lent, part, address) _(+)_
-	States: the words up, unreachable, draining, drained. _Part_ in the consensus: the words leader, voter, learner, or "".
+	States: the words up, unreachable, given up, draining, drained. _Part_ in the consensus: the words leader, voter, learner, or "".
 	_Address_: where the peer that is asked reaches it, or "".
 
 *peer view* (name, id, host, accelerators..., environments..., problems..., labels..., holds..., cpus held, memory held,

@@ -63,7 +63,7 @@ and ends with it.
 	What becomes of it while its machine is out of reach: *wait*, the default: it goes on there, and its fate
 	is settled when the machine is back; *retry*: it is ended there after 3 minutes, and started elsewhere;
 	*fail*: it has failed. Needs a peer. As long as the new attempt writes what the lost one wrote, that is
-	not shown again (but with *--retries* all is).
+	not shown again (but with *--retries*, and of an array, all is).
 
 *--priority* _N_
 	Jobs with a higher one go first; among equals the older one. Default: 0; may be negative. Needs a peer.
@@ -102,7 +102,7 @@ and ends with it.
 
 *--output-dir* _DIR_
 	Writes what each task of an array writes, its standard error too, to _DIR_/_TASK_.out, and not to standard output.
-	Silent tasks get an empty file at the end, unless some were cancelled.
+	Silent tasks get an empty file at the end, unless some were cancelled. Needs a peer.
 
 *--out* _PATTERN_
 	Brings back the new and changed files that match, to the current folder, when the job has ended,
@@ -263,6 +263,10 @@ one.
 
 The output of an array is on the machines where its tasks ran, and nowhere else: it is out of reach while they are.
 *gpl logs* and *gpl get* then bring the rest, say so, and fail.
+
+A machine that is lost for good, or restarted, takes along all that it was given and had not reported: some seconds of
+work, so hundreds of short tasks. Nobody knows which of them had begun. They count as lost, unless *--on-loss retry* lets
+them run again; *gpl rerun --failed* does so by hand.
 
 # WHAT A JOB NEEDS
 

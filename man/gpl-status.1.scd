@@ -11,7 +11,8 @@ gpl-status - show the cluster, its peers and its jobs
 # DESCRIPTION
 
 Without _JOB_: the cluster on one screen. The first line tells its name, which peer leads it, how many vote, and
-whether it is protected: so many machines may be lost, and nothing that was acknowledged is. Then a table of its peers
+whether it is protected: so many machines may be lost, and no job that was acknowledged is, nor how it ended. (What ran
+there is, and the files that jobs made there and the output of arrays stay with a machine.) Then a table of its peers
 and a table of its jobs: those that have not ended and the most recent ends, the newest last. It asks the peer that *gpl-run*(1) would ask, which tells what it knows itself: the same as any other.
 
 ```
@@ -31,8 +32,8 @@ the voters just a majority answers, and one less could not go on. A peer that is
 leader what runs goes on, and nothing new starts.
 
 Of a peer, CPUS, MEMORY and DEVICES are what jobs have of what it lends. Its state is *up*, *unreachable* (it has been
-silent for 10 seconds), *draining* (it takes no new job) or *drained* (and none is left there), and why it takes none
-now.
+silent for 10 seconds), *given up* (by *gpl peers forget*, which waits for leases), *draining* (it takes no new job) or
+*drained* (and none is left there), and why it takes none now.
 
 Of a job, FOR is how long it has been in its state. The states are *queued* with the place in the queue, *held*
 (gpl-hold(1)), *blocked* (by jobs that *--after* names), *starting*, *running*, and how it ended: *ended* with the
@@ -56,7 +57,7 @@ With _JOB_: all that is known of each, a line a thing. _JOB_ is a number, whosev
 
 *--failed*
 	Those of your jobs, or of those named, that have failed or have a task that has. One that was cancelled or ended by
-	Ctrl-C has not. With *--quiet*, of an array its failed tasks.
+	Ctrl-C has not. With *--quiet*, of an array its failed tasks, with those that *--max-failures* has cancelled.
 
 *--running*
 	Those that run or are starting.

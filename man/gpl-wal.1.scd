@@ -35,7 +35,7 @@ A snapshot that cannot be used keeps no record from being printed.
 *--json*
 	Of *dump*: each line is an object. The last one is always there, and has "schema": 1 and
 	*end* (how the log ends: "clean"; "torn": a torn tail; "damaged", which may be a snapshot; "newer": something is
-	of a newer gpl; "unreadable": the system did not let it be read, or there is no log), *file* and *offset* (where
+	of a newer gpl; "unreadable": the system did not let it be read, it is of an earlier format, or there is no log), *file* and *offset* (where
 	that is; null when it is not one place), and *message* (a sentence, or null).
 
 *-h*, *--help*

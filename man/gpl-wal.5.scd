@@ -10,7 +10,7 @@ A voter, or a learner, keeps what it has promised in one folder: the entries of 
 and its vote, and snapshots of the state that the log has led to. Nothing is acknowledged before it is synced
 here.
 
-This page is the format, version 1, and the rules by which a peer that starts decides what its log says. All
+This page is the format, version 2, and the rules by which a peer that starts decides what its log says. All
 numbers are little-endian and have a fixed width; "xxh64" is XXH64. A _u32_ has 4 bytes, a _u64_ 8.
 
 # THE FOLDER
@@ -52,7 +52,7 @@ The header has 96 bytes:
 :  "GPL-WAL" and a line feed
 |  8
 :  u32
-:  version: 1
+:  version: 2
 |  12
 :  u32
 :  0
@@ -227,7 +227,8 @@ things.
 
 *From a copy.* A copy of the whole folder can be put back in its place, as a whole, when it was taken while the peer was
 stopped and the peer has not run since. An older one must not be put back while other voters live: the vote in it may
-be older than the one that was given, and entries that a majority counts on may not be in it.
+be older than the one that was given, and entries that a majority counts on may not be in it. Of a state folder that
+was put back, remove _peer/inode_ (*gpl-worker*(1)).
 
 *Where a majority of the other voters lives* nothing is lost. Move the peer's state folder away, all of it and not the
 log alone: the rest tells who the peer was, which must not come back without its vote. Then *gpl worker --join*: it
@@ -259,7 +260,7 @@ before it until a batch in the new one has been synced. The next start removes w
 
 Written as *snapshot.saving*, synced, and renamed. The file has a head, parts, and an end, one after the other:
 
-Head: "GPL-SNAP" (8 bytes), u32 version (1), u32 length of the configuration, u64 index, u64 term, the encoded
+Head: "GPL-SNAP" (8 bytes), u32 version (2), u32 length of the configuration, u64 index, u64 term, the encoded
 configuration, u64 xxh64 of all that is before, seed 0.
 
 Part: u64 length (1 to 16 MiB), the bytes, u64 xxh64 of length and bytes, the seed being the part's number from 0.
@@ -284,6 +285,7 @@ for one batch, one window of a segment, and the entries after the snapshot.
 A segment or a snapshot of a version that this *gpl* does not know is refused with the version's number, and so is a
 record, or an entry, of an unknown type: start the newer *gpl* again. For this the first 12 bytes of both kinds of file
 stay as they are in all versions, and so do a segment header's length and checksum, and the header of a record.
+Version 1 was of builds before any release, whose entries meant something else: it is refused too.
 
 # SEE ALSO
 

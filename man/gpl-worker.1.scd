@@ -45,7 +45,10 @@ with three peers any one may be lost.
 
 When the process is told to end it hands over what it leads and gives up its vote first.
 
-A state folder that is a copy of another one which is in use is refused when the two meet: it names both addresses.
+A state folder that is a copy, or was moved to another disk or restored, is refused: beside the original it would run jobs
+twice. If that is gone for good, remove _peer/inode_ in it; on a file system whose inode numbers change (FAT, sshfs) write
+*any* into that file. A copy of a whole disk is noticed only when the two meet: the
+later one ends, and names both addresses.
 
 # HOW JOBS OUTLIVE IT
 

@@ -510,7 +510,7 @@ Result<JobRequest> read_job_request(const std::string& command, std::span<const 
 std::string needing_cluster(const JobRequest& asked) {
   if (asked.job.retries > 0) return "--retries";
   for (const char* option : {"nodes", "array", "each-line", "max-failures", "on-loss", "priority",
-                             "after", "allow-pending", "checkpoint"})
+                             "after", "allow-pending", "checkpoint", "output-dir"})
     if (asked.options.has(option)) return std::string("--") + option;
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });

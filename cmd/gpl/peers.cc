@@ -58,6 +58,15 @@ std::string peers_fault(const ParsedOptions& options) {
   return "";
 }
 
+/// `peer`: its name or its id.
+bool is_only_given_up(client::Session& session, const std::string& peer) {
+  const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  return status.ok() && std::ranges::any_of(status.value().peers, [&](const auto& each) {
+           return each.state == "given up" &&
+                  (each.view.name == peer || hex(each.id.value) == peer);
+         });
+}
+
 int do_peers(Call& call) {
   const ParsedOptions& options = call.options;
   if (options.rest.empty()) return list_peers(*call.session, options);
@@ -73,6 +82,10 @@ int do_peers(Call& call) {
   }
   const Status done = call.session->do_it(question);
   if (!done.ok()) return complain_of_answer(done.error(), *call.session);
+  if (options.rest.front() == "forget" && is_only_given_up(*call.session, peer))
+    call.voice.say(printable(peer) +
+                   " is given up, and is forgotten as soon as nothing can run there any more: jobs "
+                   "with --on-loss retry go elsewhere when their lease is over");
   if (options.rest.front() == "recover")
     call.voice.say(
         "this machine has taken the cluster over with all that it knows of the queue; the others "

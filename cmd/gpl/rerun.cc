@@ -119,7 +119,9 @@ Result<JobId> rerun_as_now(client::Session& session, const Again& chosen,
                          : submission.error();
 }
 
-Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen) {
+Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen,
+                              const client::Voice& voice) {
+  const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
   const auto made = id.ok() ? session.ask_for<wire::Submitted>(
                                   wire::RerunJob{id.value(), chosen.job.id, false, chosen.part})
@@ -210,7 +212,7 @@ int rerun(Call& call) {
     const Result<JobId> job = is_anew
                                   ? rerun_as_now(*call.session, again, around.value(), more.value(),
                                                  as_now.empty() ? call.voice : client::Voice(true))
-                                  : rerun_as_it_was(*call.session, again);
+                                  : rerun_as_it_was(*call.session, again, call.voice);
     if (!job.ok()) {
       code = complain_of_answer(
           {Code::unsupported, name_of_job(old.job.id) + ": " + job.error().message}, *call.session);

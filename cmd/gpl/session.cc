@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/client/submission.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -94,6 +95,8 @@ int change_each(client::Session& session, const std::vector<client::ChosenJob>& 
   questions.reserve(jobs.size());
   for (const client::ChosenJob& job : jobs) questions.push_back(question(job));
   std::vector<std::optional<wire::Answer>> answers(jobs.size());
+  const client::Voice voice(false);
+  const client::NotTaken not_taken(session, nullptr, voice);
   const Status asked = client::ask_each(
       session, questions,
       [&](std::size_t place, const wire::Answer& answer) { answers[place] = answer; });

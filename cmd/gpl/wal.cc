@@ -95,7 +95,7 @@ std::string advised(const Error& error, const LogFolder& folder) {
 /// "damaged", "newer" (of a newer gpl) or "unreadable".
 std::string outcome_of(const Error& error) {
   if (error.code == Code::invalid) return "damaged";
-  return error.code == Code::unsupported ? "newer" : "unreadable";
+  return error.code == Code::unsupported && store::place_of(error) ? "newer" : "unreadable";
 }
 
 /// Says it on standard error. Returns 1.

@@ -69,14 +69,14 @@ void name_task_as_slurm(const EnvironmentSource& source, Variables& variables) {
 /// installation that is neither.
 Status take_python(const AttemptOrder& order, const PeerOffer& offer, const AttemptFolder& attempt,
                    EnvironmentSource& source) {
-  const Boxed<JobPython>& own = order.description.requirement.python;
-  const std::string& root = own && order.allocation.environment.empty()
+  const JobPython* own = order.description.requirement.python.get();
+  const std::string& root = own != nullptr && order.allocation.environment.empty()
                                 ? own->environment.root
                                 : order.allocation.environment;
   if (root.empty()) return success();
   const auto found = std::find_if(offer.environments.begin(), offer.environments.end(),
                                   [&](const PythonEnvironment& each) { return each.root == root; });
-  if (found == offer.environments.end() && !own)
+  if (found == offer.environments.end() && own == nullptr)
     return Error{Code::not_found,
                  "the Python environment " + root + " is no longer known on this machine"};
   const std::string python =

@@ -195,6 +195,11 @@ class GuardProcess {
       } else if (order_.attempt != number_) {
         continue;
       } else if (order_.kind == GuardOrder::Kind::end) {
+        // What ends this one may be meant for the next as well: the parent knows.
+        if (next_) {
+          return_next();
+          tell();
+        }
         terminate(order_.grace_ms);
       } else if (!first_ended_) {
         ::kill(-first_, order_.signal_number);

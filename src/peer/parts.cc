@@ -14,7 +14,7 @@ constexpr std::uint64_t least_reserve_bytes = std::uint64_t{512} * 1024;
 constexpr std::uint64_t most_reserve_bytes = std::uint64_t{64} * 1024 * 1024;
 
 /// Thousands may ask in a second.
-constexpr Duration look_again_after = milliseconds(10);
+constexpr Duration look_at_disk_every = milliseconds(10);
 
 }  // namespace
 
@@ -26,7 +26,7 @@ DiskReserve::DiskReserve(std::string folder) : folder_(std::move(folder)) {
 
 std::optional<Error> DiskReserve::shortage() {
   const Instant now = posix::awake_clock();
-  if (now - looked_at_ >= look_again_after) {
+  if (now - looked_at_ >= look_at_disk_every) {
     looked_at_ = now;
     shortage_ = look();
   }
@@ -108,6 +108,12 @@ bool Parts::can_place(const ClusterState& state) const {
   const PeerRecord* self = state.find_peer(identity.peer);
   if (self == nullptr || self->down_at) return !mesh->up().empty();
   return keeper->hello() && life_of(keeper->hello()->instance) == self->life;
+}
+
+bool Parts::is_drained() const {
+  const ClusterState* state = known_state();
+  const PeerRecord* self = state != nullptr ? state->find_peer(identity.peer) : nullptr;
+  return self != nullptr && !self->offer.closed.empty() && state->placed_on(self->id).empty();
 }
 
 /// By the state they may be up for some seconds after their links are gone.

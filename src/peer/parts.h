@@ -132,6 +132,8 @@ struct Parts {
   std::unique_ptr<Lender> lender;
   Ticket ticket;             ///< for work that goes on when who asked for it is gone
   bool state_ready = false;  ///< all that was committed before this start has been applied
+  /// Clients of other peers that are attached to an array, and have not all that is here of it.
+  std::size_t far_followers = 0;
   /// This peer takes the cluster over, whose other voters are gone. Told why not otherwise.
   std::function<Status()> recover;
   /// It is no member any more; then the process ends for good, and leaves nothing in the state
@@ -154,6 +156,8 @@ struct Parts {
   /// The keeper that the cluster knows of is there to take orders: what is placed without it would
   /// be taken for lost with an earlier one.
   bool can_place(const ClusterState& state) const;
+  /// The cluster knows that it takes no work, and has none here.
+  bool is_drained() const;
   /// Peers that nothing should be placed on, though the state does not say so yet: their links are
   /// gone.
   std::set<PeerId> unlinked(const ClusterState& state) const;

@@ -6,28 +6,25 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <map>
 #include <utility>
 
-#include "gpl/core/one_of.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
-#include "gpl/net/listener.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/random.h"
 #include "gpl/probe/folders.h"
 #include "gpl/probe/machine.h"
-#include "peer/clients/client_session.h"
+#include "peer/clients/reception.h"
 #include "peer/parts.h"
 #include "peer/work/housekeeping.h"
+#include "peer/work/keeper_news.h"
 
 namespace gpl::peer {
 namespace {
 
 constexpr std::size_t checks_a_pass = 2000;
-constexpr std::ptrdiff_t most_sessions_of_a_key = 256;
 constexpr Duration joins_within = seconds(10);
 constexpr Duration serves_without_leader_after = seconds(10);
 constexpr Duration others_answer_within = seconds(5);
@@ -58,21 +55,9 @@ Status set_mark(const std::string& state_folder, const char* name) {
   return success();
 }
 
-Caller::Rights rights_of(auth::Role role) {
-  switch (role) {
-    case auth::Role::peer:
-      return Caller::Rights::all;
-    case auth::Role::client:
-      return Caller::Rights::own;
-    case auth::Role::observer:
-      return Caller::Rights::looking;
-  }
-  return Caller::Rights::looking;
-}
-
 }  // namespace
 
-/// Brings the parts together: what the keeper, the log, other peers and time say goes to those that
+/// Brings the parts together: what the log, other peers and time say goes to those that
 /// it concerns.
 struct Peer::State {
   State(posix::Loop& loop, PeerOptions given, Identity identity, Begin began)
@@ -81,8 +66,7 @@ struct Peer::State {
         parts(loop, std::move(identity), options.state_folder) {}
   /// Sessions use the parts.
   ~State() {
-    listener.reset();
-    sessions.clear();
+    reception.reset();
     parts.close();
   }
 
@@ -100,24 +84,6 @@ struct Peer::State {
   void note_epoch(std::uint64_t epoch);
   void join_epoch(std::uint64_t epoch);
   void stop();
-
-  // Clients.
-  Status listen();
-  void accepted(posix::Fd socket);
-  void accepted(net::SecureSocket socket);
-  void begin_session(Caller caller, const std::function<Status(ClientSession&)>& adopt);
-  bool answers() const;
-  void pause_sessions();
-  void resume_sessions();
-
-  // What the keeper says.
-  void take(wire::KeeperToPeer message);
-  void keeper_changed(bool connected);
-  void to_keeper(const wire::PeerToKeeper& message);
-  void has_ended(const wire::from_keeper::Ended& ended);
-  void runs(const wire::from_keeper::Running& running);
-  void last_client_gone(JobId job);
-  void await_clients();
 
   // What the log says.
   void applied(const AppliedEntry& entry);
@@ -145,11 +111,10 @@ struct Peer::State {
   Moment began_at = parts.loop.now();  ///< to dial the others
   std::optional<Housekeeping> housekeeping;
   posix::Timer look;
-  posix::Timer come_back;
   posix::Timer without_leader;  ///< it serves all the same
   posix::Timer last_words;
-  std::optional<net::Listener> listener;
-  std::map<std::uint64_t, std::unique_ptr<ClientSession>> sessions;
+  KeeperNews keeper_news{parts};
+  std::optional<Reception> reception;
 };
 
 Status Peer::State::start() {
@@ -159,14 +124,15 @@ Status Peer::State::start() {
   parts.recover = [this] { return recover(); };
   Result<auth::KeyPair> own = static_key(parts.state_folder);
   if (!own.ok()) return std::move(own).error();
-  if (Status listening = listen(); !listening.ok()) return listening;
+  reception.emplace(parts, [this](const std::string& line) { tell(line); });
+  if (Status listening = reception->listen(); !listening.ok()) return listening;
   if (Status opened = open_store(); !opened.ok()) return opened;
   parts.secrets = std::make_unique<JobSecrets>(parts.state_folder, own.value());
   wire_keeper();
   if (Status opened = open_mesh(own.value()); !opened.ok()) return opened;
   wire_network();
   if (Status restored = parts.mirrors->restore(); !restored.ok()) log(restored.error().message);
-  await_clients();
+  keeper_news.await_clients();
   housekeeping.emplace(parts);
   if (Status opened = open_consensus(); !opened.ok()) return opened;
   if (Status marked = set_mark(parts.state_folder, founded_mark); !marked.ok()) return marked;
@@ -217,11 +183,12 @@ void Peer::State::wire_keeper() {
   parts.attempts = std::make_unique<LocalAttempts>([this](JobId job) { parts.news->changed(job); });
   parts.keeper = std::make_unique<KeeperLink>(
       parts.loop, parts.state_folder, options.program,
-      KeeperLink::Told{[this](wire::KeeperToPeer message) { take(std::move(message)); },
-                       [this](bool connected) { keeper_changed(connected); },
+      KeeperLink::Told{[this](wire::KeeperToPeer message) { keeper_news.take(std::move(message)); },
+                       [this](bool connected) { keeper_news.keeper_changed(connected); },
                        [this](const std::string& note) { log(note); }});
-  const auto send = [this](const wire::PeerToKeeper& message) { to_keeper(message); };
-  parts.watch = std::make_unique<OutputWatch>(send, [this](JobId job) { last_client_gone(job); });
+  const auto send = [this](const wire::PeerToKeeper& message) { keeper_news.to_keeper(message); };
+  parts.watch =
+      std::make_unique<OutputWatch>(send, [this](JobId job) { keeper_news.last_client_gone(job); });
   parts.calls = std::make_unique<KeeperCalls>(send);
 }
 
@@ -250,7 +217,7 @@ Status Peer::State::open_mesh(const auth::KeyPair& own) {
   told.message = [this](PeerId from, const wire::LinkMessage& message) {
     parts.consensus->take(from, message);
   };
-  told.client = [this](net::SecureSocket socket) { accepted(std::move(socket)); };
+  told.client = [this](net::SecureSocket socket) { reception->accept(std::move(socket)); };
   told.twin = [this](const Error& error) {
     failure = error;
     parts.loop.stop();
@@ -320,7 +287,7 @@ Status Peer::State::open_consensus() {
   told.closed = [this](const Error& error) {
     parts.state_ready = false;
     log("the log cannot be written, and is tried again: " + error.message);
-    resume_sessions();
+    reception->resume();
   };
   Reach reach{
       [this] { return parts.mesh->up(); },
@@ -393,7 +360,7 @@ Status Peer::State::recover() {
   if (!drawn.ok()) return drawn.error();
   const std::uint64_t epoch = (((read_epoch(parts.state_folder) >> drawn_bits) + 1) << drawn_bits) |
                               (drawn.value() >> (64 - drawn_bits));
-  pause_sessions();
+  reception->pause();
   if (Status recovered = parts.consensus->recover(epoch); !recovered.ok()) {
     if (parts.consensus->state() != nullptr) restored();
     return recovered;
@@ -423,7 +390,7 @@ void Peer::State::join_epoch(std::uint64_t epoch) {
   log("the cluster was taken over while this peer was away (gpl peers recover): it joins anew, and "
       "what its log had is in " +
       old);
-  pause_sessions();
+  reception->pause();
   Proposals::Finished untold = parts.consensus->give_up_proposals();
   parts.consensus.reset();
   parts.assignments->tell_worker().joined_anew(epoch);
@@ -448,159 +415,6 @@ void Peer::State::stop() {
   parts.consensus->give_up(false, stop_at_most, [this](const Status& given_up) {
     if (!given_up.ok()) tell("it ends without having given up its vote");
     parts.loop.stop();
-  });
-}
-
-Status Peer::State::listen() {
-  Result<std::string> path = probe::socket_path(parts.state_folder, "peer.sock");
-  if (!path.ok()) return std::move(path).error();
-  auto made = net::Listener::listen_unix(
-      parts.loop, path.value(), 0600,
-      {[this](posix::Fd socket, const net::PeerAddress&) { accepted(std::move(socket)); },
-       [this](const std::string& note) { log(note); }});
-  if (!made.ok()) return std::move(made).error();
-  listener.emplace(std::move(made).value());
-  return success();
-}
-
-/// The peer's owner and root may do everything.
-void Peer::State::accepted(posix::Fd socket) {
-  const Result<net::Credentials> who = net::peer_credentials(socket.get());
-  if (!who.ok()) return log(who.error().message);
-  const uid_t uid = who.value().uid;
-  const bool is_owner = uid == 0 || uid == ::geteuid();
-  begin_session(
-      {{"", parts.identity.peer, uid}, is_owner ? Caller::Rights::all : Caller::Rights::own, false},
-      [&](ClientSession& session) { return session.adopt(std::move(socket)); });
-}
-
-/// The handshake has proved the role.
-void Peer::State::accepted(net::SecureSocket socket) {
-  const auth::Established& session = socket.session;
-  Caller caller;
-  caller.submitter = {auth::name_of(session.remote_static), parts.identity.peer, 0};
-  caller.rights = rights_of(session.role);
-  // A callback this peer has dialled itself: the role is its own, and who asks is the far end.
-  caller.is_peer = session.purpose != auth::Purpose::client;
-  begin_session(std::move(caller),
-                [&](ClientSession& asking) { return asking.adopt(std::move(socket)); });
-}
-
-void Peer::State::begin_session(Caller caller, const std::function<Status(ClientSession&)>& adopt) {
-  // A shell's loop in the background has some; a thousand of one key would lock all others out.
-  if (!caller.submitter.client.empty()) {
-    // A static pair of its own is drawn in no time: of observers all count.
-    const bool looks = caller.rights == Caller::Rights::looking;
-    const auto of_same_key = std::count_if(sessions.begin(), sessions.end(), [&](const auto& each) {
-      const Caller& other = each.second->caller();
-      return looks ? other.rights == Caller::Rights::looking
-                   : other.submitter.client == caller.submitter.client;
-    });
-    if (of_same_key >= most_sessions_of_a_key)
-      return tell("a client has too many connections: key " + caller.submitter.client);
-  }
-  const std::uint64_t number = parts.next_client();
-  auto session = std::make_unique<ClientSession>(parts, number, std::move(caller),
-                                                 [this, number] { sessions.erase(number); });
-  if (Status adopted = adopt(*session); !adopted.ok()) return log(adopted.error().message);
-  answers() ? session->resume() : session->pause();
-  sessions.emplace(number, std::move(session));
-}
-
-/// While it is being opened there is nothing to answer with; while it cannot be, there is why.
-bool Peer::State::answers() const {
-  return parts.state_ready || (parts.consensus && parts.consensus->failure());
-}
-
-/// What they ask waits until there is a state to answer with.
-void Peer::State::pause_sessions() {
-  parts.state_ready = false;
-  for (const auto& [number, session] : sessions) session->pause();
-}
-
-void Peer::State::resume_sessions() {
-  for (const auto& [number, session] : sessions) session->resume();
-}
-
-void Peer::State::take(wire::KeeperToPeer message) {
-  std::visit(
-      Overloaded{[](const wire::KeeperHello&) {},
-                 [this](const wire::from_keeper::Grew& grew) { parts.attempts->take(grew); },
-                 [this](const wire::from_keeper::InputTaken& taken) { parts.calls->take(taken); },
-                 [this](const wire::from_keeper::Ended& ended) { has_ended(ended); },
-                 [this](const wire::from_keeper::Running& running) { runs(running); },
-                 [this](const wire::from_keeper::ExecGrew& grew) { parts.calls->take(grew); },
-                 [this](const wire::from_keeper::ExecEnded& ended) { parts.calls->take(ended); },
-                 [this](const wire::from_keeper::KeeperNote& note) { log("keeper: " + note.text); },
-                 [this](const wire::from_keeper::NeedsFiles& needs) {
-                   parts.preparation->bring_files(needs);
-                 },
-                 [this](const wire::from_keeper::Listed& listed) {
-                   parts.assignments->tell_worker().keeper_listed(
-                       life_of(parts.keeper->hello()->instance));
-                   parts.attempts->take(listed);
-                   parts.news->all_changed();
-                   parts.ended->look();
-                 }},
-      message);
-}
-
-/// Of a task that nobody has heard of, and that has left nothing, there is only the outcome.
-void Peer::State::has_ended(const wire::from_keeper::Ended& ended) {
-  const Fence& fence = ended.attempt.fence;
-  if (ended.left_nothing && !ended.forgotten && parts.attempts->is_unheard_of(fence))
-    return parts.assignments->tell_worker().ended(ended.attempt);
-  parts.attempts->take(ended);  // who waits for it is told before the leader is
-  if (!ended.forgotten) parts.assignments->tell_worker().ended(ended.attempt);
-  parts.calls->take(ended);
-  parts.ended->look_at(fence);
-}
-
-/// One that waited behind others was ordered as followed, by a client that may have gone since.
-void Peer::State::runs(const wire::from_keeper::Running& running) {
-  const Fence& fence = running.attempt;
-  if (parts.attempts->is_unheard_of(fence) && !parts.watch->is_attached(running.job) &&
-      !parts.watch->is_watched(fence))
-    to_keeper(wire::to_keeper::Follow{fence, false, 0, 0});
-  parts.assignments->tell_worker().has(parts.loop.now(), fence, running.started_at);
-  parts.attempts->take(running);
-}
-
-void Peer::State::keeper_changed(bool connected) {
-  if (!connected) {
-    parts.assignments->tell_worker().keeper_lost();
-    parts.preparation->keeper_lost();
-    parts.attempts->keeper_lost();
-    parts.calls->keeper_lost();
-    return;
-  }
-  parts.lender->tell();
-  parts.watch->tell_all();
-  await_clients();
-}
-
-/// What is said of an attempt elsewhere goes to the copy of its output.
-void Peer::State::to_keeper(const wire::PeerToKeeper& message) {
-  if (const auto* follow = std::get_if<wire::to_keeper::Follow>(&message))
-    if (parts.mirrors->has(follow->attempt)) return parts.mirrors->follow(*follow);
-  if (const auto* watch = std::get_if<wire::to_keeper::Watch>(&message))
-    if (parts.mirrors->has(watch->attempt)) return parts.mirrors->watch(*watch);
-  parts.keeper->send(message);
-}
-
-/// The job goes on. Of output that nobody follows its keeper keeps a head and a tail.
-void Peer::State::last_client_gone(JobId job) {
-  for (const Fence& fence : parts.attempts->of(job))
-    to_keeper(wire::to_keeper::Follow{fence, false, 0, 0});
-}
-
-/// The keeper and the copies go on as if the clients of an earlier peer process were there. Those
-/// that live come back soon; for others a job must not wait.
-void Peer::State::await_clients() {
-  come_back = parts.loop.after(clients_come_back, [this] {
-    for (const Fence& fence : parts.attempts->live())
-      if (!parts.watch->is_attached(parts.attempts->find(fence)->job))
-        to_keeper(wire::to_keeper::Follow{fence, false, 0, 0});
   });
 }
 
@@ -668,7 +482,7 @@ void Peer::State::restored() {
   parts.news->all_changed();
   parts.ended->look_at_all();
   parts.assignments->tell_worker().leader_changed();
-  resume_sessions();
+  reception->resume();
   tell_ready();
 }
 
@@ -710,6 +524,8 @@ Result<std::unique_ptr<Peer>> Peer::open(posix::Loop& loop, PeerOptions options)
   const Begin begin = known.value().has_value() ? Begin::resumed
                       : options.join            ? Begin::joined
                                                 : Begin::founded;
+  if (Status own = check_not_copied(folder, begin != Begin::resumed); !own.ok())
+    return std::move(own).error();
   if (begin != Begin::resumed) {
     if (options.join)
       if (Status marked = set_mark(folder, joined_mark); !marked.ok())

@@ -96,6 +96,17 @@ Error too_new(std::string_view file, std::uint64_t offset, std::string_view what
                                       ", which this one does not know; start that gpl"};
 }
 
+Error other_version(std::string_view file, std::string_view kind, std::uint64_t version,
+                    std::uint64_t known) {
+  constexpr std::uint64_t version_at = 8;
+  const std::string what = std::string(kind) + " version " + std::to_string(version);
+  if (version > known) return too_new(file, version_at, what);
+  return Error{Code::unsupported,
+               std::string(file) + " is " + what +
+                   ", of an unreleased gpl whose jobs this one cannot take over: let them end with "
+                   "that gpl and run its `gpl leave`, or remove the state folder"};
+}
+
 std::optional<Place> place_of(const Error& error) {
   const std::string_view text = error.message;
   const std::size_t name_end = text.find(' ');

@@ -17,7 +17,7 @@ constexpr std::size_t digits = 20;
 constexpr std::size_t window_bytes = std::size_t{256} * 1024;
 
 constexpr std::string_view segment_magic = "GPL-WAL\n";
-constexpr std::uint64_t segment_version = 1;
+constexpr std::uint64_t segment_version = 2;
 constexpr std::size_t checksum_at = segment_header_bytes - 8;
 constexpr std::string_view segment_prefix = "wal-";
 constexpr std::string_view spare_prefix = "spare-";
@@ -124,7 +124,7 @@ Result<SegmentHeader> decode_segment_header(std::string_view name, std::string_v
     return damage(name, 0, "the checksum of its header does not match");
   }
   if (read_u32(bytes, 8) != segment_version) {
-    return too_new(name, 8, "segment version " + std::to_string(read_u32(bytes, 8)));
+    return other_version(name, "segment", read_u32(bytes, 8), segment_version);
   }
   SegmentHeader header{read_u64(bytes, 16), read_u64(bytes, 24), read_u64(bytes, 32),
                        read_u64(bytes, 40), read_u64(bytes, 48), read_u64(bytes, 56)};

@@ -12,7 +12,7 @@ namespace gpl::store {
 namespace {
 
 constexpr std::string_view snapshot_magic = "GPL-SNAP";
-constexpr std::uint64_t snapshot_version = 1;
+constexpr std::uint64_t snapshot_version = 2;
 constexpr std::size_t version_end = 12;
 
 constexpr std::size_t snapshot_fixed_head_bytes = 32;  ///< before the configuration
@@ -128,7 +128,7 @@ Status check_snapshot_version(std::string_view name, std::string_view bytes) {
       decode_snapshot_head(name, std::string_view(known).substr(0, length.value()))) {
     return damage(name, snapshot_magic.size(), "the number of its version is changed");
   }
-  return too_new(name, snapshot_magic.size(), "snapshot version " + std::to_string(found));
+  return other_version(name, "snapshot", found, snapshot_version);
 }
 
 /// Gives the operations that write one snapshot, in order.

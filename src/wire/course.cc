@@ -47,7 +47,7 @@ bool Course::is_last(const Answer& answer) const {
                                [](const Transfers&) { return true; },
                                [](const DataSets&) { return true; },
                                [](const EnvironmentFound&) { return true; },
-
+                               [](const KeptJobs&) { return true; },
                                [](const JobNotes&) { return true; },
                                [](const SecretsAre&) { return true; }},
                     answer);

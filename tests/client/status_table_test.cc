@@ -130,7 +130,7 @@ TEST_CASE("of two machines the line tells what each loss does") {
   status.can_lose = 1;
   status.peers = {peer("lab1"), peer("lab2")};
   CHECK(cluster_line(status) ==
-        "cluster 7f3a · leader lab1 · 1 voter of 2 peers · nothing is lost with one machine; "
+        "cluster 7f3a · leader lab1 · 1 voter of 2 peers · no job is lost with one machine; "
         "without lab1 new jobs wait for gpl peers recover\n");
 }
 

@@ -31,7 +31,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "peer forgotten", "leases over",
                                           "prune",          "set feature level",
                                           "set epoch",      "modify",
-                                          "withdraw",       "checkpoint"};
+                                          "withdraw",       "checkpoint",
+                                          "give up peer"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -128,28 +128,35 @@ TEST_CASE("a place that was refused is looked for again after a while") {
   CHECK(scene.tick().size() == 1);
 }
 
-TEST_CASE("only who is unreachable can be forgotten, and its leases have to be over") {
+TEST_CASE("only who is unreachable can be given up, and is forgotten when its leases are over") {
   Scene scene;
   scene.renew(lab1);
-  CHECK(scene.leader.forget(scene.view(), PeerId{99}).error().code == Code::not_found);
-  CHECK(scene.leader.forget(scene.view(), lab1).error().code == Code::busy);
+  CHECK(scene.cluster.refused(command::GiveUpPeer{PeerId{99}, {}}).code == Code::not_found);
+  CHECK(scene.cluster.refused(command::GiveUpPeer{lab1, {}}).code == Code::busy);
   const JobId job = scene.cluster.add(with_lease(seconds(60)));
   scene.cluster.run(job);
   scene.pass(11'000, {lab2});
-  CHECK(scene.leader.forget(scene.view(), lab1).ok());
-  scene.pass(5'000, {lab2});
+  scene.cluster.fine(command::GiveUpPeer{lab1, scene.cluster.now()});
+  SUBCASE("by the same leader") { scene.pass(45'000, {lab2}); }
+  SUBCASE("by the next, which counts anew") {
+    scene.leader.began_to_lead(scene.view());
+    scene.pass(56'000, {lab2});
+  }
   CHECK(scene.cluster.state.find_peer(lab1) != nullptr);
-  scene.pass(50'000, {lab2});
+  scene.pass(10'000, {lab2});
   CHECK(scene.cluster.state.find_peer(lab1) == nullptr);
   CHECK(scene.cluster.job(job).waiting_count == 1);
 }
 
-TEST_CASE("who comes back is not forgotten") {
+TEST_CASE("who comes back is not forgotten, nor when it is silent again") {
   Scene scene;
-  scene.cluster.run(scene.cluster.add(with_lease(seconds(60))));
   scene.pass(11'000, {lab2});
-  CHECK(scene.leader.forget(scene.view(), lab1).ok());
-  scene.pass(100'000, {lab1, lab2});
+  scene.cluster.fine(command::GiveUpPeer{lab1, scene.cluster.now()});
+  scene.pass(20'000, {lab1, lab2});
+  REQUIRE(scene.cluster.state.find_peer(lab1) != nullptr);
+  const PeerRecord was = *scene.cluster.state.find_peer(lab1);
+  scene.cluster.fine(command::PeerUp{lab1, was.life, was.life, was.offer, scene.cluster.now()});
+  scene.pass(20'000, {lab2});
   CHECK(scene.cluster.state.find_peer(lab1) != nullptr);
 }
 
@@ -159,7 +166,6 @@ TEST_CASE("who does not lead proposes nothing") {
   scene.now_ms += 60'000;
   CHECK(scene.tick().empty());
   CHECK_FALSE(scene.leader.wake_at());
-  CHECK(scene.leader.forget(scene.view(), lab1).error().code == Code::busy);
 }
 
 }  // TEST_SUITE("coordinator")

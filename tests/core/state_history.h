@@ -191,6 +191,7 @@ class History {
   Command rare(const ClusterState& state) {
     switch (prng_.below(6)) {
       case 0:
+        if (prng_.one_in(2)) return command::GiveUpPeer{some_peer(), now()};
         return command::PeerForgotten{some_peer(), now()};
       case 1:
         return prune_of(state, Instant{now_ms_ - static_cast<std::int64_t>(prng_.below(50))},

@@ -280,3 +280,38 @@ def test_what_makes_no_sense_is_told(queue, words, near):
     done = queue("run", *words, "--", "touch", str(queue.base / "ran"))
     assert done.returncode == 2 and near in done.stderr.decode()
     assert not (queue.base / "ran").exists()
+
+
+def test_an_array_of_one_task_says_why_it_could_not_start(queue):
+    done = queue("run", "--array", "0-0", "--", "nonesuch")
+    assert done.returncode == 127 and b"nonesuch" in done.stderr
+
+
+def test_the_longest_line_that_is_taken_can_be_run(queue):
+    longest = 128 * 1024 - len("GPL_TASK_LINE=") - 1
+    for length, code in ((longest, 0), (longest + 1, 2)):
+        (queue.work / "list").write_text("x" * length + "\n")
+        assert queue("run", "--each-line", "list", "--", "true").returncode == code
+
+
+def test_status_says_that_a_job_waits_for_its_next_try(queue):
+    job = job_of(queue, ["--retries", "20", "--no-stage", "--", "false"])
+    eventually(lambda: b"it failed, and is tried again in" in queue("status", job).stdout, 10)
+    assert queue("cancel", job).returncode == 0
+
+
+def test_no_task_begins_because_the_one_before_it_is_cancelled(queue):
+    for turn in range(5):
+        ran = queue.work / f"ran{turn}"
+        job = job_of(queue, ["--no-stage", "--array", "0-99999%1", "--", "sh", "-c",
+                             'echo $GPL_TASK_ID >> $0; [ $GPL_TASK_ID != 300 ] || exec sleep 100', str(ran)])
+        deadline = time.monotonic() + 30
+        while not (ran.exists() and ran.read_text().endswith("300\n")):  # at once: its guard has the next for 50 ms
+            assert time.monotonic() < deadline
+        assert queue("cancel", "--wait", job).returncode == 0
+        assert ran.read_text().split()[-1] == "300"
+
+
+def test_a_folder_for_the_output_is_not_passed_over_without_a_peer(run):
+    done = run("run", "--output-dir", "logs", "--", "echo", "x")
+    assert (done.returncode, done.stdout) == (2, b"") and b"--output-dir" in done.stderr

@@ -375,7 +375,7 @@ def test_a_copy_of_a_state_folder_is_refused_and_both_addresses_are_named(gpl):
         cluster(one, two)
         assert two.stop() == 0
         shutil.rmtree(copy.state)
-        shutil.copytree(two.state, copy.state, ignore=shutil.ignore_patterns("*.sock"))
+        shutil.copytree(two.state, copy.state, ignore=shutil.ignore_patterns("*.sock", "inode"))  # as a whole disk
         copy.take_key(one)
         two.work_on()
         copy.work_on(wait=False)

@@ -2,6 +2,7 @@
 import contextlib
 import hashlib
 import os
+import select
 import shutil
 import subprocess
 import time
@@ -207,6 +208,8 @@ def test_who_is_left_takes_the_cluster_over_and_the_others_follow(run, gpl):
         eventually(lambda: second.status()["leader"] is None, 20, "that nobody leads")
         taken = second("peers", "recover")
         assert taken.returncode == 0, taken.stderr
+        eventually(lambda: second.status()["leader"] == second.name, 10)
+        assert second.peers()[first.name]["state"] == "unreachable"
         assert second("run", "--no-stage", "--", "echo", "on", timeout=20).stdout == b"on\n"
         assert second("wait", str(own), timeout=20).returncode == 3
         assert second("logs", str(own)).stdout == numbers(0, 60)
@@ -319,6 +322,7 @@ def test_what_a_peer_that_is_away_has_of_an_array_is_told_to_be_missing(three):
     count = 3 * os.cpu_count()  # all at once: each peer has some
     job = home.submit("--array", f"0-{count - 1}", "--", "sh", "-c", "echo $GPL_PEER | tee r$GPL_TASK_ID; sleep 2")
     assert home("wait", str(job), timeout=30).returncode == 0
+    assert [node.job(job)["kept_files"] for node in three.nodes] == [count] * 3
     where = dict(line.strip("[").split("] ") for line in home("logs", str(job)).stdout.decode().splitlines())
     here = [task for task, name in where.items() if name != away.name]
     assert len(here) < count
@@ -330,6 +334,38 @@ def test_what_a_peer_that_is_away_has_of_an_array_is_told_to_be_missing(three):
     assert sorted(os.listdir(home.place.work / "got")) == sorted(f"r{task}" for task in here)
     assert home("logs", f"{job}.{here[0]}", timeout=30).returncode == 0
     assert home("get", f"{job}.{here[0]}", "--into", "one", timeout=30).returncode == 0
+
+
+@pytest.mark.parametrize("then", ["leave", "resume"])
+def test_an_attached_array_has_all_output_once_though_a_worker_is_drained_in_the_middle(three, then):
+    home, (_, worker) = three.leader(), three.followers()
+    count = 30 * os.cpu_count()
+    client = home.place.start("run", "--no-stage", "--array", f"0-{count - 1}", "--", "sh", "-c", "echo $GPL_PEER; sleep 0.5")
+    lines = []
+    while not lines or worker.name.encode() not in lines[-1]:
+        lines.append(client.stdout.readline())
+        assert lines[-1]
+    assert worker("peers", "drain", timeout=20).returncode == 0
+    eventually(lambda: worker.peers()[worker.name]["state"] == "drained", 5)
+    assert not home.job(1)["client_gone"]
+    assert worker(*(["leave"] if then == "leave" else ["peers", "resume"]), timeout=20).returncode == 0
+    assert client.poll() is None
+    lines += client.stdout.readlines()
+    assert (client.wait(), client.stderr.read()) == (0, b"")
+    assert sorted(line.split()[0] for line in lines) == sorted(b"[%d]" % task for task in range(count))
+
+
+def test_a_worker_that_leaves_when_it_is_idle_does_not_fail_an_attached_array(three):
+    home, (_, worker) = three.leader(), three.followers()
+    count = 3 * os.cpu_count()
+    gate = home.place.work / "gate"
+    script = f'echo $GPL_PEER; sleep 1; [ $GPL_PEER = {worker.name} ] || until [ -e {gate} ]; do sleep 0.1; done'
+    client = home.place.start("run", "--no-stage", "--array", f"0-{count - 1}", "--", "sh", "-c", script)
+    lines = [client.stdout.readline() for _ in range(count)]
+    assert any(worker.name.encode() in line for line in lines)
+    eventually(lambda: worker("leave", timeout=30).returncode == 0, 20)
+    gate.touch()
+    assert client.communicate(timeout=30) == (b"", b"") and client.returncode == 0
 
 
 def test_one_of_three_takes_the_cluster_over(three):
@@ -360,6 +396,53 @@ def test_a_voter_that_is_forgotten_leaves_no_ghost(three):
     [learner] = [node for node in (home, other) if node is not three.leader()]
     learner.kill()
     assert three.leader()("run", "--no-stage", "--", "echo", "on", timeout=30).stdout == b"on\n"
+
+
+def test_the_wish_to_forget_a_peer_with_a_leased_job_is_told_and_outlives_the_leader(three):
+    leader = three.leader()
+    home, worker = (node for node in three.nodes if node is not leader)
+    home.submit("--no-stage", "--on", worker.name, "--on-loss", "retry", "--", "sleep", "100")
+    eventually(lambda: b"running" in home("status", "1").stdout, 20)
+    worker.kill()
+    told = home("peers", "forget", worker.name, timeout=60)
+    assert told.returncode == 0 and b"is given up" in told.stderr, told.stderr
+    leader.restart(wait=True)
+    for node in (home, leader):
+        eventually(lambda one=node: one.peers()[worker.name]["state"] == "given up", 20)
+
+
+def test_changes_to_the_queue_without_a_leader_say_so(three):
+    home, one, two = three.nodes
+    ended = home.submit("--no-stage", "--", "true")
+    assert home("wait", str(ended), timeout=20).returncode == 0
+    waiting = home.submit("--no-stage", "--cpus", "10000", "--allow-pending", "--", "true")
+    one.pause()
+    two.pause()
+    eventually(lambda: home.status()["leader"] is None, 20, "that nobody leads")
+    clients = [home.place.start(*words) for words in (["cancel", str(waiting)], ["rerun", "--as-it-was", str(ended)])]
+    for client in clients:
+        assert select.select([client.stderr], [], [], 10)[0] and b"no leader" in client.stderr.readline()
+    one.resume()
+    two.resume()
+    for client in clients:
+        client.communicate(timeout=40)
+        assert client.returncode == 0
+
+
+def test_a_copy_of_the_only_voter_runs_nothing_until_it_is_told_that_the_original_is_gone(run, gpl):
+    with Cluster(gpl, run.base, 1) as cluster:
+        [node] = cluster.nodes
+        assert node("peers", "drain").returncode == 0
+        job = node.submit("--no-stage", "--", "echo", "kept")
+        assert node.stop() == 0
+        folder = node.state() / "peer"
+        shutil.copytree(folder.rename(run.base / "original"), folder)
+        refused = node("worker", timeout=10)
+        assert refused.returncode == 1 and b"is a copy" in refused.stderr and b"peer/inode" in refused.stderr
+        (folder / "inode").unlink()
+        node.restart(wait=True)
+        assert node("peers", "resume").returncode == 0
+        assert node("wait", str(job), timeout=20).returncode == 0
 
 
 def test_a_submit_without_a_leader_says_so(three):

@@ -123,3 +123,24 @@ def test_short_jobs_in_a_row_have_an_empty_temporary_folder_each_and_none_stays(
                 meddle(folder)
         assert peer.place("run", "--", "sh", "-c", 'cd "$TMPDIR" && test -z "$(ls -A)"').returncode == 0
     eventually(lambda: not list(peer.place.tmp.iterdir()), 10, "that the last one is removed")
+
+
+def test_a_job_whose_files_another_peer_keeps_outlives_twenty_thousand_others(run, gpl):
+    with Cluster(gpl, run.base, 2) as cluster:
+        leader, other = cluster.nodes
+        (leader.place.work / "input").write_text("x")
+        kept = leader.submit("--on", other.name, "--", "sh", "-c", "echo made > result")
+        plain = leader.submit("--on", other.name, "--", "true")
+        assert leader("wait", str(kept), str(plain), timeout=20).returncode == 0
+        first = last = leader.submit("--no-stage", "--cpus", "10000", "--allow-pending", "--", "true")
+        while last - first < 20_100:  # each round makes eight of one
+            assert leader("cancel", f"{first}-{last}", timeout=120).returncode in (0, 1)
+            count = min(last - first + 1, 2100)
+            clients = [leader.place.start("rerun", "-q", "--as-it-was", f"{first}-{first + count - 1}",
+                                          stdout=subprocess.DEVNULL) for _ in range(8)]
+            assert [client.communicate(timeout=300)[1] for client in clients] == [b""] * 8
+            last += 8 * count
+        leader("cancel", f"{first}-{last}", timeout=120)
+        eventually(lambda: leader("status", str(plain)).returncode != 0, 30, "that the oldest are pruned")
+        assert leader("get", str(kept), timeout=20).returncode == 0
+        assert (leader.place.work / "result").read_text() == "made\n"

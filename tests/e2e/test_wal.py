@@ -200,10 +200,18 @@ def test_dump_prints_what_is_before_a_segment_that_cannot_be_used(run, log):
     assert (end["end"], end["file"], end["offset"]) == ("damaged", second.name, 0)
 
 
+def test_a_log_of_a_build_before_the_releases_is_refused_with_the_way_out(run, log):
+    small_log().write(log)
+    (log / snapshot_name(2, 3)).write_bytes(snapshot(2, 3, [1], [], version=1))
+    _, end = dumped(run, log, 1)
+    assert end["end"] == "unreadable"
+    assert "snapshot version 1, of an unreleased gpl" in end["message"] and "gpl leave" in end["message"]
+
+
 def test_dump_prints_all_records_when_a_snapshot_is_of_a_newer_version(run, log):
     small_log().write(log)
     name = snapshot_name(2, 3)
-    (log / name).write_bytes(b"GPL-SNAP" + bytes([2, 0, 0, 0]) + b"\xff" * 40)
+    (log / name).write_bytes(b"GPL-SNAP" + bytes([3, 0, 0, 0]) + b"\xff" * 40)
     records, end = dumped(run, log, 1)
     assert len(records) == 6
     assert (end["end"], end["file"], end["offset"]) == ("newer", name, 8)

@@ -39,7 +39,7 @@ std::string as_bytes(std::uint64_t value) {
 void repair(std::string& bytes) {
   constexpr std::size_t fixed = 32;
   if (bytes.size() < fixed) return;
-  bytes.replace(0, 16, std::string("GPL-SNAP\1\0\0\0", 12) + bytes[12] + std::string(3, '\0'));
+  bytes.replace(0, 16, std::string("GPL-SNAP\2\0\0\0", 12) + bytes[12] + std::string(3, '\0'));
   const std::size_t head = fixed + number_at(bytes, 12, 4);
   if (bytes.size() < head + 8) return;
   std::string sums = as_bytes(checksum(std::string_view(bytes).substr(0, head), 0));

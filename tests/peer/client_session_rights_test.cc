@@ -52,6 +52,7 @@ std::vector<wire::Question> of_peers(JobId job, const Fence& fence) {
           wire::FetchChunks{{std::string(32, 'c')}},
           wire::AskParts{std::string(32, 't')},
           wire::AskJobNotes{job},
+          wire::AskKeptJobs{{job}},
           wire::KeepCopy{{3, 4}, SessionScene::lab2, {}, {}},
           wire::AskSecrets{{3, 4}}};
 }

@@ -224,17 +224,33 @@ TEST_CASE("a founder that leaves gives all to the other") {
 
 TEST_CASE("a peer that is forgotten is no member any more") {
   ConsensusNetwork net;
+  net.change = [](ConsensusOptions& options) { options.forgotten_after = milliseconds(300); };
   net.grow(2);
-  CHECK(net[2].forget(PeerId{1}).error().code == Code::busy);
   PeerOffer offer;
   offer.name = "two";
   REQUIRE(net.propose(2, command::PeerUp{PeerId{2}, "life", "", offer, Instant{1}}).ok());
   net.kill(2);
-  CHECK(net[1].forget(PeerId{2}).error().code == Code::busy);  // it may be back in a moment
   REQUIRE(net.propose(1, command::PeerDown{PeerId{2}, Instant{2}}).ok());
-  CHECK(net[1].forget(PeerId{2}).ok());
+  REQUIRE(net.propose(1, command::PeerForgotten{PeerId{2}, Instant{3}}).ok());
   net.until([&] { return net[1].facts().learners.empty(); });
   CHECK(net[1].state()->find_peer(PeerId{2}) == nullptr);
+}
+
+TEST_CASE(
+    "a voter that is forgotten while it is linked and silent has no vote, and then no place") {
+  ConsensusNetwork net;
+  net.change = [](ConsensusOptions& options) { options.forgotten_after = milliseconds(300); };
+  net.grow(3);
+  for (std::uint64_t peer = 1; peer <= 3; ++peer)
+    REQUIRE(net.propose(1, command::PeerUp{PeerId{peer}, "life", "", {}, Instant{1}}).ok());
+  const PeerId mute{net[3].leads() ? 2U : 3U};
+  net.loses = [&](PeerId from, PeerId to, const wire::LinkMessage&) {
+    return from == mute || to == mute;
+  };
+  REQUIRE(net.propose(1, command::PeerForgotten{mute, Instant{3}}).ok());
+  net.until([&] { return net[1].facts().voters.size() == 1; });
+  net.kill(mute.value);
+  net.until([&] { return net[1].facts().learners.size() == 1; });
 }
 
 TEST_CASE("nobody speaks for another") {

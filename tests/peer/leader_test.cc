@@ -161,9 +161,6 @@ TEST_CASE("a member that does not lead answers nobody, and has nothing to wake f
   led.leader.tick();
   CHECK_FALSE(led.leader.wake_at());
   CHECK_FALSE(led.leader.coordinator().leads());
-  const auto status = led.leader.forget(ana);
-  REQUIRE_FALSE(status.ok());
-  CHECK(status.error().code == Code::busy);
 }
 
 TEST_CASE("a member begins to lead once its term's first entry is applied, not when elected") {

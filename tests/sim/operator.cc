@@ -162,11 +162,15 @@ void Operator::retire_removed(std::size_t leader) {
 /// A member that is none any more has left its record, and perhaps attempts.
 void Operator::look_after_peers(std::size_t leader) {
   const auto& state = cluster_.machine(leader).replica().replica().state();
+  std::vector<PeerId> gone;
   for (const PeerId peer : state.peers()) {
     const raft::NodeId id{peer.value};
-    if (!voters_.contains(id) && !learners_.contains(id))
-      static_cast<void>(cluster_.leader_of(leader).forget(peer));
+    const PeerRecord& record = *state.find_peer(peer);
+    if (!voters_.contains(id) && !learners_.contains(id) && record.down_at && !record.is_given_up)
+      gone.push_back(peer);
   }
+  const auto at = cluster_.machine(leader).clock().wall();
+  for (const PeerId peer : gone) propose(leader, command::GiveUpPeer{peer, at});
 }
 
 void Operator::look_after_jobs(std::size_t leader) {

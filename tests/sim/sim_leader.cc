@@ -104,12 +104,6 @@ bool SimLeader::propose(Command command, Answer answer) {
       });
 }
 
-Status SimLeader::forget(PeerId peer) {
-  auto status = success();
-  event([&](peer::Leader& leader) { status = leader.forget(peer); });
-  return status;
-}
-
 void SimLeader::arm_timer() {
   const auto wake = leader().wake_at();
   if (!wake) return;

@@ -32,8 +32,6 @@ class SimLeader {
 
   /// A client's command. False: this is not the leader.
   bool propose(Command command, Answer answer);
-  /// A person gives a peer up.
-  Status forget(PeerId peer);
 
  private:
   peer::Leader& leader();

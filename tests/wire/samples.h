@@ -135,6 +135,7 @@ inline std::vector<Command> sample_commands() {
       command::Withdraw{RequestId{1, 2}, at},
       command::Checkpoint{
           {1, AttemptId{2}, TaskId{3}}, ContentId(32, 'b'), ContentId(32, 'a'), {PeerId{4}}, at},
+      command::GiveUpPeer{peer, at},
   };
 }
 

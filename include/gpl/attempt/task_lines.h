@@ -16,8 +16,8 @@
 namespace gpl::attempt {
 
 inline constexpr std::string_view lines_path = ".gpl/lines";  ///< in the tree
-/// The kernel takes no longer word.
-inline constexpr std::size_t most_line_bytes = std::size_t{128} * 1024 - 1;
+/// The kernel takes no longer variable.
+inline constexpr std::size_t most_line_bytes = std::size_t{128} * 1024 - sizeof "GPL_TASK_LINE=";
 
 std::string encode_lines(const std::vector<std::string_view>& lines);
 /// Code::not_found when there is no such line, Code::io.

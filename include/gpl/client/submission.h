@@ -114,14 +114,15 @@ class TransferWatch {
 /// destroyed.
 class NotTaken {
  public:
-  /// They outlive it.
-  NotTaken(Session& session, const TransferWatch& transfers, const Voice& voice);
+  /// They outlive it. Without `transfers` it is of any change to the queue, and tells only that
+  /// there is no leader.
+  NotTaken(Session& session, const TransferWatch* transfers, const Voice& voice);
 
  private:
   void ask();
 
   Session& session_;
-  const TransferWatch& transfers_;
+  const TransferWatch* transfers_;
   const Voice& voice_;
   posix::Timer due_;
   Asked asked_;

@@ -23,6 +23,7 @@ class Boxed {
   T& emplace() { return *(value_ = std::make_unique<T>()); }
   bool has_value() const { return value_ != nullptr; }
   explicit operator bool() const { return has_value(); }
+  const T* get() const { return value_.get(); }
   T& operator*() { return *value_; }
   const T& operator*() const { return *value_; }
   T* operator->() { return value_.get(); }

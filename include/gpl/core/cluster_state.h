@@ -143,7 +143,7 @@ struct PlacedTasks {
 /// Whether one of the ranges, which ascend, has the task.
 bool has_task(const std::vector<TaskRange>& ranges, TaskId task);
 
-/// A peer that has reported for work and was not given up since.
+/// A peer that has reported for work and was not forgotten since.
 struct PeerRecord {
   PeerId id;
   std::string life;  ///< its keeper's: only that one begins anything
@@ -151,6 +151,7 @@ struct PeerRecord {
   Instant up_at;                   ///< since when it is up in this life
   Instant reported_at;             ///< its last report
   std::optional<Instant> down_at;  ///< nothing: it answers, as far as is known
+  bool is_given_up = false;        ///< it is down, and is to be forgotten: command::GiveUpPeer
   friend bool operator==(const PeerRecord&, const PeerRecord&) = default;
 };
 
@@ -306,7 +307,8 @@ class ClusterState {
   /// Those that may be placed now, what is tried again first: so many ranges at most.
   std::vector<TaskRange> ready(JobId id, Instant now, std::size_t at_most) const;
   std::vector<AttemptId> placed_of(JobId id) const;
-  std::vector<EndedTasks> ended(JobId id) const;
+  /// `among`: only the runs that have one of these, whole.
+  std::vector<EndedTasks> ended(JobId id, std::optional<TaskRange> among = {}) const;
   std::optional<Outcome> outcome_of(JobId id, TaskId task) const;
   /// The number of its present try, or of its next one, from 1.
   std::uint32_t try_of(JobId id, TaskId task) const;
@@ -314,6 +316,8 @@ class ClusterState {
   // What is placed, by number.
   const PlacedTasks* find_placed(AttemptId id) const;
   std::vector<AttemptId> placed_on(PeerId peer) const;
+  /// Whether something that is placed there has a lease.
+  bool has_leases(PeerId peer) const;
   /// That with this task, if it has not ended as far as is known.
   const PlacedTasks* find_under_way(const Fence& attempt) const;
   // Of an attempt that was given up: whether a Start, or a Report that it outlived its lease, would

@@ -206,6 +206,15 @@ struct Checkpoint {
   friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
 };
 
+/// A person wants the peer forgotten. Refused with Code::busy unless it is down. Whoever leads
+/// proposes PeerForgotten once its leases are over; a PeerUp before that takes the wish away.
+struct GiveUpPeer {
+  PeerId peer;
+  Instant at;
+
+  friend bool operator==(const GiveUpPeer&, const GiveUpPeer&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -216,7 +225,7 @@ struct Commands
                    command::Report, command::Cancel, command::Hold, command::Release,
                    command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
                    command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
-                   command::Withdraw, command::Checkpoint> {};
+                   command::Withdraw, command::Checkpoint, command::GiveUpPeer> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

@@ -5,7 +5,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -13,7 +12,6 @@
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
 #include "gpl/core/id.h"
-#include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/core/worker.h"
 
@@ -50,9 +48,9 @@ struct CoordinatorOptions {
 };
 
 /// What a leader does about peers: it answers how far the log is, calls those unreachable that ask
-/// no more, counts their leases, and has waiting tasks placed. A state machine without input or
-/// output; nothing in it outlives the leadership. What peers do about their attempts follows from
-/// the state (Worker).
+/// no more, counts their leases, forgets those that were given up, and has waiting tasks placed. A
+/// state machine without input or output; nothing in it outlives the leadership. What peers do
+/// about their attempts follows from the state (Worker).
 ///
 /// Feed it an event, take the proposals, append them, and say so; it proposes nothing more until
 /// all that it proposed has been applied. While it does not lead, events change nothing.
@@ -70,11 +68,6 @@ class Coordinator {
   /// A place was refused: the state has moved on.
   void place_refused(Moment now) { next_place_ = now + options_.pass_every; }
   void tick(const LeaderView& view);
-  /// A person gives the peer up: it is forgotten once its leases are over, unless it comes back
-  /// before that, or another leads by then (who does not know of it). Code::not_found for an
-  /// unknown peer; Code::busy for one that is not (yet) known to be unreachable, or when this is
-  /// not the leader.
-  Status forget(const LeaderView& view, PeerId peer);
 
   /// To be appended in this order, as one entry; none while earlier ones are under way.
   std::vector<Command> take_proposals();
@@ -89,7 +82,6 @@ class Coordinator {
   bool answers(PeerId peer, Moment now) const;
   void pass(const LeaderView& view);
   void count_leases(const LeaderView& view, PeerId peer);
-  void propose_forgotten(const LeaderView& view);
   void place(const LeaderView& view);
 
   PlacementRule rule_;
@@ -97,7 +89,6 @@ class Coordinator {
   bool leads_ = false;
   Moment began_;
   std::map<PeerId, Moment> heard_;  ///< when a peer was last answered
-  std::set<PeerId> forgetting_;
   Moment next_pass_;
   Moment next_place_;
   std::optional<Moment> retry_at_;

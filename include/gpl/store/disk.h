@@ -75,6 +75,9 @@ Error damage(std::string_view what);
 
 /// Code::unsupported for what a later version of gpl has written.
 Error too_new(std::string_view file, std::uint64_t offset, std::string_view what);
+/// The same of a file whose version is another than `known`, also an earlier one. `kind`: segment.
+Error other_version(std::string_view file, std::string_view kind, std::uint64_t version,
+                    std::uint64_t known);
 
 struct Place {
   std::string file;

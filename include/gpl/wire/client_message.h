@@ -67,7 +67,7 @@ struct Position {
 };
 /// The output of a job from these positions on (from the start where none is given), then what it
 /// writes, until it has ended. Answered with Output, at last with TaskEnded (unless it is an array)
-/// and JobEnded.
+/// and JobEnded; another peer with Done once this one is drained, and has told all of an array.
 struct Follow {
   JobId job;
   std::optional<TaskRange> tasks;  ///< of an array: only of these
@@ -232,8 +232,8 @@ struct FetchChunks {
 struct AskJobNotes {
   JobId job;
 };
-/// A peer that is unreachable is given up, and every attempt there is lost; by the leader, or it is
-/// refused. Answered with Done.
+/// A peer that is unreachable is given up, and every attempt there is lost. Answered with
+/// Done.
 struct ForgetPeer {
   std::string peer;  ///< its name, or its id in hex
 };
@@ -297,6 +297,11 @@ struct ForgetJob {
   bool everything = false;  ///< its output too, and the files that it was given
 };
 
+/// For peers: of which of these jobs are files kept there? Answered with KeptJobs.
+struct AskKeptJobs {
+  std::vector<JobId> jobs;
+};
+
 struct Questions
     : Alternatives<Hello, AskChunks, PutChunks, PutManifest, CommitTree, SubmitJob, Follow, Taken,
                    WaitFor, ListJobs, AskCluster, AskExplanation, CancelJob, HoldJob, ReleaseJob,
@@ -304,7 +309,7 @@ struct Questions
                    ForgetFiles, DrainPeer, ResumePeer, LeaveCluster, AskHealth, FollowAttempt,
                    FetchManifest, FetchChunks, AskJobNotes, ForgetPeer, KeepCopy, AskSecrets,
                    RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment,
-                   ModifyJob, WithdrawJob, ForgetJob> {};
+                   ModifyJob, WithdrawJob, ForgetJob, AskKeptJobs> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -391,7 +396,7 @@ struct PeerSummary {
   static constexpr std::size_t may_grow_beyond = 8;
   PeerId id;
   PeerView view;
-  std::string state;  ///< up, unreachable, draining, drained
+  std::string state;  ///< up, unreachable, given up, draining, drained
   Instant up_at;
   int cpus_lent = 0;
   std::uint64_t memory_lent_bytes = 0;
@@ -507,12 +512,15 @@ struct EnvironmentFound {
   std::string peer;        ///< the id of one that has it; "": none
   bool is_askers = false;  ///< machine
 };
+struct KeptJobs {
+  std::vector<JobId> jobs;
+};
 
 struct Answers
     : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output, TaskEnded,
                    JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
                    FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
-                   SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound> {};
+                   SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

@@ -10,7 +10,9 @@
 
 #include "gpl/core/bytes.h"
 
+#ifndef __clang_analyzer__  // it takes the library's check for null as a sign that there is one
 #define XXH_INLINE_ALL
+#endif
 #include <malloc.h>
 #include <xxhash.h>
 

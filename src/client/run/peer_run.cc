@@ -79,7 +79,7 @@ void say_failed_tasks(Session& session, const RunReport& report, const Voice& vo
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
-  if (attachment.array)
+  if (attachment.array && attachment.array->count() > 1)
     say_failed_tasks(session, report, voice);
   else
     say_outcome(report, attachment.spec, voice);
@@ -207,7 +207,7 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
   if (job)
     begun(*job);
   else
-    not_taken_.emplace(session_, *transfers_, voice_);
+    not_taken_.emplace(session_, &*transfers_, voice_);
   question_ = session_.ask(
       std::move(first), [this](wire::Answer&& answer) { told(std::move(answer)); },
       [this] { return anew(); });

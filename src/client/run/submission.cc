@@ -361,22 +361,26 @@ wire::SubmitJob Submission::question(bool attached) const {
   return {id_, request_.job, request_.secrets, attached};
 }
 
-NotTaken::NotTaken(Session& session, const TransferWatch& transfers, const Voice& voice)
+NotTaken::NotTaken(Session& session, const TransferWatch* transfers, const Voice& voice)
     : session_(session),
       transfers_(transfers),
       voice_(voice),
       due_(session.loop().after(told_after, [this] { ask(); })) {}
 
 void NotTaken::ask() {
-  if (!session_.connected() || transfers_.sees_one()) {  // which others tell
+  if (!session_.connected() ||
+      (transfers_ != nullptr && transfers_->sees_one())) {  // which others tell
     due_ = session_.loop().after(told_after, [this] { ask(); });
     return;
   }
   asked_ = session_.ask(wire::AskCluster{}, [this](wire::Answer&& answer) {
     const auto* status = std::get_if<wire::ClusterStatus>(&answer);
-    voice_.say(status != nullptr && status->leader.empty()
-                   ? "the cluster has no leader: the job waits until there is one (gpl status)"
-                   : "the cluster has not taken the job yet: waiting");
+    if (status != nullptr && status->leader.empty())
+      voice_.say(std::string("the cluster has no leader: ") +
+                 (transfers_ != nullptr ? "the job" : "this") +
+                 " waits until there is one (gpl status)");
+    else if (transfers_ != nullptr)
+      voice_.say("the cluster has not taken the job yet: waiting");
   });
 }
 
@@ -428,7 +432,7 @@ Result<JobId> submit_detached(Session& session, Submission& submission, const Vo
       return std::move(brought).error();
     }
     const TransferWatch transfers(session, submission.job().requirement.data, voice);
-    const NotTaken not_taken(session, transfers, voice);
+    const NotTaken not_taken(session, &transfers, voice);
     const std::uint32_t connection = session.connection();
     Result<wire::Submitted> submitted = submit_or_withdraw(session, submission.question(false));
     if (submitted.ok()) return submitted.value().job;

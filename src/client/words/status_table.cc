@@ -182,7 +182,7 @@ std::string cluster_line(const wire::ClusterStatus& status) {
     return line + " · unprotected: the second peer does not keep up, or is away\n";
   if (status.can_lose == 0) return line + " · unprotected: no machine may be lost\n";
   if (status.voters == 1)
-    return line + " · nothing is lost with one machine; without " + printable(status.leader) +
+    return line + " · no job is lost with one machine; without " + printable(status.leader) +
            " new jobs wait for gpl peers recover\n";
   return line + " · protected against the loss of " + std::to_string(status.can_lose) +
          (status.can_lose == 1 ? " machine\n" : " machines\n");

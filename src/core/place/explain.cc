@@ -554,6 +554,8 @@ std::string why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (job.held) return "held";
   const std::vector<Dependency> blocking = state.blocked_by(id);
   if (!blocking.empty()) return wait_for_jobs(blocking);
+  if (const auto at = state.ready_at(id); at && !is_due(*at, now))
+    return "it failed, and is tried again in " + format_short(*at - now);
   const std::uint32_t nodes = least_peers(job.description->shape);
   return wait_for_room(state, job.description->requirement, now) +
          (nodes > 1 ? " on " + counted(nodes, "node") : "");

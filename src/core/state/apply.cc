@@ -439,6 +439,18 @@ Status apply(State& state, const command::PeerDown& down, Effect& effect) {
   return success();
 }
 
+Status apply(State& state, const command::GiveUpPeer& wish, Effect& effect) {
+  const PeerRecord* peer = state.peers.find(wish.peer);
+  if (peer == nullptr) return no_such_peer(wish.peer);
+  if (!peer->down_at)
+    return Error{Code::busy, "peer " + peer->offer.name +
+                                 " answers, or did a moment ago: only an unreachable peer can be "
+                                 "forgotten (to take it out, run 'gpl leave' there)"};
+  effect.changed = !peer->is_given_up;
+  if (effect.changed) state.peers.write(wish.peer).is_given_up = true;
+  return success();
+}
+
 Status apply(State& state, const command::PeerForgotten& forgotten, Effect& effect) {
   const PeerRecord* peer = state.peers.find(forgotten.peer);
   if (peer == nullptr) return no_such_peer(forgotten.peer);

@@ -243,9 +243,12 @@ bool ClusterState::is_news_that_outlived(const Fence& fence) const {
   return found != nullptr && found->fence == fence && gpl::is_news_that_outlived(*state_, *found);
 }
 
-std::vector<EndedTasks> ClusterState::ended(JobId id) const {
+std::vector<EndedTasks> ClusterState::ended(JobId id, std::optional<TaskRange> among) const {
   std::vector<EndedTasks> ranges;
-  for_each_run(state_->ended, id, [&](const auto& run) { ranges.push_back(run); });
+  for (const EndedTasks* run = run_from(state_->ended, id, among ? among->first : TaskId{});
+       run != nullptr && run->job == id && (!among || run->tasks.first <= among->last);
+       run = state_->ended.after(key_of(*run)))
+    ranges.push_back(*run);
   return ranges;
 }
 
@@ -267,6 +270,12 @@ std::vector<AttemptId> ClusterState::placed_on(PeerId peer) const {
   std::vector<AttemptId> placed;
   for_each_of(state_->index.by_peer, peer, [&](AttemptId id) { placed.push_back(id); });
   return placed;
+}
+
+bool ClusterState::has_leases(PeerId peer) const {
+  return std::ranges::any_of(placed_on(peer), [this](AttemptId id) {
+    return find_job(find_placed(id)->job)->description->on_loss == OnLoss::retry;
+  });
 }
 
 const PlacedTasks* ClusterState::find_under_way(const Fence& attempt) const {

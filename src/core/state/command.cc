@@ -25,6 +25,7 @@ struct Levels {
   Level operator()(const command::Modify&) const { return 1; }
   Level operator()(const command::Withdraw&) const { return 1; }
   Level operator()(const command::Checkpoint&) const { return 1; }
+  Level operator()(const command::GiveUpPeer&) const { return 1; }
 };
 
 }  // namespace

@@ -41,19 +41,6 @@ void Coordinator::tick(const LeaderView& view) {
   if (proposals_.empty() && place_due_ && next_place_ <= view.clocks.now) place(view);
 }
 
-Status Coordinator::forget(const LeaderView& view, PeerId peer) {
-  if (!leads_) return Error{Code::busy, "this peer does not lead the cluster: ask the leader"};
-  const PeerRecord* record = view.state.find_peer(peer);
-  if (record == nullptr) return Error{Code::not_found, "no such peer"};
-  if (!record->down_at || answers(peer, view.clocks.now))
-    return Error{Code::busy, "peer " + record->offer.name +
-                                 " answers, or did a moment ago: only an unreachable peer can be "
-                                 "forgotten (to take it out, run 'gpl leave' there)"};
-  forgetting_.insert(peer);
-  next_pass_ = view.clocks.now;
-  return success();
-}
-
 std::vector<Command> Coordinator::take_proposals() {
   under_way_ = under_way_ || !proposals_.empty();
   return std::exchange(proposals_, {});
@@ -89,8 +76,10 @@ void Coordinator::pass(const LeaderView& view) {
     if (!view.state.find_peer(peer)->down_at)
       proposals_.push_back(command::PeerDown{peer, view.clocks.at});
     if (now >= lease_over_at(peer, shortest_lease)) count_leases(view, peer);
+    // Tasks with a lease would be queued again at once, and may still be running.
+    if (view.state.find_peer(peer)->is_given_up && !view.state.has_leases(peer))
+      proposals_.push_back(command::PeerForgotten{peer, view.clocks.at});
   }
-  propose_forgotten(view);
 }
 
 void Coordinator::count_leases(const LeaderView& view, PeerId peer) {
@@ -104,21 +93,6 @@ void Coordinator::count_leases(const LeaderView& view, PeerId peer) {
   }
   if (!over.empty())
     proposals_.push_back(command::LeasesOver{peer, std::move(over), view.clocks.at});
-}
-
-void Coordinator::propose_forgotten(const LeaderView& view) {
-  std::erase_if(forgetting_, [&](PeerId peer) {
-    return view.state.find_peer(peer) == nullptr || answers(peer, view.clocks.now);
-  });
-  for (const PeerId peer : forgetting_) {
-    const auto placed = view.state.placed_on(peer);
-    const bool leased = std::any_of(placed.begin(), placed.end(), [&](AttemptId id) {
-      const JobId job = view.state.find_placed(id)->job;
-      return view.state.find_job(job)->description->on_loss == OnLoss::retry;
-    });
-    // Their tasks would be queued again at once, and the leases may still be running.
-    if (!leased) proposals_.push_back(command::PeerForgotten{peer, view.clocks.at});
-  }
 }
 
 void Coordinator::place(const LeaderView& view) {

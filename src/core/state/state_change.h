@@ -123,6 +123,7 @@ Status apply(State& state, const command::SetEpoch& set, Effect& effect);
 Status apply(State& state, const command::Modify& modify, Effect& effect);
 Status apply(State& state, const command::Withdraw& withdraw, Effect& effect);
 Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect);
+Status apply(State& state, const command::GiveUpPeer& wish, Effect& effect);
 
 /// Whether the tasks may be placed so.
 Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing);

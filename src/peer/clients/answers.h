@@ -33,6 +33,7 @@ void exec_in_task(ClientSession& session, const OpenQuestion& question, wire::Ex
 // results_answer.cc: what jobs made.
 void tell_results(ClientSession& session, const OpenQuestion& question, wire::AskResults& asked);
 void fetch_file(ClientSession& session, const OpenQuestion& question, wire::FetchFile& asked);
+void tell_kept_jobs(ClientSession& session, const OpenQuestion& question, wire::AskKeptJobs& asked);
 void forget_job(ClientSession& session, const OpenQuestion& question, const wire::ForgetJob& asked);
 void forget_files(ClientSession& session, const OpenQuestion& question, wire::ForgetFiles& asked);
 

@@ -229,6 +229,7 @@ bool ClientSession::may_ask(const wire::Question& body) const {
                            std::holds_alternative<wire::FetchChunks>(body) ||
                            std::holds_alternative<wire::AskParts>(body) ||
                            std::holds_alternative<wire::AskJobNotes>(body) ||
+                           std::holds_alternative<wire::AskKeptJobs>(body) ||
                            std::holds_alternative<wire::KeepCopy>(body) ||
                            std::holds_alternative<wire::AskSecrets>(body);
   if (is_of_peers) return caller_.is_peer;
@@ -306,6 +307,7 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](wire::ForgetFiles& asked) { forget_files(*this, question, asked); },
           [&](wire::ListJobs& asked) { list_jobs(*this, question, asked); },
           [&](const wire::AskJobNotes& asked) { tell_notes(*this, question, asked); },
+          [&](wire::AskKeptJobs& asked) { tell_kept_jobs(*this, question, asked); },
           [&](const wire::AskCluster&) { tell_cluster(*this, question); },
           [&](const wire::AskExplanation& asked) { tell_explanation(*this, question, asked); },
           [&](const wire::AskHealth&) { tell_health(*this, question); },

@@ -31,14 +31,15 @@ class FollowArrayAnswer : public Answering {
   ~FollowArrayAnswer() override {
     for (const auto& [peer, source] : sources_) parts().far->forget(source.question);
     // An attached client has all of it now.
-    if (!here_ || !here_->finished() || !asked_.attached || !asked_.live) return;
+    if (!here_ || !here_->has_told_the_end() || !asked_.attached) return;
     here_.reset();
     parts().ended->delivered(parts().attempts->of(asked_.job));
   }
 
   void begin() override {
     here_ = std::make_unique<ArrayFollower>(
-        parts(), asked_, [this](wire::Answer told) { take(PeerId{}, std::move(told)); });
+        parts(), asked_, session().caller().is_peer,
+        [this](wire::Answer told) { take(PeerId{}, std::move(told)); });
     here_->start();
     if (session().caller().is_peer) return;
     news_ = parts().news->subscribe(asked_.job, [this] { look(); });
@@ -51,6 +52,7 @@ class FollowArrayAnswer : public Answering {
   struct Source {
     FarSessions::Number question = 0;
     bool is_over = false;
+    bool was_drained = false;  ///< it has told all before the job's end, and may yet resume
     std::optional<Moment> away_since;
     posix::Timer again;
   };
@@ -60,6 +62,12 @@ class FollowArrayAnswer : public Answering {
     std::uint64_t bytes = 0;
   };
 
+  bool is_unasked(PeerId peer) const {
+    return !sources_.contains(peer) || sources_.at(peer).was_drained;
+  }
+  bool has_ended_here() const {
+    return !asked_.live || have_ended(parts().consensus->state(), asked_.job, asked_.tasks);
+  }
   void look();
   void ask(PeerId peer);
   void told(PeerId peer, Result<wire::Answer> said);
@@ -89,14 +97,19 @@ class FollowArrayAnswer : public Answering {
 void FollowArrayAnswer::look() {
   if (const ClusterState* state = parts().consensus->state())
     for (const AttemptId id : state->placed_of(asked_.job)) {
-      const PeerId peer = state->find_placed(id)->peer;
-      if (peer != parts().identity.peer && !sources_.contains(peer)) ask(peer);
+      const PlacedTasks& placed = *state->find_placed(id);
+      const bool has_wanted = !asked_.tasks || (placed.tasks.front().first <= asked_.tasks->last &&
+                                                asked_.tasks->first <= placed.tasks.back().last);
+      if (has_wanted && placed.peer != parts().identity.peer && is_unasked(placed.peer))
+        ask(placed.peer);
     }
   conclude();
 }
 
 void FollowArrayAnswer::ask(PeerId peer) {
-  sources_[peer].question = parts().far->ask(
+  Source& source = sources_[peer];
+  source.is_over = source.was_drained = false;
+  source.question = parts().far->ask(
       peer, asked_, [this, peer](Result<wire::Answer> said) { told(peer, std::move(said)); });
 }
 
@@ -134,10 +147,12 @@ void FollowArrayAnswer::take(PeerId from, wire::Answer told) {
     return answer(std::move(told));
   }
   if (session().caller().is_peer) return answer(std::move(told));
-  if (from == PeerId{})
+  if (from == PeerId{}) {
     is_over_here_ = true;
-  else
+  } else {
     sources_.at(from).is_over = true;
+    sources_.at(from).was_drained = std::holds_alternative<wire::Done>(told) && !has_ended_here();
+  }
   conclude();
 }
 
@@ -148,7 +163,7 @@ void FollowArrayAnswer::search() {
     searches_ = false;
     std::vector<PeerId> found;
     for (const auto& [peer, known] : notes)
-      if (known.has_output && !sources_.contains(peer)) found.push_back(peer);
+      if (known.has_output && is_unasked(peer)) found.push_back(peer);
     std::vector<std::string> gone;
     for (const PeerId peer : session().silent_workers(asked_.job, notes)) {
       if (sources_.contains(peer) || has_its_one_task()) continue;
@@ -177,9 +192,7 @@ void FollowArrayAnswer::search() {
 void FollowArrayAnswer::conclude() {
   const bool are_over = std::all_of(sources_.begin(), sources_.end(),
                                     [](const auto& entry) { return entry.second.is_over; });
-  const bool has_ended_here =
-      !asked_.live || have_ended(parts().consensus->state(), asked_.job, asked_.tasks);
-  if (is_over_here_ && are_over && has_ended_here && !searches_) search();
+  if (is_over_here_ && are_over && has_ended_here() && !searches_) search();
 }
 
 void FollowArrayAnswer::taken(std::uint64_t bytes) {

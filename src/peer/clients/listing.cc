@@ -229,7 +229,7 @@ void list_active(const ClusterState& state, const ListingContext& context, Insta
 }
 
 std::string state_of(const ClusterState& state, const PeerRecord& peer) {
-  if (peer.down_at) return "unreachable";
+  if (peer.down_at) return peer.is_given_up ? "given up" : "unreachable";
   if (peer.offer.closed != draining_word) return "up";
   return state.placed_on(peer.id).empty() ? "drained" : "draining";
 }

@@ -14,6 +14,7 @@ namespace {
 constexpr Duration look_again = milliseconds(200);
 constexpr Duration resume_look = milliseconds(20);
 constexpr Duration resumes_within = seconds(2);
+constexpr Duration followers_read_within = seconds(10);
 constexpr Duration found_silent_within = seconds(20);
 
 /// The peer of this name or id, this one for "", or the question is refused.
@@ -72,11 +73,10 @@ class DrainAnswer : public Answering {
   void look() {
     if (!parts().lender->is_draining())
       return refuse(Error{Code::busy, "the peer was told to resume meanwhile"});
-    const PeerRecord* self = self_in(parts());
-    // Before the cluster knows, something may still be placed here.
-    if (self != nullptr && !self->offer.closed.empty() &&
-        parts().consensus->state()->placed_on(self->id).empty())
+    if (parts().is_drained()) {
+      parts().news->all_changed();  // who has all of an array is told so: the peer may be stopped
       return answer(wire::Done{});
+    }
     again_ = parts().loop.after(look_again, [this] { look(); });
   }
 
@@ -138,7 +138,7 @@ class LeaveAnswer : public Answering {
  private:
   void leave_when_idle() {
     const ClusterState* state = parts().consensus->state();
-    if (state == nullptr || !lost_with_this_peer(parts(), *state).empty()) {
+    if (state == nullptr || !lost_with_this_peer(parts(), *state).empty() || awaits_followers()) {
       again_ = parts().loop.after(look_again, [this] { leave_when_idle(); });
       return;
     }
@@ -150,12 +150,21 @@ class LeaveAnswer : public Answering {
     }));
   }
 
+  /// The output of arrays is nowhere else.
+  bool awaits_followers() {
+    if (parts().far_followers == 0) return false;
+    if (!goes_at_) goes_at_ = parts().loop.now() + followers_read_within;
+    parts().news->all_changed();
+    return parts().loop.now() < *goes_at_;
+  }
+
   bool leaves_ = false;
+  std::optional<Moment> goes_at_;
   posix::Timer again_;
 };
 
-/// Until the cluster has noticed that the peer is silent. Who asks has seen that it has gone, often
-/// before there is a leader again that can say so; the leader alone gives a peer up.
+/// Until the peer is forgotten, or only waits for its leases. Who asks has seen that it has gone,
+/// often before there is a leader again that can say so.
 class GiveUpAnswer : public Answering {
  public:
   GiveUpAnswer(ClientSession& session, const OpenQuestion& question, PeerId peer)
@@ -168,18 +177,36 @@ class GiveUpAnswer : public Answering {
 
  private:
   void look() {
-    Consensus& consensus = *parts().consensus;
-    const PeerId leader = consensus.facts().leader;
-    if (!consensus.leads() && !session().caller().is_peer && parts().mesh->is_up(leader)) {
-      const OpenQuestion asked = question();  // this ends here
-      return session().hand_on(asked, leader, wire::ForgetPeer{hex(peer_.value)});
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    const PeerRecord* peer = state->find_peer(peer_);
+    if (peer == nullptr || (peer->is_given_up && (!can_wait_ || state->has_leases(peer_))))
+      return answer(wire::Done{});
+    const bool may_be_gone = !parts().mesh->is_up(peer_) && peer_ != parts().identity.peer;
+    const bool is_led = parts().consensus->facts().leader != PeerId{};
+    if (!is_led && !can_wait_) return refuse_unled("");
+    if (!is_led || peer->is_given_up || (!peer->down_at && may_be_gone && can_wait_)) {
+      again_ = parts().loop.after(look_again, [this] { look(); });
+      return;
     }
-    const Status status = consensus.forget(peer_);
-    if (status.ok()) return answer(wire::Done{});
-    const bool may_be_gone = status.error().code == Code::busy && !parts().mesh->is_up(peer_) &&
-                             peer_ != parts().identity.peer;
-    if (!can_wait_ || !may_be_gone) return refuse(status.error());
-    again_ = parts().loop.after(look_again, [this] { look(); });
+    again_ = parts().loop.after(found_silent_within, [this] {
+      refuse_unled(". The wish may yet be taken once there is one");
+    });
+    parts().consensus->propose(command::GiveUpPeer{peer_, posix::wall_clock()},
+                               guarded([this](const Result<Applied>& applied) { told(applied); }));
+  }
+
+  void refuse_unled(const std::string& more) {
+    refuse(Error{Code::busy,
+                 "the cluster has no leader, and it takes one to forget a peer: start more of the "
+                 "voters, or if they are gone for good, gpl peers recover" +
+                     more});
+  }
+
+  void told(const Result<Applied>& applied) {
+    if (!applied.ok()) return answer(wire::Again{});
+    const std::optional<Error>& refused = applied.value().refused;
+    refused && refused->code == Code::busy ? refuse(*refused) : look();
   }
 
   PeerId peer_;

@@ -445,6 +445,12 @@ void tell_results(ClientSession& session, const OpenQuestion& question, wire::As
   if (session.may_change(question, asked.job)) session.work_on<ResultsAnswer>(question, asked);
 }
 
+void tell_kept_jobs(ClientSession& session, const OpenQuestion& question,
+                    wire::AskKeptJobs& asked) {
+  std::erase_if(asked.jobs, [&](JobId job) { return !session.parts().results->has_any(job); });
+  session.answer(question, wire::KeptJobs{std::move(asked.jobs)});
+}
+
 void fetch_file(ClientSession& session, const OpenQuestion& question, wire::FetchFile& asked) {
   if (!session.may_change(question, asked.job)) return;
   session.work_on<FileAnswer>(question, std::move(asked));

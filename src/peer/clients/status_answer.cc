@@ -193,6 +193,7 @@ class ListAnswer : public Answering {
     const std::vector<Fence> attempts = parts().attempts->of(id, attempts_looked_at);
     return job != nullptr && job->under_way_count + job->ended_count > 0 &&
            (job->submitter.peer != parts().identity.peer || attempts.empty() ||
+            is_spread(*job->description) ||
             std::any_of(attempts.begin(), attempts.end(), [&](const Fence& fence) {
               return parts().attempts->find(fence)->ran_on != PeerId{};
             }));
@@ -258,7 +259,10 @@ void tell_cluster(ClientSession& session, const OpenQuestion& question) {
     peer.address = address_of(parts, peer.id);
     // Who could write down that it is gone is missing.
     const bool is_linked = peer.id == parts.identity.peer || parts.mesh->is_up(peer.id);
-    if (consensus.leader == PeerId{} && !is_linked) peer.state = "unreachable";
+    const bool is_left_behind = peer.part.empty();  // by a takeover
+    if ((consensus.leader == PeerId{} || is_left_behind) && !is_linked &&
+        !peer.view.unreachable_since)
+      peer.state = "unreachable";
   }
   session.answer(question, std::move(status));
 }

@@ -1,6 +1,7 @@
 #include "gpl/peer/identity.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -82,6 +83,29 @@ Result<Identity> make_identity(const std::string& state, std::optional<std::uint
                                                 posix::Durability::synced);
   if (!written.ok()) return written.error();
   return identity;
+}
+
+Status check_not_copied(const std::string& state, bool is_new) {
+  const std::string path = folder_of(state) + "/inode";
+  const posix::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  struct stat status;
+  if (!file.valid() || ::fstat(file.get(), &status) != 0)
+    return posix::io_error("cannot open " + path);
+  const Result<std::string> text = posix::read_file_at(AT_FDCWD, path, most_identity_bytes);
+  if (text.ok() && text.value().starts_with("any")) return success();
+  const std::uint64_t named = text.ok() && !is_new ? number_of_hex(text.value()) : 0;
+  if (named != 0 && named != status.st_ino)
+    return Error{Code::busy,
+                 state +
+                     " is a copy of a peer's state folder, and beside the original it would run "
+                     "jobs twice. To be another peer, move it away and join anew (gpl worker "
+                     "--join); if the original is "
+                     "gone for good, remove " +
+                     path + " and start again"};
+  // On a full disk it stays empty until the next start.
+  const std::string own = hex(status.st_ino);
+  if (named == 0) (void)!::pwrite(file.get(), own.data(), own.size(), 0);
+  return success();
 }
 
 Result<auth::KeyPair> static_key(const std::string& state) {

@@ -34,7 +34,7 @@ Consensus::Consensus(posix::Loop& loop, ConsensusOptions options, PlacementRule 
           peer_of(options_.node),
           {[this](const std::vector<Command>& commands) { return replica_->propose(commands); },
            [this](PeerId to, wire::Propose ask) { reach_.send(to, std::move(ask)); }}),
-      membership_(options_.node, options_.standing) {}
+      membership_(options_.node, options_.standing, options_.forgotten_after) {}
 
 Result<std::unique_ptr<Consensus>> Consensus::open(posix::Loop& loop, ConsensusOptions options,
                                                    PlacementRule rule, Reach reach, Told told) {
@@ -106,7 +106,10 @@ Status Consensus::open_replica() {
 
 void Consensus::applied(const AppliedEntry& entry) {
   if (leader_) leader_->applied(entry);
-  note_forgotten(entry);
+  // The end of one change of members may be the beginning of the next.
+  if (entry.commands.empty() ||
+      std::holds_alternative<command::PeerForgotten>(entry.commands.back()))
+    members_at_ = {};
   if (ready_) told_.applied(entry);
   proposals_.applied(clock_.now(), entry);
   tell_finished();
@@ -289,35 +292,6 @@ void Consensus::look_after_members(Moment now) {
   members_at_ = now + look_every;
   membership_.look_after(*replica_, reach_, {now, clock_.wall()});
   for (const PeerId peer : membership_.let_go(*replica_)) reach_.send(peer, wire::GivenUp{});
-}
-
-/// A node whose peer was given up is no member any more either.
-void Consensus::note_forgotten(const AppliedEntry& entry) {
-  // The end of one change may be the beginning of the next.
-  if (entry.commands.empty()) members_at_ = {};
-  for (std::size_t i = 0; i < entry.commands.size(); ++i) {
-    const auto* forgotten = std::get_if<command::PeerForgotten>(&entry.commands[i]);
-    if (forgotten == nullptr || entry.results[i].refused) continue;
-    members_at_ = {};
-    if (forgotten->peer != self() && !reach_.is_up(forgotten->peer))
-      membership_.forgotten(forgotten->peer);
-  }
-}
-
-Status Consensus::forget(PeerId peer) {
-  if (!leads()) return Error{Code::busy, "this peer does not lead the cluster: ask the leader"};
-  Status status = leader_->forget(peer);
-  // An earlier leader dropped its record, and did not come to this.
-  const bool is_left_over = !status.ok() && status.error().code == Code::not_found &&
-                            peer != self() && !reach_.is_up(peer) &&
-                            replica_->node().configuration().contains(node_of(peer));
-  if (is_left_over) {
-    membership_.forgotten(peer);
-    members_at_ = {};
-    status = success();
-  }
-  after_event();
-  return status;
 }
 
 void Consensus::give_up(bool leave, Duration at_most, std::function<void(Status)> done) {

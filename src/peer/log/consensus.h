@@ -30,7 +30,8 @@ struct ConsensusOptions {
   bool join = false;   ///< the folder may be empty: this node waits to be added by the others
   std::uint64_t segment_bytes = std::uint64_t{16} * 1024 * 1024;
   std::uint64_t snapshot_after_entries = ReplicaOptions{}.snapshot_after_entries;
-  Standing standing;  ///< of this machine; the others' are in their hellos
+  Standing standing;                       ///< of this machine; the others' are in their hellos
+  Duration forgotten_after = seconds(10);  ///< a silent member of which the state has no record
   CoordinatorOptions coordinator;
 };
 
@@ -88,7 +89,9 @@ class Consensus {
   bool withdraw(const RequestId& request) { return proposals_.withdraw(request); }
   /// Before this goes while the peer stays: who has to be told what.
   Proposals::Finished give_up_proposals() {
-    proposals_.fail({Code::io, "the cluster was taken over (gpl peers recover)"});
+    const Error why{Code::io, "the cluster was taken over (gpl peers recover)"};
+    if (giving_up_) given_up(why);
+    proposals_.fail(why);
     return proposals_.take_finished();
   }
   /// As one entry of the log; `done` is told what the first of them did.
@@ -100,8 +103,6 @@ class Consensus {
   void take(PeerId from, const wire::LinkMessage& message);
   /// A link came or went.
   void link_changed(PeerId peer);
-  /// As Coordinator::forget. Code::busy when this peer does not lead.
-  Status forget(PeerId peer);
   /// This process is about to end, or the peer leaves for good: hands leadership over and gives up
   /// its vote; with `leave` it is no member any more, and its record is dropped. `done` is called
   /// once, from the loop: fine at once for a lone peer, Code::busy when it took longer than
@@ -182,7 +183,6 @@ class Consensus {
 
   // Members come and go.
   void look_after_members(Moment now);
-  void note_forgotten(const AppliedEntry& entry);
   bool has_nothing_to_give_up() const;
   void go_on_giving_up(Moment now);
   void given_up(Status status);

@@ -47,8 +47,6 @@ void Leader::tick() {
   propose();
 }
 
-Status Leader::forget(PeerId peer) { return coordinator_.forget(view(), peer); }
-
 /// In one entry, or one by one where that would be too large. What is refused, since this node no
 /// longer leads or hands over, the coordinator wants again.
 void Leader::propose() {

@@ -23,8 +23,6 @@ class Leader {
   /// Nothing while it does not lead: who asks has to ask again.
   std::optional<Renewed> renew(PeerId from, const Renew& asked);
   void tick();
-  /// As Coordinator::forget.
-  Status forget(PeerId peer);
 
   /// When `tick` is due at the latest; nothing while it does not lead.
   std::optional<Moment> wake_at() const { return coordinator_.wake_at(); }

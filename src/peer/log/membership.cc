@@ -4,7 +4,6 @@
 #include <limits>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 
 namespace gpl::peer {
@@ -17,7 +16,6 @@ constexpr Duration drop_again = seconds(5);
 }  // namespace
 
 void Membership::linked(PeerId peer) {
-  forgotten_.erase(peer);
   const auto found = departures_.find(peer);
   if (found == departures_.end()) return;
   // It has come back; or goes on leaving over another link.
@@ -40,17 +38,24 @@ void Membership::asked_to_let_go(PeerId peer, bool leave) {
   departure.linked = true;
 }
 
-void Membership::forgotten(PeerId peer) { forgotten_.insert(peer); }
-
 bool Membership::is_leaving(raft::NodeId node) const {
   const auto found = departures_.find(peer_of(node));
-  if (found != departures_.end() && found->second.leave) return true;
-  return forgotten_.contains(peer_of(node));
+  return found != departures_.end() && found->second.leave;
+}
+
+Duration Membership::silent_for(const raft::Node& node, raft::NodeId id, Moment now) const {
+  return now - std::max(began_, node.heard_from(id).value_or(began_));
+}
+
+/// By the state alone, so that it holds whoever leads, and however that one came by the state.
+bool Membership::is_forgotten(const Replica& replica, raft::NodeId id, Moment now) const {
+  return id != self_ && replica.state().find_peer(peer_of(id)) == nullptr &&
+         silent_for(replica.node(), id, now) >= silence_;
 }
 
 bool Membership::gives_up(raft::NodeId node) const {
   if (node == self_) return self_gives_up_;
-  return departures_.contains(peer_of(node)) || is_leaving(node);
+  return departures_.contains(peer_of(node));
 }
 
 void Membership::look_after(Replica& replica, const Reach& reach, const Clocks& clocks) {
@@ -62,7 +67,7 @@ void Membership::look_after(Replica& replica, const Reach& reach, const Clocks& 
   }
   drop_records(replica, clocks);
   if (!node.configuration_is_committed() || !node.configuration().is_voter(self_)) return;
-  if (add_linked(replica, reach) || remove_leaving(replica)) return;
+  if (add_linked(replica, reach) || remove_leaving(replica, reach, clocks.now)) return;
   choose_voters(replica, reach, clocks.now);
 }
 
@@ -75,10 +80,13 @@ bool Membership::add_linked(Replica& replica, const Reach& reach) {
   return false;
 }
 
-bool Membership::remove_leaving(Replica& replica) {
+/// Who is linked would be added again.
+bool Membership::remove_leaving(Replica& replica, const Reach& reach, Moment now) {
   const raft::Configuration& members = replica.node().configuration();
-  const auto leaving = std::find_if(members.learners.begin(), members.learners.end(),
-                                    [&](raft::NodeId id) { return is_leaving(id); });
+  const auto leaving =
+      std::find_if(members.learners.begin(), members.learners.end(), [&](raft::NodeId id) {
+        return is_leaving(id) || (is_forgotten(replica, id, now) && !reach.is_up(peer_of(id)));
+      });
   return leaving != members.learners.end() && replica.remove(*leaving).ok();
 }
 
@@ -88,7 +96,7 @@ raft::MemberFacts Membership::facts_of(const Replica& replica, const Reach& reac
   raft::MemberFacts facts;
   facts.id = id;
   facts.is_voter = node.configuration().is_voter(id);
-  facts.gives_up = gives_up(id);
+  facts.gives_up = gives_up(id) || is_forgotten(replica, id, now);
   facts.process_began = Instant{std::numeric_limits<std::int64_t>::max()};
   if (id == self_) {
     facts.answers = facts.caught_up = true;
@@ -97,7 +105,7 @@ raft::MemberFacts Membership::facts_of(const Replica& replica, const Reach& reac
     facts.process_began = own_.process_began;
     return facts;
   }
-  const Duration silent = now - std::max(began_, node.heard_from(id).value_or(began_));
+  const Duration silent = silent_for(node, id, now);
   facts.answers = node.heard_from(id) && silent < replica.election_timeout();
   facts.caught_up = node.has_caught_up(id);
   if (!facts.answers) facts.silent_for = silent;
@@ -162,7 +170,6 @@ std::vector<PeerId> Membership::let_go(const Replica& replica) {
   std::erase_if(departures_, [](const auto& entry) {
     return entry.second.leave && entry.second.told && !entry.second.linked;
   });
-  std::erase_if(forgotten_, [&](PeerId peer) { return !members.contains(node_of(peer)); });
   return done;
 }
 

@@ -2,7 +2,6 @@
 
 #include <map>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "gpl/core/attempt.h"
@@ -27,18 +26,18 @@ struct Standing {
 
 /// What a leader does about who is a member, one change at a time: adds every linked peer as a
 /// learner, chooses voters among them, lets go of those that say that they are about to end or
-/// leave, or were forgotten.
+/// leave, and of those that are silent and have no record in the state: they were forgotten.
 class Membership {
  public:
-  Membership(raft::NodeId self, Standing own) : self_(self), own_(own) {}
+  /// `silence`: after which a member without a record is gone.
+  Membership(raft::NodeId self, Standing own, Duration silence)
+      : self_(self), own_(own), silence_(silence) {}
 
   // Also while it does not lead.
   void linked(PeerId peer);
   void unlinked(PeerId peer);
   /// The peer said GiveUp.
   void asked_to_let_go(PeerId peer, bool leave);
-  /// Given up by a person: to be no member any more unless it is back.
-  void forgotten(PeerId peer);
   /// This peer itself is about to end, or stays after all.
   void give_up_self(bool gives_up) { self_gives_up_ = gives_up; }
 
@@ -56,9 +55,11 @@ class Membership {
   };
 
   bool is_leaving(raft::NodeId node) const;
+  Duration silent_for(const raft::Node& node, raft::NodeId id, Moment now) const;
+  bool is_forgotten(const Replica& replica, raft::NodeId id, Moment now) const;
   bool gives_up(raft::NodeId node) const;
   bool add_linked(Replica& replica, const Reach& reach);
-  bool remove_leaving(Replica& replica);
+  bool remove_leaving(Replica& replica, const Reach& reach, Moment now);
   void choose_voters(Replica& replica, const Reach& reach, Moment now);
   void drop_records(Replica& replica, const Clocks& clocks);
   raft::MemberFacts facts_of(const Replica& replica, const Reach& reach, raft::NodeId node,
@@ -66,9 +67,9 @@ class Membership {
 
   raft::NodeId self_;
   Standing own_;
+  Duration silence_;
   bool self_gives_up_ = false;
   std::map<PeerId, Departure> departures_;
-  std::set<PeerId> forgotten_;
   raft::Term term_ = 0;  ///< that it leads in...
   Moment began_;         ///< ...since
   std::optional<Moment> handed_over_;

@@ -11,18 +11,26 @@ constexpr std::size_t most_open = 256;  // streams: each has files open
 
 }  // namespace
 
-ArrayFollower::ArrayFollower(Parts& parts, wire::Follow question,
+ArrayFollower::ArrayFollower(Parts& parts, wire::Follow question, bool is_for_a_peer,
                              std::function<void(wire::Answer)> answer)
-    : parts_(parts), question_(std::move(question)), answer_(std::move(answer)) {
+    : parts_(parts),
+      question_(std::move(question)),
+      is_for_a_peer_(is_for_a_peer),
+      answer_(std::move(answer)) {
   for (const wire::Position& position : question_.from)
     from_[{position.task, position.attempt, position.stream}] = position.offset;
   attached_ = question_.attached && question_.live;
   if (attached_) parts_.watch->attach(question_.job);
+  if (attached_ && is_for_a_peer_) ++parts_.far_followers;
 }
 
 ArrayFollower::~ArrayFollower() {
   open_.clear();
-  if (attached_) parts_.watch->detach(question_.job);
+  if (!attached_) return;
+  if (is_for_a_peer_) --parts_.far_followers;
+  parts_.watch->detach(question_.job);
+  // Its client is not gone: it has all that there is here.
+  if (finished_ && !has_told_the_end_) parts_.watch->forget(question_.job);
 }
 
 void ArrayFollower::start() {
@@ -38,7 +46,9 @@ void ArrayFollower::advance() {
   advancing_ = false;
   if (!is_over()) return;
   finished_ = true;
-  if (question_.live)
+  has_told_the_end_ =
+      question_.live && have_ended(parts_.consensus->state(), question_.job, question_.tasks);
+  if (has_told_the_end_)
     answer_(end_of(*parts_.consensus->state(), question_.job, question_.tasks));
   else
     answer_(wire::Done{});
@@ -88,7 +98,8 @@ void ArrayFollower::give() {
 bool ArrayFollower::is_over() const {
   if (!open_.empty() || !parts_.attempts->complete()) return false;
   if (!question_.live) return true;
-  return have_ended(parts_.consensus->state(), question_.job, question_.tasks);
+  return have_ended(parts_.consensus->state(), question_.job, question_.tasks) ||
+         (is_for_a_peer_ && parts_.is_drained());
 }
 
 void ArrayFollower::taken(std::uint64_t bytes) {

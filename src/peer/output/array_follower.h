@@ -21,8 +21,10 @@ struct Parts;
 /// what there is now was asked for. What wrote nothing costs nothing.
 class ArrayFollower {
  public:
-  /// `answer` is told from within calls, and must not end this.
-  ArrayFollower(Parts& parts, wire::Follow question, std::function<void(wire::Answer)> answer);
+  /// `answer` is told from within calls, and must not end this. Another peer is told Done
+  /// as soon as this one is drained: it may go before the job has ended.
+  ArrayFollower(Parts& parts, wire::Follow question, bool is_for_a_peer,
+                std::function<void(wire::Answer)> answer);
   ~ArrayFollower();
   ArrayFollower(const ArrayFollower&) = delete;
   ArrayFollower& operator=(const ArrayFollower&) = delete;
@@ -31,7 +33,8 @@ class ArrayFollower {
   void start();
   /// The client has handed on so much.
   void taken(std::uint64_t bytes);
-  bool finished() const { return finished_; }
+  /// All that the job has written here was told, and it has ended.
+  bool has_told_the_end() const { return has_told_the_end_; }
 
  private:
   struct Open {
@@ -49,6 +52,7 @@ class ArrayFollower {
 
   Parts& parts_;
   wire::Follow question_;
+  bool is_for_a_peer_;
   std::function<void(wire::Answer)> answer_;
   std::map<std::tuple<TaskId, AttemptId, wire::OutputStream>, std::uint64_t> from_;
   JobNews::Subscription news_;
@@ -57,6 +61,7 @@ class ArrayFollower {
   std::map<Fence, std::unique_ptr<Open>> open_;
   bool advancing_ = false;
   bool finished_ = false;
+  bool has_told_the_end_ = false;
   bool attached_ = false;
 };
 

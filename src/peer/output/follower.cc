@@ -87,8 +87,7 @@ wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRa
   const JobRecord* record = state.find_job(job);
   const bool has_a_cause = record != nullptr && record->failed_too_often &&
                            (!tasks || tasks == tasks_of(record->description->shape));
-  for (const EndedTasks& ended : state.ended(job)) {
-    if (tasks && (ended.tasks.last < tasks->first || tasks->last < ended.tasks.first)) continue;
+  for (const EndedTasks& ended : state.ended(job, tasks)) {
     if (has_a_cause && std::holds_alternative<Cancelled>(ended.outcome)) continue;
     end.outcome = ended.outcome;
     if (ended.outcome == Outcome{Exited{0}}) continue;

@@ -1,5 +1,6 @@
 #include "peer/work/assignments.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "gpl/posix/clock.h"
@@ -57,6 +58,8 @@ void Assignments::recall_outcomes(const ClusterState& state) {
 }
 
 void Assignments::perform(WorkerOutput output) {
+  // The last first: when the one that runs has ended, the keeper begins the next.
+  std::ranges::reverse(output.end);
   for (const Fence& attempt : output.end) {
     if (parts_.preparation->stop(attempt))
       failed(attempt, Cancelled{});

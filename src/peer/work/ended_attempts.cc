@@ -47,7 +47,7 @@ void EndedAttempts::look_at(const Fence& fence) {
   }
   const bool is_copy = attempt->ran_on != PeerId{};
   if (is_forgotten(*state, attempt->job)) {
-    // The leader may not have known of files that are kept here: they go when space is needed.
+    // The leader may not have heard of files that are kept here: they go when space is needed.
     if (is_copy || (attempt->outcome && !parts_.results->has(attempt->job, fence))) discard(fence);
     return;
   }

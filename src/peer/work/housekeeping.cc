@@ -2,6 +2,8 @@
 
 #include <malloc.h>
 
+#include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -67,26 +69,58 @@ void Housekeeping::each_hour() {
       Pool::Length::lengthy);
 }
 
-/// Jobs are remembered for a week after their end, and as long as files of theirs are kept; of very
-/// many the latest. What is passed over is looked at again in the next hour.
+/// Jobs are remembered for a week after their end, and as long as a peer keeps files of theirs; of
+/// very many the latest. What is passed over is looked at again in the next hour.
 void Housekeeping::prune() {
   const ClusterState* state = parts_.known_state();
-  if (state == nullptr || !parts_.consensus->leads() || prunes_) return;
+  if (state == nullptr || !parts_.consensus->leads() || pruning_) return;
   // Numbers of ends are given anew once the last has been forgotten.
   if (state->ends().empty() || *state->ends().rbegin() < pruned_to_) pruned_to_ = {};
   const auto before = pruned_to_;
   std::vector<JobId> jobs = ages_.forgettable(
       *state, pruned_to_, [this](JobId job) { return parts_.results->has_any(job); });
   if (pruned_to_ == before) return;
-  const bool may_be_more = pruned_to_.first - before.first >= command::Prune::most_jobs;
-  prunes_ = true;
-  const auto go_on = [this, before, may_be_more](const Result<Applied>& applied) {
-    prunes_ = false;
-    if (!applied.ok()) pruned_to_ = before;
-    if (applied.ok() && may_be_more) prune();
+  pruning_ = Pruning{std::move(jobs), before};
+  for (const PeerId peer : state->peers()) {
+    if (peer == parts_.identity.peer || pruning_->jobs.empty()) continue;
+    if (!parts_.mesh->is_up(peer)) {
+      spare_kept(peer, Error{Code::not_found, "not linked"});
+      continue;
+    }
+    ++pruning_->awaited;
+    static_cast<void>(parts_.far->ask(peer, wire::AskKeptJobs{pruning_->jobs},
+                                      ticket_.guard([this, peer](const Result<wire::Answer>& said) {
+                                        spare_kept(peer, said);
+                                        if (--pruning_->awaited == 0) propose_pruning();
+                                      })));
+  }
+  if (pruning_->awaited == 0) parts_.loop.post(ticket_.guard([this] { propose_pruning(); }));
+}
+
+/// Of a peer that does not say: what ran there, for its week.
+void Housekeeping::spare_kept(PeerId peer, const Result<wire::Answer>& said) {
+  if (const auto* kept = said.ok() ? std::get_if<wire::KeptJobs>(&said.value()) : nullptr) {
+    const std::set<JobId> spared(kept->jobs.begin(), kept->jobs.end());
+    std::erase_if(pruning_->jobs, [&](JobId job) { return spared.contains(job); });
+    return;
+  }
+  const std::string name = parts_.names.of(peer);
+  std::erase_if(pruning_->jobs, [&](JobId id) {
+    const JobRecord* job = parts_.known_job(id);
+    return job == nullptr || (!ages_.is_old(id) &&
+                              (job->ran_on == name || std::ranges::count(job->workers, peer) > 0 ||
+                               (job->gang && std::ranges::count(job->gang->peers, name) > 0)));
+  });
+}
+
+void Housekeeping::propose_pruning() {
+  const auto go_on = [this](const Result<Applied>& applied) {
+    const auto from = std::exchange(pruning_, std::nullopt)->from;
+    if (!applied.ok()) pruned_to_ = from;
+    if (pruned_to_.first >= from.first + command::Prune::most_jobs) prune();
   };
-  if (jobs.empty()) return parts_.loop.post(ticket_.guard([go_on] { go_on(Applied()); }));
-  parts_.consensus->propose(Command{command::Prune{std::move(jobs), posix::wall_clock()}},
+  if (pruning_->jobs.empty()) return go_on(Applied());
+  parts_.consensus->propose(Command{command::Prune{std::move(pruning_->jobs), posix::wall_clock()}},
                             ticket_.guard(go_on));
 }
 

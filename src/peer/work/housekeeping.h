@@ -1,8 +1,10 @@
 #pragma once
 
-#include <string>
+#include <optional>
+#include <vector>
 
 #include "gpl/posix/loop.h"
+#include "gpl/wire/client_message.h"
 #include "peer/pool.h"
 #include "peer/work/job_ages.h"
 
@@ -25,11 +27,19 @@ class Housekeeping {
  private:
   void each_hour();
   void prune();
+  void spare_kept(PeerId peer, const Result<wire::Answer>& said);
+  void propose_pruning();
 
   Parts& parts_;
   JobAges ages_;
   ClusterState::Ends::value_type pruned_to_;
-  bool prunes_ = false;  ///< one is proposed
+  /// Jobs that are about to be pruned.
+  struct Pruning {
+    std::vector<JobId> jobs;
+    ClusterState::Ends::value_type from;
+    std::size_t awaited = 0;  ///< peers that have not said of which they keep files
+  };
+  std::optional<Pruning> pruning_;
   posix::Timer next_hour_;
   posix::Timer made_room_;
   posix::Timer tidied_;

@@ -15,7 +15,7 @@ bool have_ended(const ClusterState* state, JobId job, const std::optional<TaskRa
   const std::uint64_t wanted = count_among(tasks_of(record->description->shape));
   if (record->ended_count < wanted) return false;
   std::uint64_t ended = 0;
-  for (const EndedTasks& run : state->ended(job)) ended += count_among(run.tasks);
+  for (const EndedTasks& run : state->ended(job, tasks)) ended += count_among(run.tasks);
   return ended == wanted;
 }
 

@@ -1,0 +1,34 @@
+#pragma once
+
+#include "gpl/posix/loop.h"
+#include "gpl/wire/keeper_message.h"
+
+namespace gpl::peer {
+
+struct Parts;
+
+/// Passes on what the keeper says to the parts that it concerns, and who follows output to it.
+class KeeperNews {
+ public:
+  explicit KeeperNews(Parts& parts) : parts_(parts) {}
+
+  void take(wire::KeeperToPeer message);
+  void keeper_changed(bool connected);
+
+  /// What is said of an attempt elsewhere goes to the copy of its output.
+  void to_keeper(const wire::PeerToKeeper& message);
+  /// The job goes on. Of output that nobody follows its keeper keeps a head and a tail.
+  void last_client_gone(JobId job);
+  /// The keeper and the copies go on as if the clients of an earlier peer process were there. Those
+  /// that live come back soon; for others a job must not wait.
+  void await_clients();
+
+ private:
+  void has_ended(const wire::from_keeper::Ended& ended);
+  void runs(const wire::from_keeper::Running& running);
+
+  Parts& parts_;
+  posix::Timer come_back_;
+};
+
+}  // namespace gpl::peer
