@@ -55,6 +55,10 @@ void run_seeds(const CampaignRun& run, Shared& shared, unsigned number) {
       ++own.passed;
       continue;
     }
+    // Said now: a seed that does not run the same again would take it along.
+    std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed),
+                result.violation->c_str());
+    std::fflush(stdout);
     note_failure(shared, seed);
     if (run.stop_at_violation) shared.stop = true;
   }

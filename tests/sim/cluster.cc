@@ -132,6 +132,7 @@ raft::NodeId Cluster::join(std::size_t number, const raft::Configuration& bootst
 
 void Cluster::retire(std::size_t number) {
   members_.erase(machines_[number]->id());
+  processes_.retired(PeerId{machines_[number]->id().value});
   machines_[number]->retire();
 }
 

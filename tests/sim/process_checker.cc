@@ -94,6 +94,11 @@ void ProcessChecker::silence(PeerId peer) {
   std::erase_if(overlaps_, [&](const Overlap& o) { return o.excused.peer == peer; });
 }
 
+void ProcessChecker::retired(PeerId peer) {
+  nobodies_.insert(peer);
+  silence(peer);
+}
+
 std::optional<std::string> ProcessChecker::unreported(const ClusterState& state) const {
   for (const auto& overlap : overlaps_) {
     const auto* job = state.find_job(overlap.job);

@@ -40,6 +40,8 @@ class ProcessChecker {
   void left_behind(PeerId peer, PeerId nobody);
   /// Whoever could tell of it is gone: an overlap of this process need not be reported.
   void silence(PeerId peer);
+  /// It is no member ever again, and tells nothing of what still runs there, or will overlap.
+  void retired(PeerId peer);
 
   /// It was told to end, and whoever wants its device waits for the lock that its guard has.
   void ending(const ProcessKey& process);

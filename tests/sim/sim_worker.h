@@ -87,8 +87,9 @@ class SimWorker {
   std::size_t number_;
   Send send_;
   Prng dice_;
-  std::unique_ptr<SimKeeper> keeper_;
+  /// Before `keeper_`, whose name counts them.
   std::vector<std::unique_ptr<SimKeeper>> left_behind_;
+  std::unique_ptr<SimKeeper> keeper_;
   PeerId peer_;
   bool gone_ = false;
   std::optional<Peer> own_;
