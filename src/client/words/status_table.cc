@@ -1,6 +1,7 @@
 #include "gpl/client/status_table.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <set>
 #include <span>
@@ -49,7 +50,7 @@ std::string memory_cell(const wire::PeerSummary& peer) {
   const double lent = static_cast<double>(peer.memory_lent_bytes) / gib;
   const double held = static_cast<double>(peer.view.memory_held_bytes) / gib;
   const auto shown = [&](double value) {
-    const auto tenths = static_cast<std::uint64_t>(value * 10 + 0.5);
+    const auto tenths = static_cast<std::uint64_t>(std::llround(value * 10));
     std::string whole = std::to_string(lent < 10 ? tenths / 10 : (tenths + 5) / 10);
     return lent < 10 && tenths > 0 ? whole + "." + std::to_string(tenths % 10) : whole;
   };
