@@ -436,6 +436,9 @@ def test_a_copy_of_the_only_voter_runs_nothing_until_it_is_told_that_the_origina
         job = node.submit("--no-stage", "--", "echo", "kept")
         assert node.stop() == 0
         folder = node.state() / "peer"
+        (folder / "inode").write_text("damaged, and longer than a number")  # a start mends it
+        node.restart(wait=True)
+        assert node.stop() == 0
         shutil.copytree(folder.rename(run.base / "original"), folder)
         refused = node("worker", timeout=10)
         assert refused.returncode == 1 and b"is a copy" in refused.stderr and b"peer/inode" in refused.stderr

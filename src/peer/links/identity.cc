@@ -92,19 +92,20 @@ Status check_not_copied(const std::string& state, bool is_new) {
   if (!file.valid() || ::fstat(file.get(), &status) != 0)
     return posix::io_error("cannot open " + path);
   const Result<std::string> text = posix::read_file_at(AT_FDCWD, path, most_identity_bytes);
-  if (text.ok() && text.value().starts_with("any")) return success();
-  const std::uint64_t named = text.ok() && !is_new ? number_of_hex(text.value()) : 0;
-  if (named != 0 && named != status.st_ino)
+  if (!text.ok()) return text.error();
+  if (text.value().starts_with("any")) return success();
+  const std::uint64_t named = is_new ? 0 : number_of_hex(text.value());
+  if (named == status.st_ino) return success();
+  if (named != 0)
     return Error{Code::busy,
                  state +
                      " is a copy of a peer's state folder, and beside the original it would run "
                      "jobs twice. To be another peer, move it away and join anew (gpl worker "
-                     "--join); if the original is "
-                     "gone for good, remove " +
+                     "--join); if the original is gone for good, remove " +
                      path + " and start again"};
-  // On a full disk it stays empty until the next start.
-  const std::string own = hex(status.st_ino);
-  if (named == 0) (void)!::pwrite(file.get(), own.data(), own.size(), 0);
+  if (::ftruncate(file.get(), 0) != 0) return posix::io_error("cannot write " + path);
+  // A peer starts on a full disk too: then the file stays empty until the next start.
+  static_cast<void>(posix::write_all(file.get(), hex(status.st_ino)));
   return success();
 }
 
