@@ -73,6 +73,8 @@ class PseudoTerminal {
       return W_EXITCODE(program.failure.exit_status, 0);
     }
     loop_.run();
+    // It ends as its command has, whatever comes now.
+    for (const int number : {SIGINT, SIGTERM, SIGHUP}) ::signal(number, SIG_IGN);
     constexpr int most_last_reads = 64;  // what it has left running may write for ever
     for (int left = most_last_reads; left > 0 && show();) --left;
     return status;
