@@ -67,9 +67,13 @@ Result<AttemptFolders> AttemptFolders::open(const std::string& state_folder) {
 
 Result<AttemptFolder> AttemptFolders::make(const Fence& attempt) {
   const std::string name = AttemptFolder::name_of(attempt);
-  if (trace_exists(folder_.get(), name)) {
-    if (const auto moved = discard(attempt); !moved.ok()) return moved.error();
-  }
+  Result<AttemptFolder> made = make_at(name);
+  if (made.ok() || !trace_exists(folder_.get(), name)) return made;
+  if (const auto moved = discard(attempt); !moved.ok()) return moved.error();
+  return make_at(name);
+}
+
+Result<AttemptFolder> AttemptFolders::make_at(const std::string& name) {
   std::vector<AttemptFolder>& from = returned_.empty() ? spares_ : returned_;
   if (from.empty()) return AttemptFolder::make(path_of(name));
   if (!rename(from.back(), name)) {

@@ -55,6 +55,8 @@ class AttemptFolders {
   AttemptFolders(std::string path, posix::Fd folder)
       : path_(std::move(path)), folder_(std::move(folder)) {}
 
+  /// Fails where something with content has the name.
+  Result<AttemptFolder> make_at(const std::string& name);
   bool rename(AttemptFolder& folder, const std::string& name) const;
   std::string next_discarded(const std::string& name) const;
 

@@ -28,26 +28,19 @@ namespace {
 
 using Variables = std::map<std::string, std::string, std::less<>>;
 
-bool always_inherited(std::string_view name) {
-  return name == "PATH" || name == "LANG" || name == "VIRTUAL_ENV";
-}
-
-bool forwarded(const std::vector<std::string>& globs, std::string_view name) {
-  return std::any_of(globs.begin(), globs.end(),
+bool is_inherited(std::string_view entry, const std::vector<std::string>& globs) {
+  const std::string_view name = entry.substr(0, entry.find('='));
+  if (name.empty() || name == entry || is_of_other_launcher(name)) return false;
+  return name == "PATH" || name == "LANG" || name == "VIRTUAL_ENV" ||
+         std::any_of(globs.begin(), globs.end(),
                      [&](const std::string& glob) { return probe::matches(glob, name); });
 }
 
+/// Of two with one name the first, as getenv(3).
 void inherit(const EnvironmentSource& source, Variables& variables) {
-  for (const std::string& entry : source.inherited) {
-    const std::size_t equals = entry.find('=');
-    if (equals == std::string::npos || equals == 0) continue;
-    const std::string_view name = std::string_view(entry).substr(0, equals);
-    if (is_of_other_launcher(name)) continue;
-    if (always_inherited(name) || forwarded(source.forward, name)) {
-      variables.try_emplace(std::string(name),
-                            entry.substr(equals + 1));  // as getenv(3): the first
-    }
-  }
+  for (const std::string& entry : source.inherited)
+    if (const std::size_t equals = entry.find('='); is_inherited(entry, source.forward))
+      variables.try_emplace(entry.substr(0, equals), entry.substr(equals + 1));
 }
 
 void choose_python(const EnvironmentSource& source, Variables& variables) {
@@ -65,36 +58,39 @@ void name_task_as_slurm(const EnvironmentSource& source, Variables& variables) {
     variables[each.name] = std::move(each.value);
 }
 
-/// Makes the job use the Python environment that it was placed with, if any: a venv, conda's, or an
-/// installation that is neither.
-Status take_python(const AttemptOrder& order, const PeerOffer& offer, const AttemptFolder& attempt,
-                   EnvironmentSource& source) {
+/// The environment that the job was placed with, if any: a venv, conda's, or an installation that
+/// is neither.
+void find_python(const AttemptOrder& order, const PeerOffer& offer, Groundwork& found) {
   const JobPython* own = order.description.requirement.python.get();
   const std::string& root = own != nullptr && order.allocation.environment.empty()
                                 ? own->environment.root
                                 : order.allocation.environment;
-  if (root.empty()) return success();
-  const auto found = std::find_if(offer.environments.begin(), offer.environments.end(),
-                                  [&](const PythonEnvironment& each) { return each.root == root; });
-  if (found == offer.environments.end() && own == nullptr)
-    return Error{Code::not_found,
-                 "the Python environment " + root + " is no longer known on this machine"};
-  const std::string python =
-      found != offer.environments.end() ? found->python : root + "/bin/python3";
-  source.python_folder = python.substr(0, python.rfind('/'));
-  if (::access((source.python_folder + "/python").c_str(), X_OK) != 0 &&
-      ::access(python.c_str(), X_OK) == 0) {
-    ::mkdirat(attempt.descriptor(), "bin", 0700);
-    ::unlinkat(attempt.descriptor(), "bin/python", 0);  // of the attempt that had the folder before
-    if (::symlinkat(python.c_str(), attempt.descriptor(), "bin/python") != 0)
-      return posix::io_error("cannot make " + attempt.path() + "/bin/python");
-    source.python_folder += ":" + attempt.path() + "/bin";
-  }
-  if (::access((root + "/pyvenv.cfg").c_str(), F_OK) == 0) {
-    source.python = {"VIRTUAL_ENV", root};
-  } else if (::access((root + "/conda-meta").c_str(), F_OK) == 0) {
-    source.python = {"CONDA_PREFIX", root};
-  }
+  const auto known = std::ranges::find(offer.environments, root, &PythonEnvironment::root);
+  if (root.empty() || (known == offer.environments.end() && own == nullptr)) return;
+  const auto is = [](const std::string& path, int how) { return ::access(path.c_str(), how) == 0; };
+  found.python = known != offer.environments.end() ? known->python : root + "/bin/python3";
+  found.is_python3_alone = !is(found.python.substr(0, found.python.rfind('/')) + "/python", X_OK) &&
+                           is(found.python, X_OK);
+  found.has_travelled = own != nullptr && is(order.allocation.environment + travelled_mark, F_OK);
+  if (is(root + "/pyvenv.cfg", F_OK))
+    found.python_root = {"VIRTUAL_ENV", root};
+  else if (is(root + "/conda-meta", F_OK))
+    found.python_root = {"CONDA_PREFIX", root};
+}
+
+Status take_python(const AttemptOrder& order, const Groundwork& found, const AttemptFolder& attempt,
+                   EnvironmentSource& source) {
+  if (found.python.empty() && !order.allocation.environment.empty())
+    return Error{Code::not_found, "the Python environment " + order.allocation.environment +
+                                      " is no longer known on this machine"};
+  source.python_folder = found.python.substr(0, found.python.rfind('/'));
+  source.python = found.python_root;
+  if (!found.is_python3_alone) return success();
+  ::mkdirat(attempt.descriptor(), "bin", 0700);
+  ::unlinkat(attempt.descriptor(), "bin/python", 0);  // of the attempt that had the folder before
+  if (::symlinkat(found.python.c_str(), attempt.descriptor(), "bin/python") != 0)
+    return posix::io_error("cannot make " + attempt.path() + "/bin/python");
+  source.python_folder += ":" + attempt.path() + "/bin";
   return success();
 }
 
@@ -209,12 +205,20 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
 
 }  // namespace
 
-bool has_travelled_python(const AttemptOrder& order) {
-  return order.description.requirement.python &&
-         ::access((order.allocation.environment + travelled_mark).c_str(), F_OK) == 0;
+const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
+  constexpr std::size_t most_kept = 256;
+  const std::pair placing(order.fence.placing(), order.allocation.environment);
+  if (const auto known = site.groundwork.find(placing); known != site.groundwork.end())
+    return known->second;
+  if (site.groundwork.size() == most_kept) site.groundwork.erase(site.groundwork.begin());
+  Groundwork& found = site.groundwork[placing];
+  for (std::string& entry : probe::own_environment())
+    if (is_inherited(entry, site.options.forward_env)) found.inherited.push_back(std::move(entry));
+  find_python(order, site.offer, found);
+  return found;
 }
 
-Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& site,
+Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
                                   pid_t view) {
@@ -228,11 +232,12 @@ Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& 
       device_environment(choices_of(order.allocation), offer.accelerators);
   if (!devices.ok()) return std::move(devices).error();
   EnvironmentSource source;
-  if (Status taken = take_python(order, offer, attempt, source); !taken.ok())
+  const Groundwork& found = groundwork_of(order, site);
+  if (Status taken = take_python(order, found, attempt, source); !taken.ok())
     return std::move(taken).error();
-  source.inherited = probe::own_environment();
+  source.inherited = found.inherited;
   source.forward = site.options.forward_env;
-  if (has_travelled_python(order))
+  if (found.has_travelled)
     source.asked = variables_of_travelled(order.allocation.environment, folder);
   source.asked.insert(source.asked.end(), spec.env.begin(), spec.env.end());
   for (const wire::Secret& secret : secrets) source.asked.push_back({secret.name, secret.value});
@@ -289,9 +294,10 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   for (const EnvironmentVariable& asked : source.asked) variables[asked.name] = asked.value;
 
   std::vector<std::string> entries;
+  entries.reserve(variables.size());
   for (const auto& [name, value] : variables) {
-    entries.push_back(name);
-    entries.back().append("=").append(value);
+    entries.emplace_back().reserve(name.size() + 1 + value.size());
+    entries.back().append(name).append("=").append(value);
   }
   return entries;
 }

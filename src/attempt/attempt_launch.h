@@ -18,12 +18,12 @@
 namespace gpl::attempt {
 
 /// The command of an attempt with its environment and folder. An error's words are for a person.
-Result<posix::Command> command_of(const AttemptOrder& order, const AttemptSite& site,
+Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
                                   pid_t view);
-/// Whether its Python environment is one that has travelled here.
-bool has_travelled_python(const AttemptOrder& order);
+/// Valid until the next call.
+const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site);
 
 /// What the environment of one attempt is made from.
 struct EnvironmentSource {

@@ -58,7 +58,7 @@ std::string AttemptRun::take_temp_folder() {
 /// An environment that has travelled is all jobs'. Its modes keep others from writing, but not
 /// root.
 bool AttemptRun::mount(const std::string& lower) {
-  const bool guards_python = has_travelled_python(order_) && ::geteuid() == 0;
+  const bool guards_python = groundwork_of(order_, site_).has_travelled && ::geteuid() == 0;
   if (lower.empty() && !guards_python) return true;
   view_ = MountView::make(site_.family, folder_,
                           {lower, guards_python ? order_.allocation.environment : ""});

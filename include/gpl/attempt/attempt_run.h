@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,6 +30,15 @@ class WriteSignals;
 /// A file in a Python environment that has travelled.
 inline constexpr const char* travelled_mark = "/.travelled";
 
+/// What is looked up on this machine once for all tasks of a placing.
+struct Groundwork {
+  std::vector<std::string> inherited;  ///< of this process's environment, what a job gets
+  std::string python;                  ///< the program that it was placed with; "": none
+  EnvironmentVariable python_root;     ///< VIRTUAL_ENV or CONDA_PREFIX; "" is neither
+  bool is_python3_alone = false;       ///< there is no `python` beside it
+  bool has_travelled = false;          ///< its environment
+};
+
 /// What all attempts of a process have in common; outlives them.
 struct AttemptSite {
   /// `task` runs whenever the descriptor is ready, and a step after it.
@@ -50,6 +60,9 @@ struct AttemptSite {
   WriteSignals* write_signals = nullptr;       ///< of a keeper
   std::function<void()> wants_last_room =
       {};  ///< the disk does not take what an attempt wrote last
+  /// Of the latest placings, with the Python environment that was chosen.
+  std::map<std::pair<PlacingName, std::string>, Groundwork> groundwork = {};
+  posix::Fd null = {};  ///< /dev/null, once an attempt has wanted it
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output

@@ -449,7 +449,10 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                    if (ends_.discard_ended(said.attempt)) watched_.erase(said.attempt);
                  },
                  [&](const to::Current& said) { held_.current(loop_.now(), said.at); },
-                 [&](const to::OfferChanged& said) { site_.offer = said.offer; },
+                 [&](const to::OfferChanged& said) {
+                   site_.offer = said.offer;
+                   site_.groundwork.clear();
+                 },
                  [&](const to::Follow& said) { follow_output(said); },
                  [&](const to::Signal& said) {
                    if (KeptAttempt* run = find(said.attempt)) run->signal(said.number);

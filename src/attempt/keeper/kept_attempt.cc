@@ -90,8 +90,8 @@ std::optional<Outcome> KeptAttempt::take_outcome() {
 
 Result<posix::Fd> KeptAttempt::open_input() {
   if (!order().description.spec.pass_stdin) {
-    posix::Fd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-    if (null.valid()) return null;
+    if (!site().null.valid()) site().null.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+    if (posix::Fd null(::fcntl(site().null.get(), F_DUPFD_CLOEXEC, 0)); null.valid()) return null;
   }
   // Without /dev/null a pipe that nobody writes to reads as empty too.
   Result<posix::Pipe> pipe = posix::make_pipe();

@@ -217,6 +217,8 @@ void KeptEnds::take_folder_back(KeptAttempt& run) {
 void KeptEnds::tidy() {
   for (const std::unique_ptr<KeptAttempt>& run : std::exchange(emptied_, {}))
     take_folder_back(*run);
+  // Until its end is told a folder may keep its name: most are taken by then, for one rename.
+  if (!ended_.empty()) return;
   for (AttemptFolder& folder : keeper_.beginning.folders.put_aside()) {
     keeper_.removal.remove_temp_folder(folder.take_temp_folder());
     remove_folder(*AttemptFolder::fence_of(folder.name()));
