@@ -337,8 +337,13 @@ disk) is placed elsewhere, if there is an elsewhere, and that counts as no try.
 
 *Lives.* A keeper and its successor on the same boot know what the one before had: it is on disk before anything
 begins. After a reboot what was not synced may be gone. So the state has the _life_ of each peer's keeper (boot id and
-pid namespace). What was placed in a former life, and is not on disk, is reported as lost, and then the peer as up in
-its new life. What is placed from then on is the new life's own, and is started.
+pid namespace). What may have begun in a former life, and has no outcome on disk, is reported as lost, and then the peer
+as up in its new life. The rest, and what is placed from then on, is the new life's own, and is started.
+
+*Marks* say what may have begun. A task of an array begins only below the mark of its placing, which the keeper has
+synced to its journal before. Each sync of outcomes raises it, to twice as many tasks ahead as have ended since the last
+one, two at least; a task at the mark has the sync made at once. Of a placing without a mark, or with one in a
+journal that is damaged, any task may have begun. A task whose mark cannot be written is placed elsewhere.
 
 *Leases.* An attempt with *--on-loss retry* runs under a lease of d (3 min unless told, 30 s at least), counted anew
 from each renewal. Let a worker ask at a, the leader answer at r, the answer come at b; a <= r <= b in true time.
@@ -486,7 +491,8 @@ three of a placing are admitted, and up to ten in one go while it has few attemp
   has written under 1 MiB waits a minute before anything is given up, and gets the room that the keeper has held for
   that (_attempt/keeper/spare_room_).
 . writes how it ended into _STATE/attempts/exits_, one file for all attempts that is written ahead of its use, so that
-  one sync keeps whatever ends in a turn, also on a full disk; then it tells. _attempt/keeper/kept_ends_ does that, _keeper_journal_ has the
+  one sync keeps whatever ends in a turn, and the marks, also on a full disk; then it tells.
+  _attempt/keeper/kept_ends_ does that, _keeper_journal_ has the
   format. Ends of tasks that others follow are written at once, and synced and told together
   within 20 ms. An attempt that wrote and made nothing has no
   folder from the writing on. If it was over at once, the peer hears of its outcome alone, and keeps nothing of it.
@@ -498,7 +504,8 @@ says when, and are told as lost. Where it cannot be read what there is, a keeper
 for nothing. A new peer is told everything that the keeper has.
 
 What a command made is found by the peer: it notes when the private copy was whole, and afterwards moves what is new
-or changed to _files_. Where that is all, and no file that was there has changed, the copy goes back to the keeper. What
+or changed to _files_. Where that is all, and no file that was there has changed, the copy goes back to the keeper,
+unless an earlier one made use of it: copies are not synced. What
 was made stays for a week, and then until space is short. See HISTORY.
 
 # HISTORY
@@ -657,7 +664,7 @@ are off by up to 1 %, how much log is kept) and the mixture of faults; when thes
 After every event it is checked that a term has one leader; that nobody takes back a vote or a term; that what is
 committed stays, and states agree; that a submit which was acknowledged is known to every later leader; that no device
 is held and no task run twice at once, but by what outlived its lease, which then has to be reported; that an attempt
-has one outcome at most; and in the end that every job ends.
+begins once, and has one outcome, at most; and in the end that every job ends.
 
 Scenarios (*--scenario*) are stories told step by step: elections, membership, disks, load. Two of them are of a lone
 peer with its keeper, to which a client submits 500 jobs, asking again under the same number what was not answered,
@@ -691,8 +698,8 @@ Where this version is more exact than the design it was built to, or differs:
   _--on-loss retry_, one task): for the moment until it is in the log as well, status says that it runs.
 - Of two peers the one that has dialled the link dials the connections beside it as well, since that way is known to be
   open, whatever firewalls there are.
-- A placing has no mark: it is meant to be two seconds of work, so all of it is what a mark would let begin. The
-  keeper syncs no closer one either: with its machine, the tasks of a placing that have no outcome on disk are lost.
+- The log has no marks, only the keeper's journal. A placing is two seconds of work, less than the design's mark in
+  the log would let begin: what would stand behind that is still in the queue. What a silent peer has stays with it.
 - A copied state folder does not become a new peer by itself: it may be all that is left of the old one, and only a person
   knows. It is refused, with both ways out.
 - Addresses of peers are not in the log: they are hints, which the handshake confirms.

@@ -17,6 +17,9 @@ They can be fetched as often as one likes, until *gpl-forget*(1), and at least u
 Of a job that runs it brings what that has made so far; a line says so when a file changed on the way. Where the job's
 machine is gone, it brings its latest checkpoint (*gpl-run*(1)).
 
+gpl does not sync these files. Where the command has not either, a power loss within half a minute of their writing may
+leave them empty or take them away, as it would without gpl, though the job counts as it ended.
+
 _JOB_ is a number of *gpl status*, a list (*1-3,8*), *last* (your newest job) or *all*; or *L3*, a local run of
 *gpl history*. Without a cluster, and with *--local*, every word is of local runs, and *last* the newest that has files.
 The first word that is no _JOB_ begins the patterns: a file named *12* is *./12*.

@@ -603,8 +603,9 @@ one tells of them as lost, or of their exits where these were on disk.
 *7 keeper note* (text)
 	For the peer's log: what went wrong and was survived.
 
-*8 listed* ()
-	All attempts that there are have been told since the peer connected.
+*8 listed* (marks...)
+	All attempts that there are have been told since the peer connected. A mark names an attempt: neither it nor a later
+	task of its placing has begun, whatever became of the machine.
 
 *9 needs files* (attempt, job, can overlay)
 	It can begin soon, and the keeper has no copy of its files. Said again to a peer that comes later.

@@ -264,9 +264,11 @@ one.
 The output of an array is on the machines where its tasks ran, and nowhere else: it is out of reach while they are.
 *gpl logs* and *gpl get* then bring the rest, say so, and fail.
 
-A machine that is lost for good, or restarted, takes along all that it was given and had not reported: some seconds of
-work, so hundreds of short tasks. Nobody knows which of them had begun. They count as lost, unless *--on-loss retry* lets
-them run again; *gpl rerun --failed* does so by hand.
+A machine that is restarted loses of each slot the task that ran and the next one; among or just behind very short tasks,
+up to 200; and tasks that it was given in its very last moment. The others go on. A machine that is lost for good takes
+along all that it was given and had not reported: up to two seconds of work a slot, so hundreds of short tasks.
+Nobody knows which of them had begun. They count as lost, unless *--on-loss retry* lets them run
+again; *gpl rerun --failed* does so by hand.
 
 # WHAT A JOB NEEDS
 

@@ -48,7 +48,7 @@ When the process is told to end it hands over what it leads and gives up its vot
 A state folder that is a copy, or was moved to another disk or restored, is refused: beside the original it would run jobs
 twice. If that is gone for good, remove _peer/inode_ in it; on a file system whose inode numbers change (FAT, sshfs) write
 *any* into that file. A copy of a whole disk is noticed only when the two meet: the
-later one ends, and names both addresses.
+later one ends, and names both addresses. A copy that was taken while an array ran may run tasks of that moment again.
 
 # HOW JOBS OUTLIVE IT
 

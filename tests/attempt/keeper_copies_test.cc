@@ -113,6 +113,23 @@ TEST_CASE("what was made is taken out, and the copy is the next one's") {
   CHECK(scene.answered == 1);
 }
 
+TEST_CASE(
+    "a copy that an earlier keeper has left is nobody's: a power failure may have emptied it") {
+  CopiesScene scene;
+  scene.order(scene.task(0, "cat in; echo 1 >made"));
+  CHECK(scene.run_until(0) == "exited");
+  scene.kill_keeper();
+  std::filesystem::remove(scene.state() + "/attempts/1.7.0/work/made");
+  std::filesystem::resize_file(scene.state() + "/attempts/1.7.0/work/in", 0);
+  scene.start_keeper();
+  scene.connect();
+  scene.answered = 0;
+  scene.send(to_keeper::TakeCopy{CopiesScene::fence_of_task(0), scene.tree});
+  scene.order(scene.task(1, "cat in sub/more"));
+  CHECK(scene.run_until(1) == "exited");
+  CHECK(scene.output_of(1) == "broughtmore");
+}
+
 TEST_CASE("files that cannot be had are the attempt's end, with the reason") {
   CopiesScene scene;
   scene.order(scene.task(0, "cat in"));

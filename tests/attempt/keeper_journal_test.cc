@@ -239,4 +239,41 @@ TEST_CASE("after an error the journal is written anew by the next") {
   CHECK(numbers_in(folder) == std::vector<std::uint64_t>{1, 2, 3});
 }
 
+TEST_CASE("a mark is there for the next keeper, and never goes down") {
+  TemporaryFolder folder;
+  KeeperJournal journal = open_in(folder);
+  for (const std::uint64_t task : {4U, 9U, 6U})
+    REQUIRE(journal.keep({}, {{1, AttemptId{7}, TaskId{task}}}).ok());
+  CHECK(open_in(folder).marks() == std::map<PlacingName, TaskId>{{{1, AttemptId{7}}, TaskId{9}}});
+}
+
+TEST_CASE("a journal that is written anew keeps the marks of the latest placings") {
+  TemporaryFolder folder;
+  KeeperJournal journal = open_in(folder);
+  std::vector<Fence> marks;
+  for (std::uint64_t i = 1; i <= 10'000; ++i) marks.push_back({1, AttemptId{i}, TaskId{i}});
+  REQUIRE(journal.keep({}, marks).ok());  // more than there is room for
+  const KeeperJournal next = open_in(folder);
+  CHECK(next.marks() == journal.marks());
+  REQUIRE(next.marks().size() == 1024);
+  CHECK(next.marks().rbegin()->second == TaskId{10'000});
+}
+
+TEST_CASE("no mark counts in a journal that is damaged, also once that cannot be seen any more") {
+  TemporaryFolder folder;
+  const PlacingName placing{1, AttemptId{7}};
+  {
+    KeeperJournal journal = open_in(folder);
+    for (const std::uint64_t task : {2U, 400U})
+      REQUIRE(journal.keep({}, {{1, AttemptId{7}, TaskId{task}}}).ok());
+  }
+  std::string bytes = folder.read("exits");
+  constexpr std::size_t second_frame = 16 + 12 + 25;
+  SUBCASE("a byte has changed") { bytes[second_frame + 20] ^= 1; }
+  SUBCASE("it is cut short") { bytes.resize(second_frame); }
+  folder.write("exits", bytes);
+  REQUIRE(open_in(folder).keep({exit_of(1)}).ok());  // over what was damaged
+  for (int keeper = 0; keeper < 2; ++keeper) CHECK_FALSE(open_in(folder).marks().contains(placing));
+}
+
 }  // TEST_SUITE("keeper journal")

@@ -1,5 +1,6 @@
 // What is left of attempts when their keeper, or a guard, is killed.
 #include <doctest/doctest.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -173,6 +174,42 @@ TEST_CASE("an attempt that had not begun when its keeper was killed is not lost:
   scene.start(1, "echo begun");
   CHECK(scene.outcome(1) == Outcome{Exited{0}});
   CHECK(scene.output(1) == "begun\n");
+}
+
+TEST_CASE("after a restart of the machine what was made ready behind the mark is not lost") {
+  KeeperScene scene;
+  scene.start_keeper();
+  scene.connect();
+  AttemptOrder order = scene.order_of(1, "sleep 1000");
+  order.description.shape = Array{{TaskId{0}, TaskId{5}}, std::nullopt};
+  scene.order(order, {TaskId{1}, TaskId{2}, TaskId{3}, TaskId{4}, TaskId{5}});
+  REQUIRE(scene.runs(1));
+  REQUIRE(::access((scene.state() + "/attempts/1.1.5/order").c_str(), F_OK) == 0);
+  scene.kill_keeper();
+  std::ofstream(scene.state() + "/keeper.lock") << "another-boot pid:[1] 1";
+  scene.start_keeper();
+  scene.connect();
+  CHECK(std::get<from::Listed>(*std::ranges::find_if(scene.said, [](const auto& said) {
+          return std::holds_alternative<from::Listed>(said);
+        })).marks == std::vector{Fence{1, AttemptId{1}, TaskId{2}}});
+  CHECK(scene.outcome(1) == Outcome{Lost{"its machine was restarted"}});
+  REQUIRE(scene.until([&] { return scene.ended.size() >= 2; }));
+  CHECK(scene.ended.rbegin()->first.task == TaskId{1});
+}
+
+TEST_CASE("a task whose mark cannot be written does not begin, and may elsewhere") {
+  KeeperScene scene;
+  scene.start_keeper([] { ::signal(SIGXFSZ, SIG_IGN); });
+  scene.connect();
+  const rlimit nothing{0, 0};
+  REQUIRE(::prlimit(scene.keeper(), RLIMIT_FSIZE, &nothing, nullptr) == 0);
+  AttemptOrder order = scene.order_of(1, "true");
+  order.description.shape = Array{{TaskId{0}, TaskId{5}}, std::nullopt};
+  scene.order(order);
+  const Outcome outcome = scene.outcome(1);
+  REQUIRE(std::holds_alternative<FailedToStart>(outcome));
+  CHECK(std::get<FailedToStart>(outcome).errno_value != 0);
+  CHECK(std::get<FailedToStart>(outcome).message.starts_with("exits: "));
 }
 
 }  // TEST_SUITE("keeper loss")

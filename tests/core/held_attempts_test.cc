@@ -29,7 +29,7 @@ struct Scene {
 
   Scene() { held.current(now, now); }
   void run(const Fence& fence, const JobDescription& job) {
-    held.add(fence, job, std::nullopt);
+    held.add(fence, job);
     held.started(fence, noon);
   }
   EndedAttempt ended(const Fence& fence, Outcome outcome) {
@@ -54,7 +54,7 @@ TEST_CASE("attempts that were placed together begin one after the other") {
   Scene scene;
   const Fence next{first.epoch, first.attempt, TaskId{first.task.value + 1}};
   const Fence other{first.epoch, AttemptId{first.attempt.value + 1}, first.task};
-  for (const Fence& fence : {next, first, other}) scene.held.add(fence, {}, std::nullopt);
+  for (const Fence& fence : {next, first, other}) scene.held.add(fence, {});
   CHECK(scene.held.may_begin(scene.now, first));
   CHECK_FALSE(scene.held.may_begin(scene.now, next));
   CHECK(scene.held.may_begin(scene.now, other));
@@ -64,7 +64,7 @@ TEST_CASE("attempts that were placed together begin one after the other") {
   CHECK(scene.held.may_begin(scene.now, next));
   // Told late, or again.
   scene.held.begins(next);
-  scene.held.add(first, {}, std::nullopt);
+  scene.held.add(first, {});
   CHECK_FALSE(scene.held.may_begin(scene.now, first));
 }
 
@@ -127,7 +127,7 @@ TEST_CASE("what is being ended when its lease is over outlived it, also when the
 
 TEST_CASE("what has not begun has no lease to lose: it waits for a word of its peer") {
   Scene scene;
-  scene.held.add(first, leased(seconds(60)), std::nullopt);
+  scene.held.add(first, leased(seconds(60)));
   CHECK_FALSE(scene.held.wake_at());
   CHECK(scene.held.end_leases(start + seconds(500)).empty());
   scene.now = start + seconds(500);
@@ -136,11 +136,47 @@ TEST_CASE("what has not begun has no lease to lose: it waits for a word of its p
 
 TEST_CASE("without a word of a peer an attempt of an earlier keeper may have outlived its lease") {
   HeldAttempts held{KeepingTimes{}};
-  held.add(first, leased(seconds(60)), noon);
+  held.inherit(first, leased(seconds(60)), noon);
   CHECK(held.end_leases(start).empty());  // its guard ends it
   SUBCASE("") {}
   SUBCASE("also when one comes meanwhile") { held.current(start, start); }
   CHECK(held.ended({start, noon}, first, Lost{"killed"}).outlived_lease);
+}
+
+TEST_CASE("tasks of an array begin below a mark that is on disk, which leads as they end") {
+  Scene scene;
+  const auto task = [](std::uint64_t number) { return Fence{0, AttemptId{1}, TaskId{number}}; };
+  JobDescription array;
+  array.shape = Array{{TaskId{0}, TaskId{99}}, std::nullopt};
+  for (std::uint64_t number = 10; number < 20; ++number) scene.held.add(task(number), array);
+  CHECK(scene.held.awaiting_marks().size() == 1);
+  CHECK(scene.held.next_marks() == std::vector{task(12)});
+  CHECK_FALSE(scene.held.may_begin(scene.now, task(10)));
+  scene.held.marked({task(12)});
+  for (const Fence& fence : {task(10), task(11)}) {
+    CHECK(scene.held.awaiting_marks().empty());
+    REQUIRE(scene.held.may_begin(scene.now, fence));
+    scene.held.started(fence, noon);
+    CHECK(scene.held.may_begin(scene.now, task(fence.task.value + 1), &fence).has_value() ==
+          (fence == task(10)));
+    scene.ended(fence, Exited{0});
+  }
+  CHECK(scene.held.awaiting_marks().size() == 1);
+  CHECK_FALSE(scene.held.may_begin(scene.now, task(12)));
+  CHECK(scene.held.next_marks() == std::vector{task(16)});
+}
+
+TEST_CASE(
+    "no mark is made for a single job or an earlier keeper's task, nor below what has begun") {
+  Scene scene;
+  JobDescription array;
+  array.shape = Array{{TaskId{0}, TaskId{99}}, std::nullopt};
+  scene.held.add(first, {});
+  scene.held.inherit({0, second.attempt, TaskId{20}}, array, noon);
+  CHECK(scene.held.awaiting_marks().empty());
+  CHECK(scene.held.next_marks().empty());
+  scene.held.add({0, second.attempt, TaskId{5}}, array);
+  CHECK(scene.held.next_marks() == std::vector{Fence{0, second.attempt, TaskId{22}}});
 }
 
 }  // TEST_SUITE("held attempts")

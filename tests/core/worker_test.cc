@@ -349,4 +349,22 @@ TEST_CASE(
   CHECK(scene.cluster.job(job1).ended_count == 0);
 }
 
+TEST_CASE("after a restart of the machine tasks below their mark are lost, and the rest goes on") {
+  Scene scene;
+  scene.begin();
+  const JobId job = scene.cluster.add(array_of(10));
+  const auto attempts = scene.cluster.run(job, tasks(0, 9));
+  scene.worker = Worker({}, lab1, asker);
+  scene.worker.ended({attempts[0], Instant{5}, Exited{0}, Instant{6}});
+  scene.worker.keeper_listed("boot 2 ns", {attempts[3]});
+  scene.worker.offers(offer_named("lab1"));
+  scene.renew();
+  scene.look();
+  CHECK(scene.out.start.empty());  // only the life in the state begins anything
+  scene.settle();
+  CHECK(scene.cluster.job(job).ended_count == 3);
+  CHECK(scene.cluster.job(job).failed_count == 2);
+  CHECK(scene.started() == std::vector(attempts.begin() + 3, attempts.end()));
+}
+
 }  // TEST_SUITE("worker")

@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import time
+import uuid
 
 from conftest import Place, eventually
 from processes import alive
@@ -41,11 +42,11 @@ class Node:
     def __call__(self, *words, **options):
         return self.place(*words, **options)
 
-    def start(self, *options, wait=True):
+    def start(self, *options, wait=True, before=()):
         # To a file: a pipe that nobody reads would stop it.
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
-                [*NAMED, self.name, self.place.gpl, "worker", "--log-level", self.LOG_LEVEL, *options],
+                [*before, *NAMED, self.name, self.place.gpl, "worker", "--log-level", self.LOG_LEVEL, *options],
                 env=self.place.env, cwd=self.place.base, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         if wait:
             eventually(self.serves, 20, f"that {self.name} serves")
@@ -109,6 +110,14 @@ class Node:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         self.process.wait()
+
+    def boot(self):
+        """After `lose`: its machine has another boot id."""
+        boot = self.place.base / "boot_id"
+        boot.write_text(f"{uuid.uuid4()}\n")
+        self.log.write_text("")
+        return self.start(before=["unshare", "-m", "sh", "-c",
+                                  'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"', boot])
 
     def end(self):
         if self.process and self.process.poll() is None:

@@ -368,6 +368,22 @@ def test_a_worker_that_leaves_when_it_is_idle_does_not_fail_an_attached_array(th
     assert client.communicate(timeout=30) == (b"", b"") and client.returncode == 0
 
 
+def test_a_machine_that_is_restarted_loses_few_tasks_and_runs_none_twice(three):
+    home, (_, worker) = three.leader(), three.followers()
+    ran = home.place.work / "ran"
+    ran.touch()
+    # Short ones, so that hundreds are placed at once; then it stands still.
+    script = f"echo $GPL_TASK_ID >>{ran}; [ $GPL_TASK_ID != 700 ] || sleep 1000"
+    job = home.submit("--on", worker.name, "--array", "0-3999%1", "--", "sh", "-c", script)
+    eventually(lambda: "700" in ran.read_text().split(), 60)
+    worker.lose()
+    worker.boot()
+    assert home("wait", str(job), timeout=120).returncode == 125
+    numbers, ended = ran.read_text().split(), home.job(job)
+    assert len(numbers) == len(set(numbers)) > ended["succeeded"]
+    assert ended["failed"] <= 129  # what ran, and twice the 64 ends of a sync at most
+
+
 def test_one_of_three_takes_the_cluster_over(three):
     one, two, alone = three.nodes
     one.lose()

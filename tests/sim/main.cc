@@ -21,8 +21,7 @@ constexpr const char* usage =
     "       scripts/sim --scenario NAME|all [--trace]\n"
     "campaigns: mixed (default) partition crash disk membership jobs\n"
     "planted bugs: forgotten-vote old-term lease-answer stale-state committed-end deposed-grant "
-    "other-placing "
-    "copied-folder;\n"
+    "other-placing copied-folder early-mark;\n"
     "exits 0 when it is found\n"
     "--trace prints everything that happens in a seed or a scenario\n";
 

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t jobs_at_a_time = 16;
 constexpr std::size_t tasks_at_a_time = 64;
 /// Short tasks are sent ahead in small batches: they run one after the other in one slot.
-constexpr std::uint64_t tasks_of_slot = 3;
+constexpr std::uint64_t tasks_of_slot = 5;
 
 Allocation allocation_of(const Requirement& requirement, const Placement& placement) {
   Allocation allocation;

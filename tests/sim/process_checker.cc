@@ -23,8 +23,8 @@ bool share_device(const Allocation& one, const Allocation& other) {
 void ProcessChecker::began(const ProcessKey& key, JobId job, TaskId task,
                            const Allocation& allocation) {
   world_.count(Figure::attempts_run);
-  const auto [place, first] = running_.try_emplace(key, Process{job, task, allocation});
-  if (!first) return world_.violate(name_of(key) + " is started twice");
+  if (!begun_.insert(key.fence).second) return world_.violate(name_of(key) + " is started twice");
+  const auto place = running_.emplace(key, Process{job, task, allocation}).first;
   for (const auto& [other_key, other] : running_)
     if (other_key != key) beside(key, place->second, other_key, other);
 }

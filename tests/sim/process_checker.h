@@ -70,6 +70,7 @@ class ProcessChecker {
 
   World& world_;
   std::map<ProcessKey, Process> running_;
+  std::set<Fence> begun_;       ///< ever
   std::map<Fence, int> exits_;  ///< codes
   std::vector<Overlap> overlaps_;
   std::set<PeerId> nobodies_;

@@ -52,6 +52,8 @@ std::string_view name_of(PlantedBug bug) {
       return "other-placing";
     case PlantedBug::copied_folder:
       return "copied-folder";
+    case PlantedBug::early_mark:
+      return "early-mark";
   }
   return "";
 }
@@ -76,6 +78,7 @@ Campaign campaign_that_finds(PlantedBug bug) {
     case PlantedBug::deposed_grant:
     case PlantedBug::other_placing:
     case PlantedBug::copied_folder:
+    case PlantedBug::early_mark:
       return Campaign::jobs;
   }
   return Campaign::mixed;

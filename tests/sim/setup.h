@@ -35,11 +35,12 @@ enum class PlantedBug {
   deposed_grant,   ///< a renewal by a leader that was replaced counts as one by the new one
   other_placing,   ///< an outcome is taken for a later placing of the same task
   copied_folder,   ///< a copy of a state folder begins as if it were the original
+  early_mark,      ///< a task begins before the mark behind it is on disk
 };
-inline constexpr std::array planted_bugs{PlantedBug::forgotten_vote, PlantedBug::old_term,
-                                         PlantedBug::lease_answer,   PlantedBug::stale_state,
-                                         PlantedBug::committed_end,  PlantedBug::deposed_grant,
-                                         PlantedBug::other_placing,  PlantedBug::copied_folder};
+inline constexpr std::array planted_bugs{
+    PlantedBug::forgotten_vote, PlantedBug::old_term,      PlantedBug::lease_answer,
+    PlantedBug::stale_state,    PlantedBug::committed_end, PlantedBug::deposed_grant,
+    PlantedBug::other_placing,  PlantedBug::copied_folder, PlantedBug::early_mark};
 std::string_view name_of(PlantedBug bug);
 std::optional<PlantedBug> planted_bug_named(std::string_view name);
 

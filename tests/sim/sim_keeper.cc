@@ -74,7 +74,7 @@ void SimKeeper::start() {
   for (const auto& [fence, order] : begun_) {
     const auto process = processes_.find(fence);
     const bool runs = process != processes_.end();
-    held_->add(fence, order.description, runs ? process->second.begun : std::nullopt);
+    held_->inherit(fence, order.description, runs ? process->second.begun : std::nullopt);
     if (!runs) keep(fence, Lost{"its keeper was killed"});
   }
   world_.tell(name_, [&] {
@@ -122,13 +122,16 @@ void SimKeeper::greet() {
   for (const auto& [fence, order] : begun_) told_.has(fence, std::nullopt);
   for (const auto& [fence, process] : processes_) told_.has(fence, process.begun);
   for (const auto& [fence, ended] : kept_) told_.ended(ended);
-  told_.listed(name_ + " boot " + std::to_string(boots_));
+  std::vector<Fence> marks;
+  for (const auto& [placing, mark] : marks_)
+    marks.push_back({placing.epoch, placing.attempt, mark});
+  told_.listed(name_ + " boot " + std::to_string(boots_), marks);
 }
 
 void SimKeeper::begin(const AttemptOrder& order) {
   if (processes_.contains(order.fence) || kept_.contains(order.fence)) return;
   world_.tell(name_, [&] { return "is to start " + name_of(order.fence); });
-  held_->add(order.fence, order.description, std::nullopt);
+  held_->add(order.fence, order.description);
   Process process;
   process.order = order;
   process.forked_by = keepers_;
@@ -168,6 +171,7 @@ void SimKeeper::run(const Fence& fence) {
   if (process.term_sent) return process_gone(fence, Cancelled{});
   if (!setup_.commands_run && dice_.one_in(50))
     return process_gone(fence, FailedToStart{2, 127, "no such command"});
+  if (!held_->awaiting_marks().empty()) raise_marks();
   // The guard waits for the lock of a device that a process still has which is ending, or cannot.
   if (!held_->may_begin(clock_->now(), fence) || checker_.locked(peer_(), process.order.allocation))
     return run_after(fence, millis(100));
@@ -208,12 +212,30 @@ void SimKeeper::process_gone(const Fence& fence, const Outcome& outcome) {
 /// On disk before it is told.
 void SimKeeper::keep(const Fence& fence, const Outcome& outcome) {
   const EndedAttempt ended = held_->ended(clocks(), fence, outcome);
+  raise_marks();
   world_.after(draw(dice_, keep_low, keep_high), life_, [this, ended] {
     begun_.erase(ended.fence);
     kept_[ended.fence] = ended;
     if (on_kept) on_kept(ended);
     sees([this, ended] { told_.ended(ended); });
   });
+}
+
+/// On disk before they count.
+void SimKeeper::raise_marks() {
+  const std::vector<Fence> marks = held_->next_marks();
+  if (marks.empty() || std::exchange(writes_marks_, true)) return;
+  // The planted bug: they count at once, and are left to the kernel to write.
+  const bool is_early = setup_.planted_bug == PlantedBug::early_mark;
+  if (is_early) held_->marked(marks);
+  const bool is_first = !marks_.contains(marks.front().placing());
+  world_.after(is_early && !is_first ? secs(5) : draw(dice_, keep_low, keep_high), life_,
+               [this, marks] {
+                 for (const Fence& mark : marks)
+                   marks_[mark.placing()] = std::max(marks_[mark.placing()], mark.task);
+                 writes_marks_ = false;
+                 held_->marked(marks);
+               });
 }
 
 /// SIGTERM; after `grace` SIGKILL; and some processes sit in the kernel and stay even then.
@@ -268,6 +290,7 @@ void SimKeeper::gone() {
   world_.end_life(life_);
   up_ = false;
   held_.reset();
+  writes_marks_ = false;
   stopped_ = false;
   unseen_.clear();
   tick_due_.reset();
@@ -284,7 +307,7 @@ void SimKeeper::kill() {
 void SimKeeper::lose_power() {
   if (up_) gone();
   ++boots_;
-  // Only exits are synced.
+  // Only exits and marks are synced.
   std::erase_if(begun_, [&](const auto&) { return dice_.one_in(2); });
   for (const auto& [fence, process] : processes_) checker_.ended(key(fence));
   processes_.clear();
@@ -293,6 +316,7 @@ void SimKeeper::lose_power() {
 void SimKeeper::lose_disk() {
   kept_.clear();
   begun_.clear();
+  marks_.clear();
 }
 
 /// Of a task without a lease another try may run at once: who copied the folder has said that this
@@ -305,12 +329,13 @@ void SimKeeper::stay_behind(PeerId nobody) {
   own_clock_.emplace(*clock_);
   clock_ = &*own_clock_;
   told_ = {[](const Fence&, std::optional<Instant>) {}, [](const EndedAttempt&) {},
-           [](const std::string&) {}};
+           [](const std::string&, const std::vector<Fence>&) {}};
 }
 
 void SimKeeper::copy_disk_of(const SimKeeper& other) {
   kept_ = other.kept_;
   begun_ = other.begun_;
+  marks_ = other.marks_;
   boots_ = other.boots_;
 }
 

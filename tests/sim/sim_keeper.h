@@ -23,7 +23,7 @@ class SimKeeper {
   struct Told {
     std::function<void(const Fence&, std::optional<Instant> started_at)> has;
     std::function<void(const EndedAttempt&)> ended;
-    std::function<void(const std::string& life)> listed;
+    std::function<void(const std::string& life, const std::vector<Fence>& marks)> listed;
   };
   /// `peer`: who it is now.
   SimKeeper(World& world, ProcessChecker& checker, const Setup& setup, const SimClock& clock,
@@ -79,6 +79,7 @@ class SimKeeper {
   void terminate(const Fence& fence, Micros grace);
   Micros killed_within(Process& process, Micros delay) const;
   void keep(const Fence& fence, const Outcome& outcome);
+  void raise_marks();
   void gone();
   ProcessKey key(const Fence& fence) const { return {peer_(), fence}; }
 
@@ -100,6 +101,8 @@ class SimKeeper {
   std::vector<std::function<void()>> unseen_;  ///< while it is stopped
   std::map<Fence, EndedAttempt> kept_;         ///< on disk
   std::map<Fence, AttemptOrder> begun_;        ///< on disk: they have begun, and are not kept
+  std::map<PlacingName, TaskId> marks_;        ///< on disk
+  bool writes_marks_ = false;
   std::map<Fence, Process> processes_;
   std::uint64_t next_plan_ = 0;
   std::optional<Micros> tick_due_;

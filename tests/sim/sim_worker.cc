@@ -56,8 +56,8 @@ SimKeeper::Told SimWorker::keeper_told() {
                 from_keeper([ended](Worker& worker) { worker.ended(ended); });
               },
           .listed =
-              [this](const std::string& life) {
-                from_keeper([life](Worker& worker) { worker.keeper_listed(life); });
+              [this](const std::string& life, const std::vector<Fence>& marks) {
+                from_keeper([life, marks](Worker& worker) { worker.keeper_listed(life, marks); });
               }};
 }
 

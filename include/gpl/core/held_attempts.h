@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
@@ -41,6 +42,9 @@ struct EndProcesses {
 ///
 /// Its peer says `current` after it has told all that the state then says. So nothing begins that a
 /// leader may have given up, and what has a lease is gone before that leader counts it as over.
+///
+/// Tasks of an array begin only below the mark of their placing, which is on disk before it counts.
+/// So it is known after a power failure, too, that from the mark on nothing has begun.
 class HeldAttempts {
  public:
   explicit HeldAttempts(KeepingTimes times);
@@ -55,8 +59,10 @@ class HeldAttempts {
   /// It may have processes from now on.
   void begins(const Fence& fence);
 
-  /// It is here; with `started_at` of an earlier keeper, whose guard ends it.
-  void add(const Fence& fence, const JobDescription& job, std::optional<Instant> started_at);
+  /// The peer wants it run.
+  void add(const Fence& fence, const JobDescription& job);
+  /// It is an earlier keeper's, whose guard ends it.
+  void inherit(const Fence& fence, const JobDescription& job, std::optional<Instant> started_at);
   void started(const Fence& fence, Instant at);
   /// Somebody wants it ended: that is how it will have ended. False: it is being ended already.
   bool end(const Fence& fence);
@@ -66,6 +72,15 @@ class HeldAttempts {
   /// keeper that slept through the end of a lease cannot tell when it happened, and says the worse.
   EndedAttempt ended(const Clocks& clocks, const Fence& fence, Outcome outcome);
 
+  /// The marks that are to be raised, each as the first attempt that may not begin: to go to disk
+  /// with the outcomes so far. They leave room for twice as many tasks as have ended since the
+  /// last.
+  std::vector<Fence> next_marks() const;
+  /// These are on disk.
+  void marked(const std::vector<Fence>& marks);
+  /// Those whose turn it is, but for their mark.
+  std::vector<Fence> awaiting_marks() const;
+
   /// When `end_leases` is due at the latest.
   std::optional<Moment> wake_at() const;
 
@@ -74,11 +89,20 @@ class HeldAttempts {
   struct Held {
     std::optional<Duration> lease;
     std::optional<Instant> started_at;
+    bool needs_mark = false;
     bool begun = false;
     Ending ending = Ending::no;
     bool outlived = false;  ///< it was here when its lease was over
   };
 
+  /// Of a placing whose tasks need a mark.
+  struct Row {
+    TaskId mark;
+    std::uint64_t ended = 0;  ///< since it was raised
+  };
+
+  bool is_at_mark(const Fence& fence, const Held& held) const;
+  Row row_of(const PlacingName& placing) const;
   std::optional<Moment> over_at(const Held& held) const;
   bool is_over(Moment now, const Held& held) const;
   void note_outlived(Moment now);
@@ -86,6 +110,7 @@ class HeldAttempts {
   KeepingTimes times_;
   std::optional<Moment> current_;
   std::map<Fence, Held> held_;
+  std::map<PlacingName, Row> rows_;
 };
 
 }  // namespace gpl

@@ -102,8 +102,8 @@ class Worker {
 
   // What the keeper says, from its beginning on: all that it has, then `keeper_listed`.
   void keeper_lost();
-  /// `life`: as in command::PeerUp.
-  void keeper_listed(std::string life);
+  /// `life`: as in command::PeerUp. `marks`: those on its disk (HeldAttempts).
+  void keeper_listed(std::string life, const std::vector<Fence>& marks = {});
   /// It has the attempt, which runs if `started_at` is known.
   void has(Moment now, const Fence& fence, std::optional<Instant> started_at);
   /// It is on its disk, or never came there.
@@ -184,7 +184,8 @@ class Worker {
   WorkerOptions options_;
   PeerId self_;
   std::uint64_t number_;
-  std::string life_;  ///< the keeper's
+  std::string life_;                     ///< the keeper's
+  std::map<PlacingName, TaskId> marks_;  ///< from which on no earlier life has begun a task
   std::optional<PeerOffer> offer_;
   int unanswered_ = 0;   ///< asked since the last answer
   bool listed_ = false;  ///< all that the keeper has is known

@@ -32,7 +32,7 @@ struct KeeperHello {
   std::string instance;  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
   friend bool operator==(const KeeperHello&, const KeeperHello&) = default;
 };
-inline constexpr std::uint32_t keeper_protocol = 7;
+inline constexpr std::uint32_t keeper_protocol = 8;
 
 enum class OutputStream : std::uint8_t { out = 0, err = 1 };
 
@@ -171,6 +171,7 @@ namespace from_keeper {
 
 /// All attempts there are have been told since the peer connected.
 struct Listed {
+  std::vector<Fence> marks = {};  ///< of placings: no task from there on has begun
   friend bool operator==(const Listed&, const Listed&) = default;
 };
 /// So much of each stream is in the attempt's files. After `ended` they grow no more: told with

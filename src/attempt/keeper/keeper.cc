@@ -235,9 +235,11 @@ void Keeper::step() {
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
   const bool copies_go_on = copies_.step();
   step_attempts();
-  ends_.step();
+  const bool is_marked = ends_.step();
+  if (is_marked)
+    for (const auto& [fence, run] : attempts_) run->try_now();
   // Where none of a placing is left, nothing else would lead to a step.
-  if (admit_due(1, 1) || copies_go_on) goes_on_ = loop_.after({}, [this] { stir(); });
+  if (admit_due(1, 1) || copies_go_on || is_marked) goes_on_ = loop_.after({}, [this] { stir(); });
   admit_due(least_admitted, most_admitted);
   tell_growth();
   loop_.state()->write_at_end_of_turn([this] { tidy(); });
@@ -413,7 +415,10 @@ void Keeper::tell_all() {
   }
   ends_.tell_all();
   copies_.ask_again();
-  tell(wire::from_keeper::Listed{});
+  wire::from_keeper::Listed listed;
+  for (const auto& [placing, mark] : beginning_.journal.marks())
+    listed.marks.push_back({placing.epoch, placing.attempt, mark});
+  tell(std::move(listed));
 }
 
 void Keeper::tell(const wire::KeeperToPeer& message) {
@@ -498,7 +503,7 @@ void Keeper::admit(Queued::iterator queued) {
   const auto entry = queued_.extract(queued);
   const Fence& fence = entry.key();
   const wire::to_keeper::Start& start = *entry.mapped().start;
-  held_.add(fence, start.order.description, std::nullopt);
+  held_.add(fence, start.order.description);
   AttemptOrder order = start.order;
   order.fence = fence;
   Result<std::unique_ptr<KeptAttempt>> run = make_run(std::move(order), start.submitter);
@@ -542,10 +547,12 @@ void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
   copies_.staged(*run, staged.can_be_shared);
 }
 
+/// Copies are not synced: in that of an earlier keeper a power failure may have emptied the files.
 void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
   if (!ends_.output_of(taken.attempt)) return;
   const Result<AttemptFolder> folder = beginning_.folders.open_existing(taken.attempt);
-  if (folder.ok() && !copies_.take_back(loop_.now(), folder.value(), taken.tree))
+  if (folder.ok() &&
+      !(ends_.is_own(taken.attempt) && copies_.take_back(loop_.now(), folder.value(), taken.tree)))
     removal_.remove_tree(beginning_.folders.descriptor(), folder.value().work_path());
 }
 

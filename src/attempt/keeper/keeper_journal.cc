@@ -1,6 +1,7 @@
 #include "attempt/keeper/keeper_journal.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -29,9 +30,17 @@ constexpr std::size_t most_journal_bytes = std::size_t{256} * 1024 * 1024;
 constexpr std::size_t least_size = std::size_t{256} * 1024;
 constexpr std::size_t size_step = std::size_t{64} * 1024;
 constexpr std::size_t exit_bytes = 4096;  // of an attempt, reserved: more than its words ever take
+constexpr std::ptrdiff_t most_marks = 1024;
 constexpr const char* journal_file = "exits";
 
-enum Kind : char { ended = 'E', ended_without = 'N', taken = 'A', gone = 'D' };
+enum Kind : char {
+  ended = 'E',
+  ended_without = 'N',
+  taken = 'A',
+  gone = 'D',
+  marked = 'M',
+  unmarked = 'U'
+};
 
 std::string payload_of(Kind kind, const Fence& attempt) {
   std::string payload(1, kind);
@@ -57,8 +66,16 @@ std::optional<KeeperJournal::Exit> exit_of(std::string_view payload) {
                              payload.front() == Kind::ended_without, false};
 }
 
+struct Replayed {
+  KeeperJournal::Content content;
+  std::map<PlacingName, TaskId> marks;
+  std::uint64_t checksum = 0;
+  std::size_t end = 0;  ///< 0: it is no journal
+};
+
 /// What the frames say, in order.
-void replay(std::string_view payload, KeeperJournal::Content& content) {
+void replay(std::string_view payload, Replayed& all) {
+  KeeperJournal::Content& content = all.content;
   const bool has_fence = payload.size() == 1 + 3 * number_bytes;
   const auto fence = [&] {
     return Fence{read_u64(payload, 1), AttemptId{read_u64(payload, 1 + number_bytes)},
@@ -76,14 +93,12 @@ void replay(std::string_view payload, KeeperJournal::Content& content) {
   } else if (payload.front() == Kind::gone && has_fence) {
     content.exits.erase(fence());
     content.discarded.insert(fence());
+  } else if (payload.front() == Kind::marked && has_fence) {
+    all.marks[fence().placing()] = fence().task;
+  } else if (payload.front() == Kind::unmarked) {
+    all.marks.clear();
   }
 }
-
-struct Replayed {
-  KeeperJournal::Content content;
-  std::uint64_t checksum = 0;
-  std::size_t end = 0;  ///< 0: it is no journal
-};
 
 Replayed replay_all(std::string_view bytes) {
   Replayed all;
@@ -91,7 +106,7 @@ Replayed replay_all(std::string_view bytes) {
   all.checksum = read_u64(bytes, magic.size());
   all.end = magic.size() + number_bytes;
   while (const auto frame = read_frame(bytes.substr(all.end), all.checksum)) {
-    replay(frame->payload, all.content);
+    replay(frame->payload, all);
     all.checksum = frame->checksum;
     all.end += frame->bytes;
   }
@@ -145,12 +160,18 @@ void KeeperJournal::load(std::string_view bytes) {
   Replayed all = replay_all(bytes);
   for (const auto& [fence, exit] : all.content.exits)
     kept_.emplace(fence, Kept{payload_of(exit), exit.acknowledged});
+  marks_ = std::move(all.marks);
   content_ = std::move(all.content);
   checksum_ = all.checksum;
   end_ = all.end;
   size_ = bytes.size();
   file_.reset(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
-  stale_ = end_ == 0 || !file_.valid();
+  // The keeper before may have been killed before the name was synced.
+  stale_ = end_ == 0 || !file_.valid() || ::fsync(attempts_) != 0;
+  if (size_ % size_step == 0 && bytes.find_first_not_of('\0', end_) == bytes.npos) return;
+  // Not synced: until it is on disk the damage is to be seen there.
+  if (!std::exchange(marks_, {}).empty()) note(std::string(1, Kind::unmarked));
+  behind_ = true;
 }
 
 KeeperJournal::Content KeeperJournal::take_content() { return std::exchange(content_, {}); }
@@ -160,13 +181,18 @@ Status KeeperJournal::reserve(std::size_t attempts) {
   return !stale_ && has_room(0) ? success() : write_anew();
 }
 
-Status KeeperJournal::keep(const std::vector<Exit>& exits) {
+Status KeeperJournal::keep(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
   std::string frames;
   std::uint64_t checksum = checksum_;
   std::vector<std::string> payloads;
   for (const Exit& exit : exits) {
     payloads.push_back(payload_of(exit));
     checksum = append_frame(frames, payloads.back(), checksum);
+  }
+  for (Fence mark : marks) {
+    TaskId& task = marks_[mark.placing()];
+    mark.task = task = std::max(task, mark.task);
+    checksum = append_frame(frames, payload_of(Kind::marked, mark), checksum);
   }
   // What is reserved is for these.
   const bool fits = !stale_ && end_ + frames.size() <= size_;
@@ -236,12 +262,20 @@ Status KeeperJournal::write_anew() {
     checksum = append_frame(bytes, kept.payload, checksum);
     if (kept.acknowledged) checksum = append_frame(bytes, payload_of(Kind::taken, fence), checksum);
   }
+  const auto latest = std::prev(marks_.end(), std::min(std::ssize(marks_), most_marks));
+  for (auto mark = latest; mark != marks_.end(); ++mark) {
+    const Fence first{mark->first.epoch, mark->first.attempt, mark->second};
+    checksum = append_frame(bytes, payload_of(Kind::marked, first), checksum);
+  }
   const std::size_t end = bytes.size();
   const std::size_t wanted = std::max(least_size, 2 * end + reserved_);
   bytes.resize((wanted + size_step - 1) / size_step * size_step);
   Status written =
       posix::replace_file_at(attempts_, journal_file, bytes, posix::Durability::synced);
+  // It may have failed after the rename: then nobody would find what is added to the old one.
+  if (struct stat old; ::fstat(file_.get(), &old) != 0 || old.st_nlink == 0) stale_ = true;
   if (!written.ok()) return written;
+  marks_.erase(marks_.begin(), latest);
   file_.reset(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
   if (!file_.valid()) return posix::io_error("cannot open the file of how attempts ended");
   checksum_ = checksum;

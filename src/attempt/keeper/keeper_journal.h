@@ -43,13 +43,17 @@ std::optional<Frame> read_frame(std::string_view bytes, std::uint64_t seed);
 ///     'N'  the same of one that has left nothing
 ///     'A'  epoch, attempt, task (8 bytes each): the leader has taken the outcome
 ///     'D'  epoch, attempt, task: the attempt is discarded
+///     'M'  epoch, attempt, task: the mark of a placing (HeldAttempts)
+///     'U'  nothing: no mark before it counts
 ///   zeros
 ///
-/// Exits are synced before `keep` returns. The others outlive the keeper but not a power failure:
-/// then an outcome is told again, and acknowledged again. Frames that were not synced may be lost
-/// from any point on; what comes after the first one that is not whole is nothing. When there is no
-/// room left, the file is written anew (exits.part) without what was discarded, synced and renamed,
-/// and with it the names in the folder.
+/// Exits and marks are synced before `keep` returns. The others outlive the keeper but not a power
+/// failure: then an outcome is told again, and acknowledged again. Frames that were not synced may
+/// be lost from any point on; what comes after the first one that is not whole is nothing. When
+/// there is no room left, the file is written anew (exits.part) without what was discarded, synced
+/// and renamed, and with it the names in the folder. Marks of all but the latest 1024 placings are
+/// left out then: without one, any task may have begun. So it is in a file that goes on behind its
+/// last whole frame, or is cut short: a higher mark may be what is missing.
 class KeeperJournal {
  public:
   struct Exit {
@@ -75,7 +79,10 @@ class KeeperJournal {
   /// Room for the exits of so many attempts is kept from now on. Code::io when there is no space.
   Status reserve(std::size_t attempts);
   /// On disk, synced, with one sync for all. After an error the file is written anew by the next.
-  Status keep(const std::vector<Exit>& exits);
+  /// No mark goes down.
+  Status keep(const std::vector<Exit>& exits, const std::vector<Fence>& marks = {});
+  /// What is on disk is no higher.
+  const std::map<PlacingName, TaskId>& marks() const { return marks_; }
   /// It will be kept in a moment: outlives the keeper already now, but not a power failure.
   /// False: not even that.
   bool foresee(const Exit& exit);
@@ -99,6 +106,7 @@ class KeeperJournal {
   int attempts_;
   posix::Fd file_;
   std::map<Fence, Kept> kept_;
+  std::map<PlacingName, TaskId> marks_;
   Content content_;
   std::uint64_t checksum_ = 0;  ///< of the last frame
   std::size_t end_ = 0;

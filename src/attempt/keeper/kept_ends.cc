@@ -24,14 +24,20 @@ Status KeptEnds::take_over() {
   return restore();
 }
 
-void KeptEnds::step() {
+bool KeptEnds::step() {
   for (const Fence& fence : std::exchange(foreseen_, {})) {
     if (find(fence) != nullptr) take_folder_back(*keeper_.attempts.at(fence));
     take_out(fence);
   }
   step_inherited();
-  keep_ends();
-  keep_again();
+  const bool awaits_mark = !keeper_.held.awaiting_marks().empty();
+  if (awaits_mark && !keep_again_at_) keep_ends_at_ = Moment{};
+  const Moment now = clocks_now().now;
+  const bool is_due = keep_ends_at_ && *keep_ends_at_ <= now;
+  const bool is_due_again = keep_again_at_ && *keep_again_at_ <= now;
+  if (is_due) keep_ends();
+  if (is_due_again) keep_again();
+  return awaits_mark && (is_due || is_due_again);
 }
 
 std::optional<Moment> KeptEnds::wake_at(Moment now) const {
@@ -95,15 +101,18 @@ Status KeptEnds::restore(const Fence& fence) {
   if (failed_as(Code::io) || failed_as(Code::denied)) return order.error();
   const AttemptTrace trace = folder.value().read_trace();
   // Nothing of it can have run, and it is ordered again. After a power failure what says that it
-  // has may be what is missing.
+  // has may be what is missing, but not the mark.
+  const auto& marks = keeper_.beginning.journal.marks();
+  const auto mark = marks.find(fence.placing());
   if (failed_as(Code::not_found) ||
+      (mark != marks.end() && fence.task >= mark->second && !trace.started_at) ||
       (!keeper_.beginning.restarted && (!order.ok() || !trace.started_at))) {
     keeper_.removal.remove_temp_folder(trace.temp_folder);
     discard(fence);
     return success();
   }
   if (!order.ok()) order = AttemptOrder{};
-  keeper_.held.add(fence, order.value().description, trace.started_at);
+  keeper_.held.inherit(fence, order.value().description, trace.started_at);
   inherited_.emplace(fence, Inherited{std::move(folder).value(), order.value().job,
                                       order.value().fence.task, trace.started_at});
   return success();
@@ -122,18 +131,19 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
 
 /// One sync keeps them all. What is not on disk is not told, but for what never ran.
 void KeptEnds::keep_ends() {
-  if (!keep_ends_at_ || clocks_now().now < *keep_ends_at_) return;
   keep_ends_at_.reset();
   const std::vector<KeeperJournal::Exit> exits = std::exchange(ended_, {});
   const Status written = write_exits(exits);
-  if (!written.ok()) keeper_.tell(wire::from_keeper::KeeperNote{written.error().message});
+  if (!written.ok()) {
+    keeper_.tell(wire::from_keeper::KeeperNote{written.error().message});
+    keep_again_at_ = clocks_now().now + keep_again_after;
+  }
   for (const KeeperJournal::Exit& exit : exits) {
     if (written.ok() || !exit.ended.started_at) {
       settle(exit);
       tell_ended(exit.ended.fence);
     } else {
       unkept_.insert_or_assign(exit.ended.fence, exit);
-      keep_again_at_ = clocks_now().now + keep_again_after;
     }
   }
 }
@@ -156,7 +166,10 @@ KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
 
 Status KeptEnds::write_exits(const std::vector<KeeperJournal::Exit>& exits) {
   if (Status synced = sync_output(exits); !synced.ok()) return synced;
-  return keeper_.beginning.journal.keep(exits);
+  const std::vector<Fence> marks = keeper_.held.next_marks();
+  Status kept = keeper_.beginning.journal.keep(exits, marks);
+  if (kept.ok()) keeper_.held.marked(marks);
+  return kept;
 }
 
 /// With the names of the files.
@@ -188,6 +201,7 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
   if (KeptAttempt* run = find(fence)) {
     kept.out_bytes = run->output().bytes(wire::OutputStream::out);
     kept.err_bytes = run->output().bytes(wire::OutputStream::err);
+    kept.is_own = true;
     if (exit.left_nothing) emptied_.push_back(std::move(keeper_.attempts.at(fence)));
   }
   if (const auto found = inherited_.find(fence); found != inherited_.end()) {
@@ -225,14 +239,15 @@ void KeptEnds::tidy() {
   }
 }
 
+/// What cannot begin here for want of a mark may elsewhere.
 void KeptEnds::keep_again() {
-  const Moment now = clocks_now().now;
-  if (!keep_again_at_ || now < *keep_again_at_) return;
   keep_again_at_.reset();
   std::vector<KeeperJournal::Exit> again;
   for (const auto& [fence, exit] : unkept_) again.push_back(exit);
-  if (!write_exits(again).ok()) {
-    keep_again_at_ = now + keep_again_after;
+  if (const Status written = write_exits(again); !written.ok()) {
+    keep_again_at_ = clocks_now().now + keep_again_after;
+    for (const Fence& fence : keeper_.held.awaiting_marks())
+      if (KeptAttempt* run = find(fence)) run->end_as(failure_of(written.error()), {});
     return;
   }
   unkept_.clear();

@@ -25,7 +25,7 @@ struct KeeperBeginning {
 };
 
 /// How a keeper's attempts have ended, those of the keeper before too: written to the journal, then
-/// told, and kept until the peer discards them.
+/// told, and kept until the peer discards them. The marks of placings go with the same sync.
 class KeptEnds {
  public:
   /// The keeper's; all of it outlives this.
@@ -44,8 +44,8 @@ class KeptEnds {
   /// What the keeper before has left.
   Status take_over();
   void has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow);
-  /// Writes and tells what is due.
-  void step();
+  /// Writes and tells what is due. True: a task that waits for its mark is to be looked at again.
+  bool step();
   /// After that has gone out: folders in which nothing was left become spare ones.
   void tidy();
   std::optional<Moment> wake_at(Moment now) const;
@@ -54,6 +54,8 @@ class KeptEnds {
   bool is_inherited(const Fence& fence) const { return inherited_.contains(fence); }
   /// It is inherited, or has ended.
   bool has(const Fence& fence) const;
+  /// Its end is kept, and it ran under this keeper.
+  bool is_own(const Fence& fence) const { return kept_.contains(fence) && kept_.at(fence).is_own; }
   /// Nothing unless its end is kept.
   std::optional<wire::from_keeper::Grew> output_of(const Fence& fence) const;
   /// To a peer that has just come.
@@ -71,6 +73,7 @@ class KeptEnds {
     KeeperJournal::Exit exit;
     std::uint64_t out_bytes = 0;
     std::uint64_t err_bytes = 0;
+    bool is_own = false;
   };
   /// An attempt of an earlier keeper, while its guard may still be at it.
   struct Inherited {

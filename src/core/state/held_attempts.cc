@@ -24,6 +24,8 @@ void HeldAttempts::current(Moment now, Moment at) {
 std::optional<Moment> HeldAttempts::may_begin(Moment now, const Fence& fence,
                                               const Fence* after) const {
   if (!current_ || now >= *current_ + times_.silence) return std::nullopt;
+  if (const auto own = held_.find(fence); own != held_.end() && is_at_mark(fence, own->second))
+    return std::nullopt;
   for (auto other = held_.lower_bound(Fence{fence.epoch, fence.attempt, TaskId{0}});
        other != held_.end() && other->first.placing() == fence.placing(); ++other) {
     if (other->first == fence || (after != nullptr && other->first == *after)) continue;
@@ -36,8 +38,13 @@ void HeldAttempts::begins(const Fence& fence) {
   if (const auto held = held_.find(fence); held != held_.end()) held->second.begun = true;
 }
 
-void HeldAttempts::add(const Fence& fence, const JobDescription& job,
-                       std::optional<Instant> started_at) {
+void HeldAttempts::add(const Fence& fence, const JobDescription& job) {
+  inherit(fence, job, std::nullopt);
+  held_.at(fence).needs_mark = tasks_of(job.shape).count() > 1 && !is_gang(job);
+}
+
+void HeldAttempts::inherit(const Fence& fence, const JobDescription& job,
+                           std::optional<Instant> started_at) {
   Held held;
   if (job.on_loss == OnLoss::retry) held.lease = effective_lease(job.lease);
   held.started_at = started_at;
@@ -97,6 +104,7 @@ std::vector<EndProcesses> HeldAttempts::end_leases(Moment now) {
 EndedAttempt HeldAttempts::ended(const Clocks& clocks, const Fence& fence, Outcome outcome) {
   const auto entry = held_.extract(fence);
   const Held held = entry.empty() ? Held{} : entry.mapped();
+  if (held.needs_mark && held.begun) ++rows_[fence.placing()].ended;
   switch (held.ending) {
     case Ending::no:
       break;
@@ -109,6 +117,51 @@ EndedAttempt HeldAttempts::ended(const Clocks& clocks, const Fence& fence, Outco
   }
   const bool outlived = held.started_at && (held.outlived || is_over(clocks.now, held));
   return {fence, held.started_at, std::move(outcome), clocks.at, outlived};
+}
+
+bool HeldAttempts::is_at_mark(const Fence& fence, const Held& held) const {
+  return held.needs_mark && fence.task >= row_of(fence.placing()).mark;
+}
+
+HeldAttempts::Row HeldAttempts::row_of(const PlacingName& placing) const {
+  const auto row = rows_.find(placing);
+  return row != rows_.end() ? row->second : Row();
+}
+
+std::vector<Fence> HeldAttempts::next_marks() const {
+  std::map<PlacingName, TaskId> turns;
+  for (const auto& [fence, held] : held_)
+    if (held.needs_mark) turns.try_emplace(fence.placing(), fence.task);
+  // Orders may overtake each other.
+  for (const auto& [fence, held] : held_)
+    if (const auto turn = turns.find(fence.placing()); held.begun && turn != turns.end())
+      turn->second = std::max(turn->second, fence.task);
+  std::vector<Fence> marks;
+  for (const auto& [placing, turn] : turns) {
+    const Row row = row_of(placing);
+    const TaskId mark{turn.value + 2 * std::max<std::uint64_t>(row.ended, 1)};
+    if (mark > row.mark) marks.push_back({placing.epoch, placing.attempt, mark});
+  }
+  return marks;
+}
+
+/// A row that is dropped is as a new one: nothing of it begins before the next mark.
+void HeldAttempts::marked(const std::vector<Fence>& marks) {
+  std::erase_if(rows_, [&](const auto& row) {
+    const auto held = held_.lower_bound({row.first.epoch, row.first.attempt, TaskId{0}});
+    return held == held_.end() || held->first.placing() != row.first;
+  });
+  for (auto& [placing, row] : rows_) row.ended = 0;
+  for (const Fence& mark : marks) rows_[mark.placing()].mark = mark.task;
+}
+
+std::vector<Fence> HeldAttempts::awaiting_marks() const {
+  std::vector<Fence> awaiting;
+  std::optional<PlacingName> before;
+  for (const auto& [fence, held] : held_)
+    if (std::exchange(before, fence.placing()) != fence.placing() && is_at_mark(fence, held))
+      awaiting.push_back(fence);
+  return awaiting;
 }
 
 std::optional<Moment> HeldAttempts::wake_at() const {

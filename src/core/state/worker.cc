@@ -70,7 +70,9 @@ void Worker::keeper_lost() {
   known_.clear();
 }
 
-void Worker::keeper_listed(std::string life) {
+void Worker::keeper_listed(std::string life, const std::vector<Fence>& marks) {
+  marks_.clear();
+  for (const Fence& mark : marks) marks_[mark.placing()] = mark.task;
   listed_ = true;
   told_current_.reset();
   if (life_ != life) first_own_.reset();
@@ -288,11 +290,12 @@ void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const
   is_urgent_ = true;
 }
 
-/// A keeper has all on disk that it begins, but for a power failure.
+/// A keeper has all on disk that it begins, but for a power failure, which leaves its marks.
 void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, TaskRange tasks,
                             std::vector<TasksEnd>& ends, std::vector<TaskRange>& next) {
   const bool lives = view.state.find_peer(self_)->life == life_;
-  const bool may_have_begun = !lives && placed.name.attempt < *first_own_;
+  const bool is_of_other_life = !lives && placed.name.attempt < *first_own_;
+  const auto mark = marks_.find(placed.name);
   for (TaskId task = tasks.first; task <= tasks.last;) {
     TaskRange alike{task, tasks.last};
     const bool is_cancelled = has_task(placed.cancelled, task);
@@ -305,6 +308,9 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
     if (had_begun) alike.last = task;
     if (placed.begun && placed.begun->task > task)
       alike.last = std::min(alike.last, TaskId{placed.begun->task.value - 1});
+    const bool may_have_begun = is_of_other_life && (mark == marks_.end() || task < mark->second);
+    if (may_have_begun && mark != marks_.end())
+      alike.last = std::min(alike.last, TaskId{mark->second.value - 1});
     if (is_cancelled) {
       add_end(ends, {alike, Cancelled{}});
     } else if (is_from_before_joining(view.state, placed.name)) {

@@ -24,7 +24,7 @@ void KeeperNews::take(wire::KeeperToPeer message) {
                  },
                  [this](const wire::from_keeper::Listed& listed) {
                    parts_.assignments->tell_worker().keeper_listed(
-                       life_of(parts_.keeper->hello()->instance));
+                       life_of(parts_.keeper->hello()->instance), listed.marks);
                    parts_.attempts->take(listed);
                    parts_.news->all_changed();
                    parts_.ended->look();
