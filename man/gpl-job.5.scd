@@ -115,7 +115,7 @@ Paths and patterns are relative to the folder that *gpl run* is started in, not 
 *data* = ["_PATH_[=_NAME_]", "_JOB_:_PATH_[=_NAME_]", ...]
 	As *--data*.
 
-*array* = "_FIRST-LAST_[%_N_]"
+*array* = "_TASKS_[%_N_]"
 	As *--array*.
 
 *each_line* = "_FILE_"

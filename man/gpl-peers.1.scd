@@ -42,6 +42,8 @@ the former voters, started again, goes on by itself if it does not meet this pee
 second time. So that their jobs are not taken for new ones, a million job numbers are left out. Say it on one machine only: of two that
 take over, one gives way when they meet, and its jobs had the numbers of the other's. What was
 placed on such a peer before goes on, ends as it did there, or is lost; only *--on-loss retry* runs it again.
+But of two machines the one that leads goes on alone when the other does not answer for a second. If it dies before that one
+has caught up, what it has placed meanwhile is not known there: such tasks are queued still, and run a second time.
 
 _PEER_ is its name, or its id where several have the name; without one it is the peer that is asked: that of this
 machine, or where it has none the one that *gpl-run*(1) would ask. It takes the cluster's key, or to be the owner of the

@@ -267,8 +267,8 @@ A command that *exec in task* may have begun is not asked for again: there *agai
 *14 release job* (job)
 	Answered with done.
 
-*15 rerun job* (request, job, again, part?)
-	The same description and tree as a new job, or these tasks of it, with that limit and after that job has ended;
+*15 rerun job* (request, job, again, tasks...)
+	The same description and tree as a new job, or those of these ranges of tasks that it has;
 	its own dependencies are left out. Refused for one that had secrets. Answered with
 	submitted. _Again_ as of submit job.
 
@@ -865,9 +865,8 @@ environment, on, labels..., python?, data...)
 *single* ()
 	Shapes: single, array, gang, service.
 
-*array* (tasks, limit?)
-
-*array part* (tasks, limit?, after?)
+*array* (tasks, limit?, gaps...)
+	_Gaps_: ranges within _tasks_ that are no tasks; ascending, with a task before and behind each; 1,000 at most.
 
 *gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?)
 

@@ -21,14 +21,14 @@ Secrets are gone with a job: one that had some cannot be run again as it was. On
 the peer, can run it again.
 
 _JOB_ is a number, a name (*gpl*(1)), a list (*1-3,8*), *last* (your newest one) or *all*: all of yours that the cluster remembers.
-_JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*). They see the whole of it in
+_JOB_._TASK_ and _JOB_._FIRST-LAST_ are tasks of an array (*14.17*, *14.100-199*). Those of one array become one new
+array, with their numbers and its %_N_; with more than 1,000 gaps between them, several such. They see the whole of it in
 *SLURM_ARRAY_TASK_COUNT*, *\_MIN* and *\_MAX*, as they did.
 
 # OPTIONS
 
 *--failed*
-	Only those of these jobs that failed, and of arrays only the tasks that did: a job for each run of them. They
-	share the array's %_N_, for which some wait for others: cancelling one that waits lets the next one begin.
+	Only those of these jobs that failed, and of arrays only the tasks that did.
 
 *--as-it-was*
 	With the files that it had, whatever has become of the folder.

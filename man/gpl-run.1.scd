@@ -57,7 +57,8 @@ and ends with it.
 	before that: 100 ms, and longer each time, up to a minute. Needs a peer.
 
 *--retry-on* _CODES_
-	Only after these exit codes: *1,137*. 128+N is signal N. A lost machine is a matter of *--on-loss*. Needs a peer.
+	With *--retries*: only after these exit codes, *1,137*. 128+N is signal N.
+	A lost machine is a matter of *--on-loss*. Needs a peer.
 
 *--on-loss* _WAY_
 	What becomes of it while its machine is out of reach: *wait*, the default: it goes on there, and its fate
@@ -76,8 +77,9 @@ and ends with it.
 *--allow-pending*
 	Queues the job although no known machine could run it: one that can may join. Needs a peer.
 
-*--array* _FIRST-LAST_[%_N_]
-	Runs the command once for each number, up to _N_ of them at once. See ARRAYS. Needs a peer.
+*--array* _TASKS_[%_N_]
+	Runs the command once for each number, up to _N_ of them at once. _TASKS_ is as in Slurm: a range (*0-999*), one with
+	a step (*0-99:10*), or a list of such and of numbers (*1,5,10-20*), with 1,000 gaps at most. See ARRAYS. Needs a peer.
 
 *--each-line* _FILE_
 	Runs the command once for each line of _FILE_ (*-*: standard input), which is its last word. With *--array* only
@@ -102,7 +104,8 @@ and ends with it.
 
 *--output-dir* _DIR_
 	Writes what each task of an array writes, its standard error too, to _DIR_/_TASK_.out, and not to standard output.
-	Silent tasks get an empty file at the end, unless some were cancelled. Needs a peer.
+	Silent tasks get an empty file at the end, unless some were cancelled: then what an earlier run has left in their files
+	stays. A file that cannot be written makes the exit code 125. Needs a peer.
 
 *--out* _PATTERN_
 	Brings back the new and changed files that match, to the current folder, when the job has ended,
@@ -250,12 +253,14 @@ ls *.wav | gpl run --each-line - --out '*.mp3' -- ./encode.sh
 
 One job with many tasks, up to ten million. Each is a run of the command with its own number, *GPL_TASK_ID*, in a copy
 of the files of its own, wherever there is room; each counts as one that needs what the job needs. Short ones are given
-to a machine many at a time. Younger jobs wait for all of them, unless they have a higher *--priority*; %_N_ leaves them
+to a machine many at a time, as far as their numbers have no gap.
+Younger jobs wait for all of them, unless they have a higher *--priority*; %_N_ leaves them
 room. With *--each-line* the line is the command's last word and *GPL_TASK_LINE*. Batch scripts find
 *SLURM_ARRAY_TASK_ID*, *SLURM_ARRAY_TASK_MIN*, *SLURM_ARRAY_TASK_MAX*, *SLURM_ARRAY_TASK_COUNT* and *SLURM_ARRAY_JOB_ID*.
 
 Output comes line by line, each line whole (up to 64 KiB) and after its task's number: *[17] done*. On a terminal a line of progress
-stands in its place, and *gpl logs* has the output. *gpl run* exits with the code of the failing task of the lowest
+stands in its place, and *gpl logs* has the output, or *--output-dir*.
+*gpl run* exits with the code of the failing task of the lowest
 number, else 0, and says which have failed, and how to see and repeat them. Ctrl-C cancels all.
 
 _JOB_._TASK_ is one task, and _JOB_._FIRST-LAST_ some, for *gpl logs*, *wait*, *get*, *cancel* and *rerun*; *exec* takes
@@ -263,11 +268,13 @@ one.
 
 The output of an array is on the machines where its tasks ran, and nowhere else: it is out of reach while they are.
 *gpl logs* and *gpl get* then bring the rest, say so, and fail.
+*gpl run* and *gpl attach* do the same at the array's end, and exit with 125 unless a task has failed. Which tasks had
+ended on a machine that is gone, nobody keeps: they count as they ended, and their files are missing.
 
 A machine that is restarted loses of each slot the task that ran and the next one; among or just behind very short tasks,
 up to 200; and tasks that it was given in its very last moment. The others go on. A machine that is lost for good takes
-along all that it was given and had not reported: up to two seconds of work a slot, so hundreds of short tasks.
-Nobody knows which of them had begun. They count as lost, unless *--on-loss retry* lets them run
+along all that it was given and had not reported: up to two seconds of work a slot, so hundreds of short tasks, and *gpl
+status* says how many. Nobody knows which of them had begun. They count as lost, unless *--on-loss retry* lets them run
 again; *gpl rerun --failed* does so by hand.
 
 # WHAT A JOB NEEDS

@@ -56,8 +56,8 @@ As of *gpl-run*(1), where each is described:
 *--allow-pending*
 	Queues it although no machine could run it yet.
 
-*--array* _FIRST-LAST_[%_N_]
-	Runs it once for each number, up to _N_ at once.
+*--array* _TASKS_[%_N_]
+	Runs it once for each number (*0-999*, *1,5,9*, *0-99:10*), up to _N_ at once.
 
 *--each-line* _FILE_
 	Runs it once for each line.

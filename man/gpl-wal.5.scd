@@ -10,7 +10,7 @@ A voter, or a learner, keeps what it has promised in one folder: the entries of 
 and its vote, and snapshots of the state that the log has led to. Nothing is acknowledged before it is synced
 here.
 
-This page is the format, version 2, and the rules by which a peer that starts decides what its log says. All
+This page is the format, version 3, and the rules by which a peer that starts decides what its log says. All
 numbers are little-endian and have a fixed width; "xxh64" is XXH64. A _u32_ has 4 bytes, a _u64_ 8.
 
 # THE FOLDER
@@ -52,7 +52,7 @@ The header has 96 bytes:
 :  "GPL-WAL" and a line feed
 |  8
 :  u32
-:  version: 2
+:  version: 3
 |  12
 :  u32
 :  0
@@ -260,7 +260,7 @@ before it until a batch in the new one has been synced. The next start removes w
 
 Written as *snapshot.saving*, synced, and renamed. The file has a head, parts, and an end, one after the other:
 
-Head: "GPL-SNAP" (8 bytes), u32 version (2), u32 length of the configuration, u64 index, u64 term, the encoded
+Head: "GPL-SNAP" (8 bytes), u32 version (3), u32 length of the configuration, u64 index, u64 term, the encoded
 configuration, u64 xxh64 of all that is before, seed 0.
 
 Part: u64 length (1 to 16 MiB), the bytes, u64 xxh64 of length and bytes, the seed being the part's number from 0.
@@ -285,7 +285,7 @@ for one batch, one window of a segment, and the entries after the snapshot.
 A segment or a snapshot of a version that this *gpl* does not know is refused with the version's number, and so is a
 record, or an entry, of an unknown type: start the newer *gpl* again. For this the first 12 bytes of both kinds of file
 stay as they are in all versions, and so do a segment header's length and checksum, and the header of a record.
-Version 1 was of builds before any release, whose entries meant something else: it is refused too.
+Versions 1 and 2 were of builds before any release, whose entries meant something else: they are refused too.
 
 # SEE ALSO
 

@@ -140,7 +140,7 @@ Each takes *-h* or *--help*. Options may stand anywhere among its words, up to a
 
 # JOBS
 
-_JOB_ is a number: *5*; a list of them: *1-3,8*; a task of one: *5.17*; *last* or *all*: of the caller's own jobs, or
+_JOB_ is a number: *5*; a list of them: *1-3,8*; a task of one: *5.17*, *last.17*; *last* or *all*: of the caller's own jobs, or
 with *--everyone* of everyone's. The number of a job is printed by *gpl submit* and shown by *gpl status*.
 
 A word that has more than digits, dots, commas and dashes is the *--name* of one of the caller's jobs in the cluster: of the one that has not ended, if there is

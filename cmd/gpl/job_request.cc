@@ -47,7 +47,7 @@ constexpr OptionRow run_options_rows[] = {
      "The job:", "not before JOB has ended: ok (default), any or fail"},
     {"allow-pending", Kind::flag, "", "The job:", "queue it although no machine could run it yet"},
     {"array", Kind::value, "RANGE",
-     "Many tasks:", "one for each of 0-999 (GPL_TASK_ID); 0-999%64: 64 at a time"},
+     "Many tasks:", "one for each of 0-999, 1,5,9 or 0-99:10 (GPL_TASK_ID); %64: 64 at a time"},
     {"each-line", Kind::value, "FILE",
      "Many tasks:", "one for each line, which is its last word (GPL_TASK_LINE)"},
     {"max-failures", Kind::value, "N", "Many tasks:", "end the others once N have failed"},
@@ -167,13 +167,7 @@ Result<std::uint64_t> parse_max_failures(std::string_view text) {
 
 /// What an array's tasks are, and the lines that they get.
 Status read_tasks(const ParsedOptions& options, JobRequest& asked, std::string& faulty) {
-  ArrayText range;
-  if (options.has("array")) {
-    faulty = "array";
-    Result<ArrayText> parsed = parse_array(options.last("array"));
-    if (!parsed.ok()) return parsed.error();
-    range = parsed.value();
-  }
+  std::optional<TaskRange> of_lines;
   if (options.has("each-line")) {
     faulty = "each-line";
     const std::string& file = options.last("each-line");
@@ -197,20 +191,20 @@ Status read_tasks(const ParsedOptions& options, JobRequest& asked, std::string& 
                                         "NUL byte"};
     }
     if (lines.empty()) return Error{Code::invalid, file + " has no lines: there is nothing to do"};
-    const TaskRange all{TaskId{0}, TaskId{lines.size() - 1}};
-    if (!range.tasks) range.tasks = all;
-    if (range.tasks->last > all.last)
-      return Error{Code::invalid, file + " has " + std::to_string(lines.size()) +
-                                      " lines: --array ends with " +
-                                      std::to_string(all.last.value)};
+    of_lines = TaskRange{TaskId{0}, TaskId{lines.size() - 1}};
     asked.lines = attempt::encode_lines(lines);
     asked.job.has_lines = true;
+    asked.job.shape = Array{*of_lines, std::nullopt};
   }
-  if (!range.tasks && !range.limit) return success();
-  if (!range.tasks)
-    return Error{Code::invalid, "'" + options.last("array") + "' names no tasks: write 0-999" +
-                                    options.last("array") + ", or add --each-line"};
-  asked.job.shape = Array{*range.tasks, range.limit};
+  if (!options.has("array")) return success();
+  faulty = "array";
+  Result<Array> array = parse_array(options.last("array"), of_lines);
+  if (!array.ok()) return array.error();
+  if (of_lines && array.value().tasks.last > of_lines->last)
+    return Error{Code::invalid,
+                 options.last("each-line") + " has " + std::to_string(of_lines->count()) +
+                     " lines: --array ends with " + std::to_string(of_lines->last.value)};
+  asked.job.shape = std::move(array).value();
   return success();
 }
 

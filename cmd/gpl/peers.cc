@@ -1,5 +1,6 @@
 #include "commands.h"
 #include "gpl/client/status_table.h"
+#include "gpl/client/submission.h"
 #include "gpl/posix/clock.h"
 #include "json.h"
 
@@ -73,7 +74,11 @@ int do_peers(Call& call) {
   const std::string peer = options.rest.size() > 1 ? options.rest.back() : "";
   posix::Timer word;
   wire::Question question = wire::ResumePeer{peer};
-  if (options.rest.front() == "forget") question = wire::ForgetPeer{peer};
+  std::optional<client::NotTaken> not_taken;
+  if (options.rest.front() == "forget") {
+    question = wire::ForgetPeer{peer};
+    not_taken.emplace(*call.session, nullptr, call.voice);
+  }
   if (options.rest.front() == "recover") question = wire::RecoverCluster{};
   if (options.rest.front() == "drain") {
     question = wire::DrainPeer{peer, !options.has("no-wait")};
@@ -89,7 +94,8 @@ int do_peers(Call& call) {
   if (options.rest.front() == "recover")
     call.voice.say(
         "this machine has taken the cluster over with all that it knows of the queue; the others "
-        "follow it when they are back");
+        "follow it when they are back. What they began while this one lagged behind is not known "
+        "here, and runs again");
   return 0;
 }
 

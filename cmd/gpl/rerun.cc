@@ -1,9 +1,8 @@
-#include <map>
-
 #include "commands.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/submission.h"
+#include "gpl/client/text_table.h"
 #include "job_request.h"
 #include "json.h"
 
@@ -46,33 +45,19 @@ Result<std::string> lines_of(client::Session& session, JobId job) {
   }
 }
 
-/// A job, or a part of an array.
+/// A job, or tasks of an array.
 struct Again {
   const wire::JobSummary& job;
-  std::optional<ArrayPart> part;
+  std::vector<TaskRange> tasks;  ///< none: all of it
 };
-
-/// The parts of an array share its limit: they run in rows, one part after the other in each.
-/// `made`: the jobs that have become of the parts before this one.
-Again again_of(const client::ChosenJob& old, std::uint64_t parts, const std::vector<JobId>& made) {
-  if (!old.tasks) return {old.job, std::nullopt};
-  ArrayPart part{*old.tasks};
-  const auto* array =
-      old.job.description ? std::get_if<Array>(&old.job.description->shape) : nullptr;
-  if (array != nullptr && array->limit) {
-    const std::uint64_t rows = std::min(parts, *array->limit);
-    part.limit = *array->limit / rows;
-    if (made.size() >= rows) part.after = made[made.size() - rows];
-  }
-  return {old.job, part};
-}
 
 /// What was typed for it, as far as its description tells: without all that was found then.
 Result<JobRequest> request_again(client::Session& session, const Again& chosen) {
   JobRequest asked;
   JobDescription& job = asked.job = *chosen.job.description;
   job.after.clear();
-  if (const Status some = chosen.part ? narrow_to(job, *chosen.part) : success(); !some.ok())
+  if (const Status some = chosen.tasks.empty() ? success() : narrow_to(job, chosen.tasks);
+      !some.ok())
     return some.error();
   job.tree.clear();
   if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
@@ -124,7 +109,7 @@ Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen,
   const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
   const auto made = id.ok() ? session.ask_for<wire::Submitted>(
-                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.part})
+                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.tasks})
                             : id.error();
   if (!made.ok()) return made.error();
   return made.value().job;
@@ -138,14 +123,17 @@ bool is_from_here(const wire::JobSummary& job, const std::string& here) {
 
 void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_now,
                      const std::vector<client::ChosenJob>& as_then) {
+  const auto named = [](const auto& jobs) {
+    return client::shortened(client::selector_of(jobs), 200);
+  };
   if (!as_now.empty())
-    call.voice.say(client::selector_of(as_now) +
+    call.voice.say(named(as_now) +
                    " again, with the files as they are now (--as-it-was: those of then)");
   if (!as_then.empty() && !call.options.has("as-it-was")) {
     const wire::JobSummary& first = as_then.front().job;
     const std::string folder = first.description ? first.description->spec.folder : "";
     call.voice.say(
-        client::selector_of(as_then) + " again, with the files of then" +
+        named(as_then) + " again, with the files of then" +
         (is_from_here(first, folder) ? "; from " + folder + " it takes those of now" : ""));
   }
   for (const auto& [job, tasks] : as_now)
@@ -175,8 +163,7 @@ Result<std::vector<client::ChosenJob>> failed_among(std::vector<client::ChosenJo
     if (known < client::count_to_run_again(job))
       return Error{
           Code::unsupported,
-          name_of_job(job.id) +
-              " has too many failed tasks to run them again one by one: leave --failed out"};
+          name_of_job(job.id) + " has too many failed tasks to name them: leave --failed out"};
   }
   return failed;
 }
@@ -203,12 +190,15 @@ int rerun(Call& call) {
   std::vector<client::ChosenJob> as_then;
   Json made = Json::array();
   int code = 0;
-  std::map<JobId, std::uint64_t> parts;
-  std::map<JobId, std::vector<JobId>> made_of;
-  for (const client::ChosenJob& old : call.jobs) ++parts[old.job.id];
-  for (const client::ChosenJob& old : call.jobs) {
+  for (auto next = call.jobs.begin(); next != call.jobs.end();) {
+    const auto first = next;
+    const client::ChosenJob& old = *first;
+    Again again{old.job, {}};
+    for (; next != call.jobs.end() && next->job.id == old.job.id &&
+           again.tasks.size() <= Array::most_gaps;
+         ++next)
+      if (next->tasks) again.tasks.push_back(*next->tasks);
     const bool is_anew = takes_files(old);
-    const Again again = again_of(old, parts[old.job.id], made_of[old.job.id]);
     const Result<JobId> job = is_anew
                                   ? rerun_as_now(*call.session, again, around.value(), more.value(),
                                                  as_now.empty() ? call.voice : client::Voice(true))
@@ -219,8 +209,7 @@ int rerun(Call& call) {
       if (code == exit_failed) break;
       continue;
     }
-    made_of[old.job.id].push_back(job.value());
-    (is_anew ? as_now : as_then).push_back(old);
+    std::copy(first, next, std::back_inserter(is_anew ? as_now : as_then));
     made.push_back({{"job", job.value()}, {"rerun_of", old.job.id}});
     if (!call.options.has("json"))
       code = std::max(code, print(std::to_string(job.value().value) + "\n"));

@@ -119,13 +119,13 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
   attachment.is_retried = job.retries > 0;
-  if (std::holds_alternative<Array>(job.shape)) attachment.array = tasks_of(job.shape);
+  if (const auto* array = std::get_if<Array>(&job.shape)) attachment.array = *array;
   attachment.targets.task_folder = options.last("output-dir");
   attachment.targets.tags_tasks = attachment.array.has_value();
   attachment.targets.of_gang = is_gang(job);
-  attachment.shows_progress = attachment.array && attachment.on_terminal && !to_err &&
-                              attachment.targets.task_folder.empty() &&
-                              ::isatty(STDOUT_FILENO) != 0;
+  attachment.shows_progress =
+      attachment.array && attachment.on_terminal &&
+      (!attachment.targets.task_folder.empty() || (!to_err && ::isatty(STDOUT_FILENO) != 0));
   return attachment;
 }
 

@@ -138,7 +138,11 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
   Result<std::vector<client::ChosenJob>> chosen = client::choose_jobs(session, options.rest, scope);
   if (!chosen.ok()) return complain_of_answer(chosen.error(), session);
   std::vector<wire::JobSummary> jobs;
-  for (client::ChosenJob& job : chosen.value()) jobs.push_back(std::move(job.job));
+  if (std::ranges::any_of(chosen.value(), [](const auto& each) { return each.tasks.has_value(); }))
+    client::Voice(options.has("quiet"))
+        .say("status tells of whole jobs; gpl wait and gpl logs tell of tasks");
+  for (client::ChosenJob& job : chosen.value())
+    if (jobs.empty() || jobs.back().id != job.job.id) jobs.push_back(std::move(job.job));
   if (options.has("json")) return print(jobs_json(jobs));
   if (options.has("quiet")) return print_numbers(jobs);
   const Instant now = posix::wall_clock();

@@ -251,7 +251,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.try_number = order.try_number;
   source.peer = offer.name;
   const JobDescription& job = order.description;
-  if (std::holds_alternative<Array>(job.shape)) source.array = tasks_of(job.shape);
+  source.array = std::get_if<Array>(&job.shape);
   std::vector<std::string> words = spec.command;
   follow_python(order, words.front());
   if (spec.calls) {
@@ -285,7 +285,7 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   variables["GPL_TASK_ID"] = std::to_string(source.task.value);
   variables["GPL_ATTEMPT"] = std::to_string(source.try_number);
   if (source.line) variables["GPL_TASK_LINE"] = *source.line;
-  if (source.array) name_task_as_slurm(source, variables);
+  if (source.array != nullptr) name_task_as_slurm(source, variables);
   variables["GPL_PEER"] = source.peer;
   for (const std::string& name : source.devices.unset) variables.erase(name);
   for (const auto& [name, value] : source.devices.set) variables[name] = value;

@@ -38,7 +38,7 @@ struct EnvironmentSource {
   std::optional<int> cpus;     ///< as asked for
   JobId job;
   TaskId task;
-  std::optional<TaskRange> array;   ///< all tasks of the job, if it is one
+  const Array* array = nullptr;     ///< the job, if it is one
   std::optional<std::string> line;  ///< the task's, of --each-line
   std::uint32_t try_number = 1;
   std::string peer;

@@ -17,7 +17,7 @@ constexpr std::size_t digits = 20;
 constexpr std::size_t window_bytes = std::size_t{256} * 1024;
 
 constexpr std::string_view segment_magic = "GPL-WAL\n";
-constexpr std::uint64_t segment_version = 2;
+constexpr std::uint64_t segment_version = 3;
 constexpr std::size_t checksum_at = segment_header_bytes - 8;
 constexpr std::string_view segment_prefix = "wal-";
 constexpr std::string_view spare_prefix = "spare-";

@@ -12,7 +12,7 @@ namespace gpl::store {
 namespace {
 
 constexpr std::string_view snapshot_magic = "GPL-SNAP";
-constexpr std::uint64_t snapshot_version = 2;
+constexpr std::uint64_t snapshot_version = 3;
 constexpr std::size_t version_end = 12;
 
 constexpr std::size_t snapshot_fixed_head_bytes = 32;  ///< before the configuration

@@ -66,6 +66,9 @@ TEST_CASE("a state says its place in the queue, and how far several tasks are") 
   CHECK(state_words(queued) == "queued");
   queued.position = 2;
   CHECK(state_words(queued) == "queued (2nd)");
+  queued.tasks = 10;
+  queued.succeeded = 7;
+  CHECK(state_words(queued) == "queued 7/10");  // the others wait for their next try
   wire::JobSummary running = in_state("running");
   CHECK(state_words(running) == "running");
   running.tasks = 100;

@@ -104,4 +104,39 @@ TEST_CASE("the tasks of a shape") {
   CHECK(tasks_of(Service{3}) == tasks(0, 2));
 }
 
+TEST_CASE("an array has the numbers that its lists, ranges and steps name, each once") {
+  const auto range = [](std::uint64_t first, std::uint64_t last) {
+    return TaskRange{{first}, {last}};
+  };
+  const Result<Array> array = parse_array("20,0-9:4,3-5,4%2");
+  REQUIRE(array.ok());
+  CHECK(array.value() == Array{range(0, 20), 2, {range(1, 2), range(6, 7), range(9, 19)}});
+  CHECK(count_tasks(array.value()) == 6);
+  CHECK(tasks_among(array.value(), range(2, 8)) == std::vector{range(3, 5), range(8, 8)});
+  CHECK(tasks_among(array.value(), range(9, 19)).empty());
+  CHECK(tasks_among(array.value(), range(19, 99)) == std::vector{range(20, 20)});
+  JobDescription job;
+  job.shape = array.value();
+  CHECK_FALSE(narrow_to(job, {range(6, 7)}).ok());
+  REQUIRE(narrow_to(job, {range(5, 99), range(0, 0), range(8, 8)}).ok());
+  CHECK(std::get<Array>(job.shape) ==
+        Array{range(0, 20), 2, {range(1, 4), range(6, 7), range(9, 19)}});
+}
+
+TEST_CASE("gaps of an array lie between its tasks, in order") {
+  const auto is_valid = [](std::vector<TaskRange> gaps) {
+    JobDescription job;
+    job.spec.command = {"true"};
+    job.spec.folder = "/";
+    job.shape = Array{{{1}, {9}}, std::nullopt, std::move(gaps)};
+    return validate(job).ok();
+  };
+  CHECK(is_valid({{{2}, {3}}, {{5}, {8}}}));
+  CHECK_FALSE(is_valid({{{1}, {3}}}));
+  CHECK_FALSE(is_valid({{{2}, {9}}}));
+  CHECK_FALSE(is_valid({{{2}, {3}}, {{4}, {5}}}));
+  CHECK_FALSE(is_valid({{{5}, {6}}, {{2}, {3}}}));
+  CHECK_FALSE(is_valid({{{5}, {4}}}));
+}
+
 }  // TEST_SUITE("job description")

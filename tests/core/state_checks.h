@@ -58,9 +58,10 @@ inline void check_tasks(const Records& records) {
     for (const TaskRange& range : placed.tasks) add(placed.job, range);
   std::size_t count = 0;
   for (const JobRecord& job : records.jobs) {
-    const TaskRange all = tasks_of(job.description->shape);
-    for (TaskId task = all.first; task <= all.last; ++task.value, ++count)
-      REQUIRE(found[{job.id, task}] == 1);
+    const JobShape& shape = job.description->shape;
+    for (const TaskRange& own : tasks_among(shape, tasks_of(shape)))
+      for (TaskId task = own.first; task <= own.last; ++task.value, ++count)
+        REQUIRE(found[{job.id, task}] == 1);
   }
   REQUIRE(found.size() == count);
 }

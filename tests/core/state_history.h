@@ -102,11 +102,13 @@ class History {
     if (prng_.one_in(2))
       job.shape = Array{tasks(prng_.below(3), prng_.between(2, 8)),
                         prng_.one_in(2) ? std::optional(prng_.between(1, 3)) : std::nullopt};
+    if (auto* array = std::get_if<Array>(&job.shape); array && array->tasks.last >= TaskId{7})
+      array->gaps = {tasks(4, 5)};
     if (prng_.one_in(20)) job.shape = Gang{2, "plain"};
     if (prng_.one_in(20)) job.spec.command.clear();
     job.on_loss = static_cast<OnLoss>(prng_.below(3));
     job.retries = static_cast<std::uint32_t>(prng_.below(3));
-    if (prng_.one_in(4)) job.retry_on = {1, 137};
+    if (prng_.one_in(4) && job.retries > 0) job.retry_on = {1, 137};
     if (prng_.one_in(4)) job.max_failures = prng_.between(1, 3);
     job.held = prng_.one_in(10);
     if (prng_.one_in(3)) job.spec.time_limit = seconds(10);

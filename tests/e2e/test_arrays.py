@@ -1,6 +1,7 @@
 """Arrays: one job with many tasks, through a peer."""
 import json
 import os
+import pty
 import re
 import signal
 import time
@@ -117,6 +118,7 @@ def test_tasks_are_chosen_for_logs_wait_cancel_and_exec(queue):
     assert queue("cancel", f"{job}.1", f"{job}.3").returncode == 0
     assert queue("wait", job, timeout=30).returncode == 130
     assert queue("wait", f"{job}.2").returncode == 0
+    assert queue("logs", "last.2").stdout == b"it is 2\n"
     assert numbered_lines(queue("logs", job).stdout) == {task: [f"it is {task}"] for task in range(3)}
 
 
@@ -185,8 +187,55 @@ def test_tasks_that_are_run_again_see_the_whole_array_and_share_its_limit(queue,
     assert queue("run", "--array", "2-7%1", "--", "sh", "-c", script, str(queue.base / "mended")).returncode == 1
     (queue.base / "mended").mkdir()
     again = queue("rerun", "--failed", *how, "last").stdout.decode().split()
-    assert len(again) == 3 and queue("wait", *again).returncode == 0
-    assert [queue("logs", job).stdout for job in again] == [b"2 7 6\n"] * 3
+    assert len(again) == 1 and queue("wait", *again).returncode == 0
+    assert numbered_lines(queue("logs", *again).stdout) == {task: ["2 7 6"] for task in (3, 5, 7)}
+
+
+def test_what_fails_again_is_found_again(queue):
+    script = 'mkdir "$0/$GPL_TASK_ID" 2>/dev/null && exit $((GPL_TASK_ID % 2)); exit $((GPL_TASK_ID % 4 == 1))'
+    assert queue("run", "--array", "0-11", "--", "sh", "-c", script, str(queue.base)).returncode == 1
+    assert queue("wait", queue("rerun", "--failed", "last").stdout.decode().strip()).returncode == 1
+    assert queue("status", "-q", "--failed", "last").stdout == b"2.1,2.5,2.9\n"
+
+
+def test_failures_with_more_gaps_than_an_array_can_have_are_run_again(queue):
+    first = 1 << 62  # numbers that take the most room
+    script = 'case $GPL_TASK_ID in *[13579]) exit 1;; esac'
+    assert queue("run", "--array", f"{first}-{first + 2005}", "--", "sh", "-c", script, timeout=120).returncode == 1
+    again = queue("rerun", "--failed", "last")
+    assert again.stdout == b"2\n3\n" and len(again.stderr) < 400
+    assert [job["tasks"] for job in json.loads(queue("status", "--json", "2-3").stdout)["jobs"]] == [1001, 2]
+    assert queue("cancel", "--wait", "2-3").returncode == 0
+    assert queue("run", "--array", "0,20000000", "--", "true").returncode == 0
+
+
+def test_tasks_are_named_by_lists_and_steps(queue):
+    done = queue("run", "--array", "20,0-9:4,3-4%2", "--output-dir", "o", "--", "sh", "-c",
+                 "[ $GPL_TASK_ID = 8 ] || echo $SLURM_ARRAY_TASK_MIN $SLURM_ARRAY_TASK_MAX $SLURM_ARRAY_TASK_COUNT")
+    assert done.returncode == 0, done.stderr
+    assert {file.stem: file.read_text() for file in (queue.work / "o").iterdir()} == {
+        "8": "", **{str(task): "0 20 5\n" for task in (0, 3, 4, 20)}}
+    assert queue("wait", "last.1-99").returncode == 0
+    for command in ("logs", "wait", "cancel", "rerun"):
+        assert b"no such tasks" in queue(command, "last.5-7").stderr
+
+
+def test_a_terminal_sees_how_far_it_is_while_output_goes_to_files(queue):
+    screen, terminal = pty.openpty()
+    client = queue.start("run", "--array", "0-2%1", "--output-dir", "o", "--", "sh", "-c", "echo hi; sleep 0.6", stderr=terminal)
+    assert client.communicate(timeout=30)[0] == b""
+    os.write(terminal, b"end")
+    assert re.search(rb"\[=+> *\] [12]/3", os.read(screen, 65536))
+    os.close(terminal)
+    os.close(screen)
+    assert (queue.work / "o/2.out").read_text() == "hi\n"
+
+
+def test_a_file_for_output_that_cannot_be_written_is_named_and_fails_the_run(queue):
+    (queue.work / "o/2.out").mkdir(parents=True)
+    done = queue("run", "--array", "0-3", "--output-dir", "o", "--", "echo", "hi")
+    assert done.returncode == 125 and b"o/2.out: Is a directory" in done.stderr
+    assert (queue.work / "o/3.out").read_text() == "hi\n"
 
 
 def test_one_task_is_followed_to_its_own_end(queue):
@@ -274,7 +323,8 @@ def test_the_largest_array_holds_up_no_job_of_a_higher_priority(queue):
     (["--array", "0-3999999999"], "at most 10000000"),
     (["--array", "9-1"], "9-1"), (["--array", "x"], "x"), (["--array", "0-9%0"], "0-9%0"), (["--array", "%4"], "%4"),
     (["--each-line", "none"], "none"), (["--each-line", "/dev/null"], "no lines"),
-    (["--max-failures", "0", "--array", "0-1"], "0"), (["--retry-on", "0"], "0"), (["--retry-on", "300"], "300"),
+    (["--max-failures", "0", "--array", "0-1"], "0"), (["--retry-on", "3"], "--retries"), (["--array", "0-9:0"], "0-9:0"), (["--array", "0-99999:2"], "gaps"),
+    (["--array", "0-2002:2"], "gaps"), (["--array", "1,"], "1,"), (["--retry-on", "0"], "0"), (["--retry-on", "300"], "300"),
 ])
 def test_what_makes_no_sense_is_told(queue, words, near):
     done = queue("run", *words, "--", "touch", str(queue.base / "ran"))

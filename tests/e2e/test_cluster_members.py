@@ -325,7 +325,7 @@ def test_what_a_peer_that_is_away_has_of_an_array_is_told_to_be_missing(three):
     assert [node.job(job)["kept_files"] for node in three.nodes] == [count] * 3
     where = dict(line.strip("[").split("] ") for line in home("logs", str(job)).stdout.decode().splitlines())
     here = [task for task, name in where.items() if name != away.name]
-    assert len(here) < count
+    assert len(here) < count and len(home.job(job)["where"]) == 3
     assert away.stop() == 0
     logs = home("logs", str(job), timeout=30)
     assert (logs.returncode, len(logs.stdout.splitlines())) == (125, len(here)) and away.name.encode() in logs.stderr
@@ -384,6 +384,24 @@ def test_a_machine_that_is_restarted_loses_few_tasks_and_runs_none_twice(three):
     assert ended["failed"] <= 129  # what ran, and twice the 64 ends of a sync at most
 
 
+def test_an_attached_array_brings_the_other_files_when_a_worker_is_lost(three):
+    home, (_, worker) = three.leader(), three.followers()
+    count = 3 * os.cpu_count()
+    script = f"echo $GPL_PEER | tee r$GPL_TASK_ID; printf end; sleep 2; [ $GPL_PEER != {worker.name} ] || sleep 1000"
+    client = home.place.start("run", "--array", f"0-{count - 1}", "--out", "r*", "--", "sh", "-c", script)
+    where = dict(client.stdout.readline().decode().strip("[\n").split("] ") for _ in range(count))
+    others = sorted(f"r{task}" for task, name in where.items() if name != worker.name)
+    worker.lose()
+    eventually(lambda: home.job(1)["why"], 30)
+    assert home.job(1)["why"].endswith(" out of reach)")
+    assert home("peers", "forget", worker.name, timeout=30).returncode == 0
+    rest, said = client.communicate(timeout=30)
+    assert rest.count(b"end") >= len(others)
+    assert client.returncode == 125 and worker.name.encode() in said
+    assert f"{count - len(others)} of {count} failed".encode() in said
+    assert sorted(os.listdir(home.place.work)) == others
+
+
 def test_one_of_three_takes_the_cluster_over(three):
     one, two, alone = three.nodes
     one.lose()
@@ -436,8 +454,11 @@ def test_changes_to_the_queue_without_a_leader_say_so(three):
     two.pause()
     eventually(lambda: home.status()["leader"] is None, 20, "that nobody leads")
     clients = [home.place.start(*words) for words in (["cancel", str(waiting)], ["rerun", "--as-it-was", str(ended)])]
-    for client in clients:
+    forgets = home.place.start("peers", "forget", one.name)
+    for client in (*clients, forgets):
         assert select.select([client.stderr], [], [], 10)[0] and b"no leader" in client.stderr.readline()
+    forgets.kill()
+    forgets.communicate()
     one.resume()
     two.resume()
     for client in clients:

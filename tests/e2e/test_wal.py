@@ -211,7 +211,7 @@ def test_a_log_of_a_build_before_the_releases_is_refused_with_the_way_out(run, l
 def test_dump_prints_all_records_when_a_snapshot_is_of_a_newer_version(run, log):
     small_log().write(log)
     name = snapshot_name(2, 3)
-    (log / name).write_bytes(b"GPL-SNAP" + bytes([3, 0, 0, 0]) + b"\xff" * 40)
+    (log / name).write_bytes(b"GPL-SNAP" + bytes([4, 0, 0, 0]) + b"\xff" * 40)
     records, end = dumped(run, log, 1)
     assert len(records) == 6
     assert (end["end"], end["file"], end["offset"]) == ("newer", name, 8)

@@ -47,7 +47,7 @@ class Segment:
     SIZE = 64 * 1024
 
     def __init__(self, number=1, first_batch=1, next_index=1, previous_end=0):
-        header = struct.pack("<8sIIQQQQQQ24x", b"GPL-WAL\n", 2, 0, number, 1, self.SIZE, first_batch, next_index,
+        header = struct.pack("<8sIIQQQQQQ24x", b"GPL-WAL\n", 3, 0, number, 1, self.SIZE, first_batch, next_index,
                              previous_end)
         self.bytes = header + struct.pack("<Q", xxh64(header))
         self.batch = first_batch - 1
@@ -84,7 +84,7 @@ def snapshot_name(index, term):
     return f"snapshot-{index:020}-{term:020}"
 
 
-def snapshot(index, term, voters, parts, version=2):
+def snapshot(index, term, voters, parts, version=3):
     configuration = struct.pack(f"<II{len(voters)}Q", len(voters), 0, *voters)
     head = b"GPL-SNAP" + struct.pack("<IIQQ", version, len(configuration), index, term) + configuration
     sums = struct.pack("<Q", xxh64(head))

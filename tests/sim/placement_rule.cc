@@ -61,7 +61,7 @@ std::vector<command::Placing> PlacementRule::place_new(const JobDescription& job
   if (job.held || !job.after.empty()) return {};
   const auto* array = std::get_if<Array>(&job.shape);
   const auto limit = array != nullptr ? array->limit : std::nullopt;
-  return place(job, {tasks_of(job.shape)}, limit.value_or(8));
+  return place(job, tasks_among(job.shape, tasks_of(job.shape)), limit.value_or(8));
 }
 
 std::vector<command::Placing> PlacementRule::place(const JobDescription& job,

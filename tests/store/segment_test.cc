@@ -46,12 +46,12 @@ TEST_CASE("A header that is cut short, or changed in any bit, is damage that nam
 
 TEST_CASE("A segment of a later version is refused with its version, not as damage") {
   std::string bytes = encode(header);
-  bytes[8] = 3;
+  bytes[8] = 4;
   const auto newer = decode_segment_header("wal-x", with_checksum(bytes));
   REQUIRE_FALSE(newer.ok());
   CHECK(newer.error().code == Code::unsupported);
   CHECK(newer.error().message ==
-        "wal-x was written by a newer gpl: at offset 8 is segment version 3, which this one does "
+        "wal-x was written by a newer gpl: at offset 8 is segment version 4, which this one does "
         "not know; start that gpl");
 }
 

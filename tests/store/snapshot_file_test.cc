@@ -111,13 +111,13 @@ TEST_CASE("A flip of any bit of a snapshot is refused") {
 TEST_CASE("A snapshot of a later version is told as such, whatever is behind the version") {
   MemoryDisk disk = disk_with({"part"});
   std::string bytes = disk.bytes(snapshot_name(mark));
-  bytes[8] = 3;
+  bytes[8] = 4;
   for (const std::string& rest : {std::string(), std::string(100, '\xff'), bytes.substr(12, 20)}) {
     disk.put("s", bytes.substr(0, 12) + rest);
     const Read read = read_all(disk, "s");
     REQUIRE_FALSE(read.mark.ok());
     CHECK(read.mark.error().code == Code::unsupported);
-    CHECK(read.mark.error().message.find("at offset 8 is snapshot version 3") != std::string::npos);
+    CHECK(read.mark.error().message.find("at offset 8 is snapshot version 4") != std::string::npos);
   }
 }
 

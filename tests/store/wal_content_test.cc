@@ -215,7 +215,7 @@ TEST_CASE("All batches before a segment that cannot be used are handed over, wha
   CHECK(batches_of(disk, Code::invalid) == 3);
 
   disk = whole;
-  disk.put(snapshot_name({2, 1, {}}), std::string("GPL-SNAP\3\0\0\0", 12));
+  disk.put(snapshot_name({2, 1, {}}), std::string("GPL-SNAP\4\0\0\0", 12));
   CHECK(batches_of(disk, Code::unsupported) == 4);
 }
 

@@ -34,7 +34,7 @@ inline JobDescription sample_job() {
   job.requirement.environment = "ml";
   job.requirement.on = "lab2";
   job.requirement.labels = {{"rack", "7"}};
-  job.shape = Array{{TaskId{0}, TaskId{99}}, 4};
+  job.shape = Array{{TaskId{0}, TaskId{99}}, 4, {{TaskId{5}, TaskId{7}}}};
   job.tree = std::string(32, 't');
   job.on_loss = OnLoss::retry;
   job.lease = seconds(240);

@@ -47,6 +47,8 @@ class JobOutput {
     std::function<void(wire::OutputStream stream, int error)> failed;
     /// May be empty. So many bytes were left out here.
     std::function<void(std::uint64_t bytes)> skipped;
+    /// Needed with a `task_folder`: of a file in it.
+    std::function<void(const std::string& path, int error)> file_failed = {};
   };
 
   /// `only`: the other stream is thrown away. `loop` outlives this.
@@ -89,9 +91,9 @@ class JobOutput {
   void leave_out_repetition(wire::Position& at, std::string& data);
   void add_lines(const wire::Position& at, const std::string& data);
   void show_lines(const wire::Position& at, std::string_view lines);
-  std::string sort_ranks(wire::OutputStream stream, std::string_view lines);
+  std::string sort_ranks(std::string_view lines);
   std::string path_of(const std::string& tag) const { return task_folder_ + "/" + tag + ".out"; }
-  void add_to_file(const std::string& tag, wire::OutputStream stream, std::string_view data);
+  void add_to_file(const std::string& tag, std::string_view data);
   void handed_on(const wire::Position& end, std::uint64_t bytes);
   void count_taken(std::uint64_t bytes);
 

@@ -17,15 +17,18 @@ namespace gpl::client {
 struct Attachment {
   JobSpec spec;
   OutputTargets targets;
-  std::string target_folder;       ///< for results: the caller's current folder
-  bool on_terminal = false;        ///< say at once what it waits for
-  bool is_retried = false;         ///< a signal would end one try only
-  bool only_looks = false;         ///< it was submitted by another process: no signal here ends it
-  std::optional<TaskRange> array;  ///< its tasks, if it is one
-  bool shows_progress = false;     ///< of an array: how far it is, in place of what it writes
+  std::string target_folder;    ///< for results: the caller's current folder
+  bool on_terminal = false;     ///< say at once what it waits for
+  bool is_retried = false;      ///< a signal would end one try only
+  bool only_looks = false;      ///< it was submitted by another process: no signal here ends it
+  std::optional<Array> array;   ///< if it is one
+  bool shows_progress = false;  ///< of an array: how far it is
   /// A second attempt is there only where the first was lost: what it repeats is not shown again.
   bool hide_repetitions = false;
   Instant taken_at;  ///< its files, from `target_folder`
+
+  /// Else nobody follows what it writes: only its end is waited for.
+  bool takes_output() const { return !shows_progress || !targets.task_folder.empty(); }
 };
 
 /// Submits the job and stays with it to its end: carries its output, input and signals, then its

@@ -38,6 +38,7 @@ struct RunReport {
   bool made_nothing = false;  ///< as far as is known before its results are asked for
   Results results;
   std::optional<TaskId> failed_task;  ///< of an array: whose outcome it is
+  bool lacks_output = false;          ///< of an array: some is with a peer that is out of reach
 };
 
 /// Whether one of `patterns` takes `path`: a shell's globs, `*` within a folder's name and `**`

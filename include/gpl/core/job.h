@@ -66,10 +66,12 @@ Status validate(const JobSpec& spec);
 struct Single {
   friend bool operator==(const Single&, const Single&) = default;
 };
-/// A task for every number of a range; at most `limit` of them at a time.
+/// A task for every number of a range but for its gaps; at most `limit` of them at a time.
 struct Array {
+  static constexpr std::size_t most_gaps = 1000;  ///< they have to fit an entry of the log
   TaskRange tasks;
   std::optional<std::uint64_t> limit;
+  std::vector<TaskRange> gaps = {};  ///< ascending, with a task before and behind each
   friend bool operator==(const Array&, const Array&) = default;
 };
 /// How a program that starts ranks is told of its gang: gpl-launcher(5).
@@ -187,18 +189,11 @@ std::vector<ContentId> trees_of(const JobDescription& job);
 ContentId tree_of(const JobDescription& job, DataSet::Kind kind);
 
 /// What batch scripts know of the array as a whole.
-std::vector<EnvironmentVariable> slurm_variables_of(TaskRange array);
+std::vector<EnvironmentVariable> slurm_variables_of(const Array& array);
 
-/// Which tasks of an array are run again, and beside which others of it.
-struct ArrayPart {
-  TaskRange tasks;
-  std::optional<std::uint64_t> limit = {};  ///< in place of the array's
-  std::optional<JobId> after = {};          ///< has another part, and ends first
-  friend bool operator==(const ArrayPart&, const ArrayPart&) = default;
-};
-/// Its tasks still see the whole array in SLURM_ARRAY_TASK_*: they may share work out by that.
-/// Code::not_found where it has no such tasks.
-Status narrow_to(JobDescription& job, const ArrayPart& part);
+/// Of an array only these tasks, to be run again. They still see the whole array in
+/// SLURM_ARRAY_TASK_*: they may share work out by that. Code::not_found where it has none of them.
+Status narrow_to(JobDescription& job, const std::vector<TaskRange>& tasks);
 
 /// The first words, for a line: 1,000 bytes at most, and "..." where there is more.
 std::vector<std::string> shortened(const std::vector<std::string>& command);
@@ -206,16 +201,16 @@ std::vector<std::string> shortened(const std::vector<std::string>& command);
 /// the job's own is.
 JobDescription abridged(const JobDescription& job);
 
-/// "0-99999%64": the tasks, and how many at a time; "%64" and "0-99" name one of the two.
-struct ArrayText {
-  std::optional<TaskRange> tasks;
-  std::optional<std::uint64_t> limit;
-};
-/// Code::invalid with the reason.
-Result<ArrayText> parse_array(std::string_view text);
+/// "0-99999%64", "1,5,10-20:2": the tasks, and how many at a time. "%64" has these tasks; without
+/// them it is refused. Code::invalid with the reason.
+Result<Array> parse_array(std::string_view text, std::optional<TaskRange> unless_named = {});
 
-/// The numbers of its tasks. Requires a shape that `validate` takes.
+/// From the number of its first task to that of its last. Requires a shape that `validate` takes,
+/// as the next two.
 TaskRange tasks_of(const JobShape& shape);
+/// Those that there are of these numbers, ascending and apart.
+std::vector<TaskRange> tasks_among(const JobShape& shape, TaskRange numbers);
+std::uint64_t count_tasks(const JobShape& shape);
 
 /// Of a job. Every peer has a record in memory for each that ends otherwise than its neighbour.
 inline constexpr std::uint64_t most_tasks = 10'000'000;
@@ -227,7 +222,7 @@ Status validate(const JobDescription& description);
 /// The feature level from which on the log may hold such a job.
 std::uint32_t feature_level_of(const JobShape& shape);
 
-/// Which jobs a person means: `5`, `1-3,8`, `5.17` and `5.3-9` (tasks), `last`, `all`.
+/// Which jobs a person means: `5`, `1-3,8`, `5.17` and `5.3-9` (tasks), `last`, `last.17`, `all`.
 struct JobSelector {
   enum class Kind { numbers, last, all };
   struct Range {
@@ -237,7 +232,8 @@ struct JobSelector {
     friend bool operator==(const Range&, const Range&) = default;
   };
   Kind kind = Kind::numbers;
-  std::vector<Range> ranges;  ///< of `numbers`, as written
+  std::vector<Range> ranges;            ///< of `numbers`, as written
+  std::optional<TaskRange> tasks = {};  ///< of `last`
 
   /// Whether `job` is meant, `newest` being the newest of those to choose from.
   bool takes(JobId job, JobId newest) const;

@@ -127,8 +127,8 @@ struct ReleaseJob {
 struct RerunJob {
   RequestId request;
   JobId job;
-  bool again = false;                  ///< as in SubmitJob
-  std::optional<ArrayPart> part = {};  ///< of an array: only these tasks, by the same numbers
+  bool again = false;                 ///< as in SubmitJob
+  std::vector<TaskRange> tasks = {};  ///< of an array: only these, by the same numbers; none: all
 };
 /// To the process group of a task that runs.
 struct SignalTask {

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "gpl/core/text.h"
-#include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 
@@ -80,7 +79,7 @@ void JobOutput::take(wire::Output&& output) {
   }
   if (output.skipped_bytes > 0) shown_[{at.task, at.stream}] = {at.attempt, {}, {}, false};
   if (!task_folder_.empty() && !of_gang_) {
-    add_to_file(std::to_string(at.task.value), at.stream, output.data);
+    add_to_file(std::to_string(at.task.value), output.data);
     at.offset = end;
     return handed_on(at, output.data.size());
   }
@@ -106,8 +105,7 @@ void JobOutput::add_lines(const wire::Position& at, const std::string& data) {
 }
 
 void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
-  if (of_gang_)
-    return queue_of(at.stream).add_words(at, sort_ranks(at.stream, lines), lines.size());
+  if (of_gang_) return queue_of(at.stream).add_words(at, sort_ranks(lines), lines.size());
   const std::string tag = "[" + std::to_string(at.task.value) + "] ";
   std::string words;
   const std::size_t bytes = lines.size();
@@ -123,7 +121,7 @@ void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
 }
 
 /// Gives what is to be shown. Lines without a tag are gpl's own.
-std::string JobOutput::sort_ranks(wire::OutputStream stream, std::string_view lines) {
+std::string JobOutput::sort_ranks(std::string_view lines) {
   if (task_folder_.empty() && only_rank_.empty()) return std::string(lines);
   std::map<std::string, std::string> by_tag;
   while (!lines.empty()) {
@@ -137,28 +135,24 @@ std::string JobOutput::sort_ranks(wire::OutputStream stream, std::string_view li
       by_tag[""] += line;
   }
   for (const auto& [tag, text] : by_tag)
-    if (!task_folder_.empty() && !tag.empty()) add_to_file(tag, stream, text);
+    if (!task_folder_.empty() && !tag.empty()) add_to_file(tag, text);
   return by_tag[only_rank_];
 }
 
 /// Both streams in one, as they come. What an earlier run has left there goes.
-void JobOutput::add_to_file(const std::string& tag, wire::OutputStream stream,
-                            std::string_view data) {
+void JobOutput::add_to_file(const std::string& tag, std::string_view data) {
   const std::string path = path_of(tag);
   const bool is_first = in_files_.insert(tag).second;
   const posix::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | (is_first ? O_TRUNC : O_APPEND), 0666));
-  const Status written = file.valid() ? posix::write_all(file.get(), data)
-                                      : Status(posix::io_error("cannot open " + path));
-  if (!written.ok()) told_.failed(stream, errno);
+  if (!file.valid() || !posix::write_all(file.get(), data).ok()) told_.file_failed(path, errno);
 }
 
 void JobOutput::add_empty_files(TaskRange tasks) {
   for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
     const std::string tag = std::to_string(task.value);
-    if (in_files_.contains(tag)) continue;
-    if (!posix::Fd(::creat(path_of(tag).c_str(), 0666)).valid())
-      return told_.failed(wire::OutputStream::out, errno);
+    if (!in_files_.contains(tag) && !posix::Fd(::creat(path_of(tag).c_str(), 0666)).valid())
+      return told_.file_failed(path_of(tag), errno);
   }
 }
 

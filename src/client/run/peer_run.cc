@@ -20,6 +20,7 @@
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/signals.h"
 
 namespace gpl::client {
@@ -79,7 +80,7 @@ void say_failed_tasks(Session& session, const RunReport& report, const Voice& vo
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
-  if (attachment.array && attachment.array->count() > 1)
+  if (attachment.array && attachment.array->tasks.count() > 1)
     say_failed_tasks(session, report, voice);
   else
     say_outcome(report, attachment.spec, voice);
@@ -130,6 +131,7 @@ class Attendance {
   void feed_input();
   void await_hearing();
   void take_leave();
+  bool has_ended_all_the_same();
   void on_signal(int number);
   void interrupt(int number);
   void show_progress(const wire::JobSummary& job);
@@ -137,6 +139,7 @@ class Attendance {
   void pass_on(int number);
   void cancel();
   void output_failed(wire::OutputStream stream, int error);
+  void file_failed(const std::string& path, int error);
   bool done() const;
   int exit_status() const;
 
@@ -162,6 +165,7 @@ class Attendance {
   std::optional<TransferWatch> transfers_;
   std::optional<NotTaken> not_taken_;
   bool said_lost_ = false;
+  bool lacks_a_file_ = false;        ///< of the folder for output
   int looks_after_end_ = 0;          ///< while its end is not told here
   std::optional<QueueWatch> queue_;  ///< until it has written something
   bool is_unheard_ = false;          ///< it is to end, and the cluster has not said that it knows
@@ -185,7 +189,8 @@ Attendance::Attendance(Session& session, const Attachment& attachment, const Voi
                  session_.say(question_.number(), wire::Taken{question_.number(), bytes});
                },
                [this](wire::OutputStream stream, int error) { output_failed(stream, error); },
-               [this](std::uint64_t bytes) { voice_.say(skipped_words(bytes)); }}) {
+               [this](std::uint64_t bytes) { voice_.say(skipped_words(bytes)); },
+               [this](const std::string& path, int error) { file_failed(path, error); }}) {
   if (attachment.hide_repetitions) output_.pass_over_repetitions();
 }
 
@@ -223,7 +228,17 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
   take_leave();
   if (leave_) return success();
   if (!waited.ok()) return waited;
-  return refused_ ? Status(*refused_) : success();
+  return refused_ && !has_ended_all_the_same() ? Status(*refused_) : success();
+}
+
+/// An array, some of whose output is out of reach: how it went is told, and the other files come.
+bool Attendance::has_ended_all_the_same() {
+  if (!job_ || !attachment_.array) return false;
+  const auto list = session_.ask_for<wire::JobList>(ask_about(*job_));
+  if (!list.ok() || list.value().jobs.empty() || !list.value().jobs.front().outcome) return false;
+  voice_.complain(refused_->message);
+  ended_.emplace().outcome = *list.value().jobs.front().outcome;
+  return true;
 }
 
 void Attendance::take_leave() {
@@ -294,7 +309,7 @@ void Attendance::show_progress(const wire::JobSummary& job) {
 
 wire::Question Attendance::anew() {
   if (!job_) return first_;
-  if (attachment_.shows_progress) return wire::WaitFor{{*job_}, std::nullopt};
+  if (!attachment_.takes_output()) return wire::WaitFor{{*job_}, std::nullopt};
   wire::Follow follow;
   follow.job = *job_;
   follow.from = output_.begin_anew();
@@ -308,13 +323,11 @@ void Attendance::begun(JobId job) {
   job_ = job;
   session_.set_job(job);
   if (!voice_.is_quiet()) queue_.emplace(session_, job, attachment_.on_terminal, voice_);
-  if (attachment_.shows_progress) {
-    // Nobody follows what it writes: only its end is waited for.
+  if (!attachment_.takes_output())
     question_ = session_.ask(
         anew(), [this](wire::Answer&& answer) { told(std::move(answer)); },
         [this] { return anew(); });
-    look_ = session_.loop().after(show_every, [this] { look(); });
-  }
+  if (attachment_.shows_progress) look_ = session_.loop().after(show_every, [this] { look(); });
   if (attachment_.spec.pass_stdin) feed_input();
   if (lets_go_) leave_ = true;
   if (cancel_on_submit_) {
@@ -341,6 +354,7 @@ void Attendance::told(wire::Answer&& answer) {
     question_.forget();
   } else if (const auto* refused = std::get_if<wire::Refused>(&answer)) {
     refused_ = refusal(*refused);
+    output_.finish();
   }
 }
 
@@ -441,14 +455,22 @@ void Attendance::output_failed(wire::OutputStream stream, int error) {
   cancel();
 }
 
+void Attendance::file_failed(const std::string& path, int error) {
+  if (std::exchange(lacks_a_file_, true)) return;
+  progress_.clear();
+  voice_.complain("cannot write " + path + ": " + posix::errno_text(error) + "; gpl logs " +
+                  std::to_string(job_.value_or(JobId{}).value) + " has the output");
+}
+
 void Attendance::add_empty_files() {
-  if (!ended_ || !attachment_.array || attachment_.targets.task_folder.empty()) return;
+  if (!ended_ || refused_ || !attachment_.array || attachment_.targets.task_folder.empty()) return;
   if (std::holds_alternative<FailedToStart>(ended_->outcome)) return;
   if (ended_->failed_task) {
     const auto list = session_.ask_for<wire::JobList>(ask_about(*job_));
     if (!list.ok() || list.value().jobs.empty() || list.value().jobs.front().cancelled > 0) return;
   }
-  output_.add_empty_files(*attachment_.array);
+  for (const TaskRange& tasks : tasks_among(*attachment_.array, attachment_.array->tasks))
+    output_.add_empty_files(tasks);
 }
 
 RunReport Attendance::report() const {
@@ -463,12 +485,14 @@ RunReport Attendance::report() const {
   if (ended_) report.failed_task = ended_->failed_task;
   report.exit_status = exit_status();
   report.interrupted = exit_instead_.has_value();
+  report.lacks_output = refused_.has_value();
   return report;
 }
 
 int Attendance::exit_status() const {
   if (exit_instead_) return *exit_instead_;
-  return ended_ ? gpl::exit_status(ended_->outcome) : 125;
+  const int status = ended_ ? gpl::exit_status(ended_->outcome) : 125;
+  return status == 0 && (refused_ || lacks_a_file_) ? 125 : status;
 }
 
 }  // namespace
@@ -481,7 +505,7 @@ Result<RunReport> run_on_peer(Session& session, Submission& submission,
     }
     const std::uint32_t connection = session.connection();
     Attendance attendance(session, attachment, voice);
-    Status stayed = attendance.stay(submission.question(!attachment.shows_progress), std::nullopt);
+    Status stayed = attendance.stay(submission.question(attachment.takes_output()), std::nullopt);
     if (stayed.ok()) {
       attendance.add_empty_files();
       return settle(session, attendance.report(), attachment, &submission.staged(), voice);
@@ -516,7 +540,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     voice.say("what " + name_of_job(report.job) +
               " made is still being collected, or with a peer that does not answer; waiting");
   });
-  Result<JobFiles> made = JobFiles::ask(session, {report.job, std::nullopt, true});
+  Result<JobFiles> made = JobFiles::ask(session, {report.job, std::nullopt, !report.lacks_output});
   told.cancel();
   if (!made.ok()) {
     voice.complain("cannot tell what the job made: " + made.error().message);

@@ -34,7 +34,7 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
     if (!range.tasks) return {std::nullopt};  // all of it is meant, too
     chosen.emplace_back(range.tasks);
   }
-  return chosen.empty() ? std::vector<std::optional<TaskRange>>{std::nullopt} : chosen;
+  return chosen.empty() ? std::vector{selector.tasks} : chosen;
 }
 
 /// A plain name is one job, so that none is ended or run again for having an old one's name.
@@ -63,7 +63,7 @@ Result<JobSelector> selector_by_name(Session& session, const std::string& name,
 }  // namespace
 
 bool is_job_name(const std::string& word) {
-  return word != "last" && word != "all" && word.find_first_not_of("0123456789,.-L") != word.npos;
+  return !parse_job_selector(word).ok() && word.find_first_not_of("0123456789,.-L") != word.npos;
 }
 
 std::uint64_t count_to_run_again(const wire::JobSummary& job) {
@@ -234,12 +234,16 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     for (wire::JobSummary& job : jobs.value()) {
       const auto ranges = tasks_chosen(selector.value(), job.id);
       if (ranges.size() > at_a_time) job.failed_tasks = {};  // thousands of copies of thousands
-      for (const auto& tasks : ranges) {
-        const TaskRange all = job.description ? tasks_of(job.description->shape) : TaskRange{};
-        if (tasks && job.description && (tasks->last < all.first || all.last < tasks->first))
-          missing.push_back({Code::not_found, name_of_job(job.id) + " has no such tasks"});
-        else
-          chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
+      for (std::optional<TaskRange> tasks : ranges) {
+        if (tasks && job.description) {
+          const std::vector<TaskRange> own = tasks_among(job.description->shape, *tasks);
+          if (own.empty()) {
+            missing.push_back({Code::not_found, name_of_job(job.id) + " has no such tasks"});
+            continue;
+          }
+          tasks = {own.front().first, own.back().last};
+        }
+        chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
       }
     }
     if (scope.missing == nullptr && !missing.empty()) return missing.front();

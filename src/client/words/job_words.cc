@@ -186,9 +186,9 @@ std::string state_words(const wire::JobSummary& job) {
             : " (" + std::to_string(job.failed) + " of " + std::to_string(job.tasks) + " failed)";
     return outcome_in_short(*job.outcome) + of_all;
   }
-  if (job.state == "queued" && job.position > 0) return "queued (" + ordinal(job.position) + ")";
+  const bool has_place = job.state == "queued" && job.position > 0;
   if (job.tasks == 1 || job.succeeded + job.failed + job.cancelled == 0)
-    return printable(job.state);
+    return has_place ? "queued (" + ordinal(job.position) + ")" : printable(job.state);
   return printable(job.state) + " " + std::to_string(job.succeeded + job.failed + job.cancelled) +
          "/" + std::to_string(job.tasks) + failed_words(job);
 }
@@ -218,7 +218,7 @@ std::string progress_words(const wire::JobSummary& job, Instant now) {
                       " " + std::to_string(done) + "/" + std::to_string(job.tasks);
   if (job.failed > 0) words += "  " + std::to_string(job.failed) + " failed";
   if (const std::string rate = rate_words(job, now); !rate.empty()) words += "  " + rate;
-  return words + "  " + printable(joined(job.where, ", "));
+  return words + "  " + printable(job.why.empty() ? joined(job.where, ", ") : job.why);
 }
 
 std::string requirement_words(const Requirement& asked) {

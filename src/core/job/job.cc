@@ -103,8 +103,18 @@ struct Shapes {
                                  ", comes before its first, " + std::to_string(first.value));
     if (last.value > last_task)
       return invalid_description("array: no task has a number above " + std::to_string(last_task));
-    if (array.tasks.count() > most_tasks)
-      return invalid_description("array: " + std::to_string(array.tasks.count()) +
+    if (array.gaps.size() > Array::most_gaps)
+      return invalid_description(
+          "array: more than " + std::to_string(Array::most_gaps) +
+          " gaps between its tasks: put the numbers into a file, for --each-line");
+    TaskId next = first;
+    for (const TaskRange& gap : array.gaps) {
+      if (gap.first <= next || gap.last < gap.first || last <= gap.last)
+        return invalid_description("array: its gaps do not lie between its tasks, in order");
+      next = TaskId{gap.last.value + 1};
+    }
+    if (count_tasks(array) > most_tasks)
+      return invalid_description("array: " + std::to_string(count_tasks(array)) +
                                  " tasks, at most " + std::to_string(most_tasks) +
                                  ": let each task do more of the work");
     if (array.limit == std::uint64_t{0})
@@ -137,7 +147,7 @@ Status validate_checkpoint(const JobDescription& job) {
     return invalid_description("checkpoint: with no-stage the job's files stay where they are");
   if (job.checkpoint->every < seconds(1) || job.checkpoint->every > longest_duration)
     return invalid_description("checkpoint-every: from 1s to " + format_duration(longest_duration));
-  if (tasks_of(job.shape).count() > CheckpointWish::most_tasks)
+  if (count_tasks(job.shape) > CheckpointWish::most_tasks)
     return invalid_description("checkpoint: for at most " +
                                counted(CheckpointWish::most_tasks, "task") + " of a job");
   return success();
@@ -154,6 +164,36 @@ std::optional<std::pair<std::uint64_t, std::uint64_t>> parse_numbers(std::string
   const auto last = dash == text.npos ? first : number_in<std::uint64_t>(text.substr(dash + 1));
   if (!first || !last || *last < *first) return std::nullopt;
   return std::pair(*first, *last);
+}
+
+/// Of one range or more, in any order.
+Array array_with(std::vector<TaskRange> ranges, std::optional<std::uint64_t> limit) {
+  std::ranges::sort(ranges, {}, &TaskRange::first);
+  Array array{ranges.front(), limit};
+  for (const auto& [first, last] : ranges) {
+    TaskId& end = array.tasks.last;
+    if (first > end && first.value - end.value > 1)
+      array.gaps.push_back({TaskId{end.value + 1}, TaskId{first.value - 1}});
+    end = std::max(end, last);
+  }
+  return array;
+}
+
+/// "7", "3-9" or "3-9:2". False also where they are far more than an array can have.
+bool add_tasks(std::string_view text, std::vector<TaskRange>& ranges) {
+  const std::size_t colon = text.find(':');
+  const auto numbers = parse_numbers(text.substr(0, colon));
+  const std::uint64_t step =
+      colon == text.npos ? 1 : number_in<std::uint64_t>(text.substr(colon + 1)).value_or(0);
+  if (!numbers || step == 0) return false;
+  const auto [first, last] = *numbers;
+  ranges.push_back({{first}, {step == 1 ? last : first}});
+  for (std::uint64_t task = first; step > 1 && last - task >= step;) {
+    if (ranges.size() > 2 * Array::most_gaps) return false;
+    task += step;
+    ranges.push_back({{task}, {task}});
+  }
+  return true;
 }
 
 std::optional<JobSelector::Range> parse_range(std::string_view text) {
@@ -194,25 +234,48 @@ Status validate(const JobSpec& spec) {
   return success();
 }
 
-Result<ArrayText> parse_array(std::string_view text) {
-  const auto wrong = [&](const char* why) {
+Result<Array> parse_array(std::string_view text, std::optional<TaskRange> unless_named) {
+  const auto wrong = [&](const std::string& why) {
     return Error{Code::invalid, "'" + std::string(text) + "' " + why};
   };
   const std::size_t percent = text.find('%');
-  ArrayText array;
-  if (percent != 0) {
-    const auto tasks = parse_numbers(text.substr(0, percent));
-    if (!tasks)
-      return wrong(
-          "names no tasks: write 0-999, or 1-100%8 for at most 8 at a time (a list or steps "
-          "go into a file: --each-line)");
-    array.tasks = TaskRange{{tasks->first}, {tasks->second}};
-  }
-  if (percent == text.npos) return array;
-  array.limit = number_in<std::uint64_t>(text.substr(percent + 1));
-  if (!array.limit || *array.limit == 0)
+  std::optional<std::uint64_t> limit;
+  if (percent != text.npos) limit = number_in<std::uint64_t>(text.substr(percent + 1)).value_or(0);
+  if (limit == std::uint64_t{0})
     return wrong("ends in no number of tasks at a time: write 0-999%64");
-  return array;
+  if (percent == 0 && unless_named) return Array{*unless_named, limit};
+  if (percent == 0)
+    return wrong("names no tasks: write 0-999" + std::string(text) + ", or add --each-line");
+  std::vector<TaskRange> ranges;
+  for (const std::string_view each : split(text.substr(0, percent), ','))
+    if (!add_tasks(each, ranges))
+      return wrong(
+          ranges.size() > Array::most_gaps
+              ? "has too many gaps: put the numbers into a file, for --each-line"
+              : "names no tasks: write 0-999, 1,5,9, 0-99:10, or 1-100%8 for at most 8 at a time");
+  return array_with(std::move(ranges), limit);
+}
+
+std::vector<TaskRange> tasks_among(const JobShape& shape, TaskRange numbers) {
+  const TaskRange all = tasks_of(shape);
+  TaskRange rest{std::max(all.first, numbers.first), std::min(all.last, numbers.last)};
+  std::vector<TaskRange> found;
+  if (const auto* array = std::get_if<Array>(&shape)) {
+    for (auto gap = std::ranges::lower_bound(array->gaps, rest.first, {}, &TaskRange::last);
+         gap != array->gaps.end() && gap->first <= rest.last; ++gap) {
+      if (rest.first < gap->first) found.push_back({rest.first, TaskId{gap->first.value - 1}});
+      rest.first = TaskId{gap->last.value + 1};
+    }
+  }
+  if (rest.first <= rest.last) found.push_back(rest);
+  return found;
+}
+
+std::uint64_t count_tasks(const JobShape& shape) {
+  std::uint64_t count = tasks_of(shape).count();
+  if (const auto* array = std::get_if<Array>(&shape))
+    for (const TaskRange& gap : array->gaps) count -= gap.count();
+  return count;
 }
 
 TaskRange tasks_of(const JobShape& shape) {
@@ -269,6 +332,8 @@ Status validate(const JobDescription& job) {
     if (code < 1 || code > 255)
       return invalid_description("retry-on: no command exits with " + std::to_string(code) +
                                  " when it fails");
+  if (!job.retry_on.empty() && job.retries == 0)
+    return invalid_description("retry-on: nothing is tried again without --retries");
   if (job.max_failures == std::uint64_t{0}) return invalid_description("max-failures: at least 1");
   if (!job.tree.empty() && job.tree.size() != 32)
     return invalid_description("tree: an id of " + std::to_string(job.tree.size()) +
@@ -294,23 +359,27 @@ std::vector<std::string> shortened(const std::vector<std::string>& command) {
   return words;
 }
 
-Status narrow_to(JobDescription& job, const ArrayPart& part) {
+Status narrow_to(JobDescription& job, const std::vector<TaskRange>& tasks) {
+  const auto none = Error{Code::not_found, "it has no such tasks"};
   auto* array = std::get_if<Array>(&job.shape);
-  if (array == nullptr || !array->tasks.contains(part.tasks.first) ||
-      !array->tasks.contains(part.tasks.last))
-    return Error{Code::not_found, "it has no such tasks"};
-  for (const EnvironmentVariable& whole : slurm_variables_of(array->tasks))
+  if (array == nullptr || tasks.empty()) return none;
+  // Each number once, however often it is named.
+  const JobShape named = array_with(tasks, {});
+  std::vector<TaskRange> own;
+  for (const TaskRange& range : tasks_among(named, array->tasks))
+    std::ranges::copy(tasks_among(job.shape, range), std::back_inserter(own));
+  if (own.empty()) return none;
+  for (const EnvironmentVariable& whole : slurm_variables_of(*array))
     if (std::ranges::count(job.spec.env, whole.name, &EnvironmentVariable::name) == 0)
       job.spec.env.push_back(whole);
-  *array = {part.tasks, part.limit ? part.limit : array->limit};
-  if (part.after) job.after.push_back({*part.after, After::any});
+  *array = array_with(std::move(own), array->limit);
   return success();
 }
 
-std::vector<EnvironmentVariable> slurm_variables_of(TaskRange array) {
-  return {{"SLURM_ARRAY_TASK_COUNT", std::to_string(array.count())},
-          {"SLURM_ARRAY_TASK_MIN", std::to_string(array.first.value)},
-          {"SLURM_ARRAY_TASK_MAX", std::to_string(array.last.value)}};
+std::vector<EnvironmentVariable> slurm_variables_of(const Array& array) {
+  return {{"SLURM_ARRAY_TASK_COUNT", std::to_string(count_tasks(array))},
+          {"SLURM_ARRAY_TASK_MIN", std::to_string(array.tasks.first.value)},
+          {"SLURM_ARRAY_TASK_MAX", std::to_string(array.tasks.last.value)}};
 }
 
 JobDescription abridged(const JobDescription& job) {
@@ -346,6 +415,8 @@ bool JobSelector::takes(JobId job, JobId newest) const {
 
 Result<JobSelector> parse_job_selector(std::string_view text) {
   if (text == "last") return JobSelector{JobSelector::Kind::last, {}};
+  if (const auto tasks = text.starts_with("last.") ? parse_numbers(text.substr(5)) : std::nullopt)
+    return JobSelector{JobSelector::Kind::last, {}, TaskRange{{tasks->first}, {tasks->second}}};
   if (text == "all") return JobSelector{JobSelector::Kind::all, {}};
   if (text.size() > 1 && text[0] == 'L' && is_digit(text[1]))
     return not_a_selector(

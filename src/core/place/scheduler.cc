@@ -24,8 +24,9 @@ bool may_start(const ClusterState& state, const JobDescription& description) {
                      });
 }
 
+/// Of the tasks before its first gap.
 std::uint64_t most_placings(const JobDescription& description) {
-  const TaskRange tasks = tasks_of(description.shape);
+  const TaskRange tasks = tasks_among(description.shape, tasks_of(description.shape)).front();
   const auto* array = std::get_if<Array>(&description.shape);
   if (array == nullptr || !array->limit) return tasks.count();
   return std::min(tasks.count(), *array->limit);

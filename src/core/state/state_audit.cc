@@ -43,7 +43,7 @@ Status audit_counters(const StateCounters& counters) {
 }
 
 Status audit_counts(const JobRecord& job) {
-  const std::uint64_t all = tasks_of(job.description->shape).count();
+  const std::uint64_t all = count_tasks(job.description->shape);
   const std::uint64_t counts[] = {job.waiting_count, job.under_way_count, job.ended_count};
   std::uint64_t sum = 0;
   for (const std::uint64_t count : counts) {
@@ -97,9 +97,7 @@ Status audit_runs(const State& state, const PartedTable<Run>& table, F&& count) 
   return for_all(table, [&](const Run& run) -> Status {
     const JobRecord* job = state.jobs.find(run.job);
     if (job == nullptr) return wrong("there are tasks of " + name_of_job(run.job) + ", not it");
-    const TaskRange all = tasks_of(job->description->shape);
-    if (run.tasks.first > run.tasks.last || !all.contains(run.tasks.first) ||
-        !all.contains(run.tasks.last))
+    if (tasks_among(job->description->shape, run.tasks) != std::vector{run.tasks})
       return wrong(name_of_job(run.job) + " has no such tasks");
     if (before != nullptr && before->job == run.job && key_of(*before).from == key_of(run).from &&
         (before->tasks.last >= run.tasks.first || are_one(*before, run)))

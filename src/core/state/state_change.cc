@@ -188,11 +188,12 @@ void file_in_queue(State& state, const JobRecord& job) {
 
 void StateChange::add_job(JobRecord job) {
   const JobId id = job.id;
-  const TaskRange tasks = tasks_of(job.description->shape);
-  job.waiting_count = tasks.count();
+  const JobShape& shape = job.description->shape;
+  for (const TaskRange& tasks : tasks_among(shape, tasks_of(shape)))
+    state_.waiting.insert({id, tasks, {}});
+  job.waiting_count = count_tasks(shape);
   state_.index.add_live(job);
   state_.jobs.insert(std::move(job));
-  state_.waiting.insert({id, tasks, {}});
   wake_dependent(id);
 }
 

@@ -82,7 +82,8 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
 
 bool are_tasks_of(const JobRecord& job, TaskRange tasks) {
   const TaskRange all = tasks_of(job.description->shape);
-  return tasks.first <= tasks.last && all.contains(tasks.first) && all.contains(tasks.last);
+  return all.contains(tasks.first) && all.contains(tasks.last) &&
+         !tasks_among(job.description->shape, tasks).empty();
 }
 
 bool is_own(const JobRecord& job, const Submitter& asker) {

@@ -175,10 +175,9 @@ void FollowArrayAnswer::search() {
     for (const PeerId peer : found) ask(peer);
     if (!found.empty()) return;
     if (!away_.empty() && !has_its_one_task())
-      return refuse(Error{Code::not_found,
-                          "the rest of the output of " + name_of_job(asked_.job) + " is with " +
-                              away_ +
-                              ", which cannot be reached now; gpl get brings the files that can"});
+      return refuse(Error{Code::not_found, "the rest of the output of " + name_of_job(asked_.job) +
+                                               " is with " + away_ +
+                                               ", which cannot be reached now"});
     if (!gone.empty())
       return refuse(Error{Code::not_found, "what tasks of " + name_of_job(asked_.job) +
                                                " wrote on " + in_words(gone) +

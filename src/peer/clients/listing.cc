@@ -81,9 +81,18 @@ std::string place_words(const ClusterState& state, const PlacedTasks& placed) {
   return words;
 }
 
+void tell_places(const std::set<std::string>& places, wire::JobSummary& summary) {
+  summary.where.assign(places.begin(), places.end());
+  if (summary.where.size() <= most_places_told) return;
+  const std::size_t more = summary.where.size() - most_places_told;
+  summary.where.resize(most_places_told);
+  summary.where.push_back("and " + std::to_string(more) + " more");
+}
+
 void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
                  wire::JobSummary& summary) {
   std::set<std::string> places;
+  std::uint64_t out_of_reach = 0;
   summary.started_at = job.started_at;
   for (const AttemptId id : state.placed_of(summary.id)) {
     const PlacedTasks& placed = *state.find_placed(id);
@@ -93,15 +102,14 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     if (peer.down_at)
       summary.why =
           "lost contact with " + peer.offer.name + " for " + format_short(now - *peer.down_at);
+    for (const TaskRange& range : placed.tasks) out_of_reach += peer.down_at ? range.count() : 0;
     if (!placed.begun) continue;
     summary.started_at = std::min(summary.started_at.value_or(placed.begun->at), placed.begun->at);
   }
+  if (out_of_reach > 0 && std::holds_alternative<Array>(job.description->shape))
+    summary.why += " (" + counted(out_of_reach, "task") + " out of reach)";
   summary.state = summary.started_at ? "running" : "starting";
-  summary.where.assign(places.begin(), places.end());
-  if (summary.where.size() <= most_places_told) return;
-  const std::size_t more = summary.where.size() - most_places_told;
-  summary.where.resize(most_places_told);
-  summary.where.push_back("and " + std::to_string(more) + " more");
+  tell_places(places, summary);
 }
 
 /// With those that were cancelled because of them: they are to be run again, too.
@@ -131,7 +139,11 @@ void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNo
   summary.state = "ended";
   // What ended at once was never told to have started.
   summary.started_at = job.started_at ? job.started_at : notes.started_at;
-  if (!job.ran_on.empty()) summary.where = {job.ran_on};
+  std::set<std::string> names;
+  if (!job.ran_on.empty()) names.insert(job.ran_on);
+  for (const PeerId id : job.workers)
+    if (const PeerRecord* peer = state.find_peer(id)) names.insert(peer->offer.name);
+  tell_places(names, summary);
   summary.outcome = end_of(state, job.id).outcome;
   if (job.failed_too_often) summary.why = wire::JobSummary::stopped_by_failures;
 }

@@ -212,7 +212,8 @@ class RerunAnswer : public SubmitAnswer {
       // there.
       if (!is_own_) job.spec.data = job.spec.stage = {};
       job.after.clear();  // it has ended otherwise than they can ask, or they have ended
-      if (const Status some = rerun_.part ? narrow_to(job, *rerun_.part) : success(); !some.ok())
+      if (const Status some = rerun_.tasks.empty() ? success() : narrow_to(job, rerun_.tasks);
+          !some.ok())
         return refuse(some.error());
       SubmitAnswer::begin();
     });

@@ -12,7 +12,9 @@ bool have_ended(const ClusterState* state, JobId job, const std::optional<TaskRa
     const TaskRange both{std::max(other.first, tasks->first), std::min(other.last, tasks->last)};
     return both.first <= both.last ? both.count() : 0;
   };
-  const std::uint64_t wanted = count_among(tasks_of(record->description->shape));
+  std::uint64_t wanted = 0;
+  for (const TaskRange& own : tasks_among(record->description->shape, *tasks))
+    wanted += own.count();
   if (record->ended_count < wanted) return false;
   std::uint64_t ended = 0;
   for (const EndedTasks& run : state->ended(job, tasks)) ended += count_among(run.tasks);
