@@ -56,7 +56,8 @@ struct WorkerOptions {
   std::size_t most_ahead = 256;
   /// A placing is meant to be two seconds of work. What of it still waits after this is given back.
   Duration give_back_after = seconds(6);
-  std::size_t most_report_bytes = std::size_t{256} * 1024;  ///< about: they have to fit an entry
+  /// And one end more: they have to fit an entry of the log, or they are refused for ever.
+  std::size_t most_report_bytes = std::size_t{60} * 1024;
 };
 
 /// What a peer sees when it looks at the cluster's state.
@@ -178,7 +179,7 @@ class Worker {
   void report_self(const WorkerView& view);
   void report_ends(const WorkerView& view, const PlacedTasks& placed, std::vector<TasksEnd> ends,
                    std::optional<Instant> began_at);
-  void report(Command command, std::size_t bytes = 64);
+  void report(Command command, std::size_t bytes = 0);
   void wake(Moment at) { wake_at_ = std::min(wake_at_, at); }
 
   WorkerOptions options_;

@@ -9,6 +9,8 @@ namespace {
 
 constexpr std::size_t most_answers = 64;
 constexpr std::size_t most_words = 1024;
+constexpr std::size_t command_bytes = 64;  // at most, without its ends or its offer
+constexpr std::size_t most_beside_offer_bytes = std::size_t{8} * 1024;
 
 /// By the clock of who asked: from when it asked, never from when the answer came.
 Moment counts_from(const Renewed& answer) {
@@ -49,6 +51,7 @@ void add_end(std::vector<TasksEnd>& ends, TasksEnd end) {
   ends.push_back(std::move(end));
 }
 
+/// At most.
 std::size_t bytes_of(const TasksEnd& end) {
   constexpr std::size_t fixed = 48;
   if (const auto* failed = std::get_if<FailedToStart>(&end.outcome))
@@ -364,6 +367,7 @@ void Worker::report_ends(const WorkerView& view, const PlacedTasks& placed,
     bytes += bytes_of(ends[taken]);
     count += ends[taken].tasks.count();
   }
+  if (taken < ends.size()) is_urgent_ = true;
   ends.resize(taken);
   if (ends.empty()) return;
   std::uint64_t all = 0;
@@ -391,8 +395,8 @@ bool Worker::settle_unplaced(const WorkerView& view, const Fence& fence, Known& 
   }
   if (ended.outlived_lease && view.state.is_news_that_outlived(fence)) {
     const TaskRange task{fence.task, fence.task};
-    report(command::Report{
-        fence.placing(), {{task, outcome_for_log(ended.outcome), true}}, {}, {}, view.clocks.at});
+    const TasksEnd end{task, outcome_for_log(ended.outcome), true};
+    report(command::Report{fence.placing(), {end}, {}, {}, view.clocks.at}, bytes_of(end));
     is_urgent_ = true;
     return false;
   }
@@ -409,7 +413,7 @@ void Worker::end(Moment now, const Fence& fence, Known& known) {
 /// That this peer is there, with what it lends: after what an earlier life of it has lost, and once
 /// what was given up here has ended.
 void Worker::report_self(const WorkerView& view) {
-  if (!offer_ || leaving_) return;
+  if (!offer_ || leaving_ || report_bytes_ > most_beside_offer_bytes) return;
   const PeerRecord* record = view.state.find_peer(self_);
   if (record != nullptr && !record->down_at && record->life == life_ && record->offer == *offer_)
     return;
@@ -425,7 +429,7 @@ void Worker::report_self(const WorkerView& view) {
 
 void Worker::report(Command command, std::size_t bytes) {
   if (report_bytes_ > options_.most_report_bytes) return;
-  report_bytes_ += bytes;
+  report_bytes_ += command_bytes + bytes;
   reports_.push_back(std::move(command));
 }
 
