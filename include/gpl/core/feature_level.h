@@ -1,5 +1,6 @@
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <utility>
 
@@ -56,6 +57,7 @@ class AddedField {
       return value_ == T{};
   }
   friend bool operator==(const AddedField& a, const AddedField& b) { return *a == *b; }
+  friend auto operator<=>(const AddedField& a, const AddedField& b) { return *a <=> *b; }
 
  private:
   T value_{};

@@ -111,6 +111,8 @@ struct Submitter {
   std::string client;  ///< id of the client key; "": (peer, uid)
   PeerId peer;
   std::uint32_t uid = 0;
+  /// The member whom the admitting peer authenticated; "" for the shared key and local accounts.
+  Hint<3, std::string> person = {};
   friend auto operator<=>(const Submitter&, const Submitter&) = default;
 };
 

@@ -85,7 +85,10 @@ std::string service_variable(std::string_view name) {
 }
 
 bool is_same_user(const Submitter& one, const Submitter& other) {
-  return one.client.empty() ? one == other : one.client == other.client;
+  if (!one.person->empty() && !other.person->empty()) return one.person == other.person;
+  // A device that becomes a member keeps the jobs that it submitted before.
+  return one.client == other.client &&
+         (!one.client.empty() || (one.peer == other.peer && one.uid == other.uid));
 }
 
 std::uint16_t fixed_port_of(const JobDescription& job) {
