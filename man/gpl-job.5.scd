@@ -126,6 +126,9 @@ variables of *--env* and *--env-file*.
 *priority* = _N_
 	Same as *--priority*.
 
+*notify* = "_COMMAND_"
+	Same as *--notify*.
+
 *after* = ["_JOB_[:ok|any|fail|each]", ...]
 	Same as *--after*.
 

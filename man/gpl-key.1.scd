@@ -2,11 +2,11 @@ gpl-key(1)
 
 # NAME
 
-gpl-key - show, create, install or derive a cluster key
+gpl-key - show, create, install, derive or retire a cluster key
 
 # SYNOPSIS
 
-*gpl key show*|*new*++
+*gpl key show*|*new*|*rotate*++
 *gpl key set* [*--force*]++
 *gpl key derive* *client*|*observer*
 
@@ -21,8 +21,8 @@ Messages identify a key by its _fingerprint_, which is not secret. A cluster key
 keys derived from it have the same fingerprint. It differs from the cluster's ID in
 *gpl-status*(1), because a key exists before its cluster does.
 
-Keys cannot be rotated or revoked in this version. To replace a lost or stolen key, run
-*gpl leave* on every machine and create a new cluster with a new key.
+Everyone shares this key, so it cannot be revoked for one holder. For individual access, use
+*gpl-invite*(1).
 
 # COMMANDS
 
@@ -44,13 +44,22 @@ Keys cannot be rotated or revoked in this version. To replace a lost or stolen k
 *derive observer*
 	Print a key that can view jobs, peers and devices, but cannot run anything.
 
+*rotate*
+	Permanently retire the key and its derived keys, without stopping jobs. No new shared key
+	replaces it. The connected peers become members with the role admin, so check *gpl
+	peers* first. So does the calling device, under its login name, if it connects with the
+	key. Members keep their access. Everyone else needs a ticket, including unreachable
+	peers, which the command names. Only administrators can rotate, and a majority of the
+	voters must be reachable. Leave the key file on the peers: they still derive the
+	cluster's identity from it.
+
 # DERIVED KEYS
 
 Derived keys are for users whose machines are not cluster members. The user installs one
 with *gpl key set*, and passes *--peers* if no peer is found automatically.
 
 Deriving a key always gives the same result. A derived key does not reveal the cluster key
-and cannot be used to impersonate a peer. However, a job runs as the worker's user and can
+and cannot be used to impersonate a peer. However, a job under a rootless worker can
 read the cluster key. A client key therefore guards against mistakes and accidental loss,
 but not against a malicious client.
 
@@ -62,6 +71,9 @@ but not against a malicious client.
 *--quiet*
 	Suppress gpl's own messages, except errors.
 
+*--peers* _HOST_[:_PORT_][,...]
+	With *rotate*, connect through these peers.
+
 *-h*, *--help*
 	Print a usage summary.
 
@@ -71,10 +83,14 @@ but not against a malicious client.
 	Success.
 
 *1*
-	There is no key, the existing key was not replaced, or the input is not a key.
+	There is no key, the existing key was not replaced, the input is not a key, the key is
+	retired, or the rotation was refused.
 
 *2*
 	Usage error.
+
+*125*
+	*rotate* reached no peer.
 
 # FILES
 
@@ -98,4 +114,4 @@ gpl key set < ana.key
 
 # SEE ALSO
 
-*gpl-worker*(1), *gpl-leave*(1), *gpl-peers*(1), *gpl-protocol*(7)
+*gpl-invite*(1), *gpl-worker*(1), *gpl-leave*(1), *gpl-peers*(1), *gpl-protocol*(7)

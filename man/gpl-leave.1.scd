@@ -23,10 +23,14 @@ last peer, it fails while any job has not ended. Clients attached to an array ge
 seconds to read the output stored here. Other peers get up to 10 seconds to store the
 second copies that are still missing.
 
+On a device without a peer, the command removes the credentials of *gpl-join*(1). On a peer,
+it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
+
 # OPTIONS
 
 *--end-jobs*
 	Cancel the jobs that prevent leaving, and leave once they have ended.
+	A machine with the role worker cancels only its own tasks.
 
 *--quiet*
 	Print only errors.

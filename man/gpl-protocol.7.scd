@@ -107,7 +107,7 @@ Level 2 is not used. A link uses the lower of the levels in its two hellos.
 
 Level 3 adds the versions and levels of peers and keepers, typed status fields, the
 submitter's name and umask, inputs from other jobs, batch scripts, long commands,
-task-by-task dependencies, services, tunnels, and a record of the peers that hold each
+task-by-task dependencies, services, tunnels, members, notifications, and a record of the peers that hold each
 task's results. It also changes three rules of the state machine:
 the wording of the messages in outcomes,
 the pause after a peer could not start a task, and that a job which never ran does not
@@ -140,13 +140,15 @@ checksum is the first 4 bytes of BLAKE2b-256 over the prefix and the body.
 :  the client role's pre-shared key (32 bytes), the cluster's public key (32)
 |  _gpl-observer-key-1_
 :  the observer role's pre-shared key (32 bytes), the cluster's public key (32)
+|  _gpl-member-key-1_
+:  the member role's pre-shared key (32 bytes), the cluster's public key (32)
 
-Four 32-byte subkeys are derived from the cluster key with libsodium's _crypto_kdf_ and
+32-byte subkeys are derived from the cluster key with libsodium's _crypto_kdf_ and
 the context _gpl-key1_. Each is BLAKE2b-256 of the empty message, keyed with the cluster
 key. The salt is the subkey number (8 bytes, little-endian) followed by 8 zero bytes. The
 personalization is the context followed by 8 zero bytes. Subkeys 1, 2 and 3 are the
 pre-shared keys of peers, clients and observers. Subkey 4 is the seed of the cluster's
-Ed25519 key pair (RFC 8032).
+Ed25519 key pair (RFC 8032). Subkey 6 is the pre-shared key of members.
 
 A peer is certified by the cluster's Ed25519 signature over the 17 bytes
 _gpl-peer-static-1_ followed by the peer's static public key. Signing requires the cluster
@@ -155,6 +157,11 @@ key. A derived key is enough to verify a signature.
 The _key fingerprint_, which mDNS announces, is the first 8 bytes of BLAKE2b-256 over the
 cluster's public key, written as 16 hex digits. It is unrelated to the cluster ID. The
 fingerprint of a client's static public key is computed in the same way.
+
+A _ticket_ is _gpl-ticket-1._ followed by unpadded base64 of: the body of the member key (64
+bytes), a secret (16), the role (1), the cluster ID (8, little-endian), the issuing peer's
+static public key (32), up to six addresses, each preceded by its length (1), and the first 4
+bytes of BLAKE2b-256 over all of these. The log stores BLAKE2b-256 of the secret.
 
 # HANDSHAKE
 
@@ -181,7 +188,7 @@ big-endian.
 :  message 2 (e, ee, s, es); payload: its hello (8), signature of its static key (64)
 |  initiator
 :  129 or 65
-:  message 3 (s, se); payload: purpose (1), signature of its static key (64, peers only)
+:  message 3 (s, se); payload: purpose (1), signature of its static key (64, roles 1 and 4)
 
 The hellos are sent in plain text and have this layout in every protocol. The initiator's
 hello is the Noise prologue. The messages have no length prefixes, because their lengths
@@ -189,23 +196,29 @@ are fixed. The initiator sends its hello and message 1 without waiting for a res
 Both sides continue with the newest protocol that they have in common.
 
 _role_
-	1 is a peer, 2 a client and 3 an observer.
+	1 is a peer, 2 a client, 3 an observer and 4 a member.
 
 _outcome_
 	0 means accepted, and message 2 follows. 1 means that there is no common protocol.
-	2 means that message 1 was not made with this cluster's key for the role. After 1
-	or 2, the responder closes the connection.
+	2 means that message 1 was not made with this cluster's key for the role. 3 means
+	that the responder has only a member key. After 1, 2 or 3, the responder closes the connection.
 
 _purpose_
 	1 (client) starts the client protocol. 2 (link) starts the link protocol. 3
 	(relay) starts the client protocol between two peers. 4 (call back) is like 3, but
 	the responder sends the requests; see the message *call back*. Purposes 2, 3 and 4
-	require the peer role.
+	require the peer or member role. 5 (join) starts the client protocol for *redeem
+	ticket*, and requires the member role.
 
 The initiator checks that the hello in message 2 equals the plain-text hello, and that the
 cluster has signed the responder's static key. A client or observer key therefore cannot
 be used to impersonate a peer. The responder checks the signature of an initiator in the
 peer role in the same way.
+
+In the member role, a side without the cluster key sends zeros as its signature. Each side
+checks the other's static key against its list of members. Between peers, a signature also
+suffices until the shared key is retired. The responder refuses after the handshake, with
+*refused* in place of its hello or with *link refused*.
 
 The connection is closed without a response if it does not start with _gpl_, or if a check
 fails after message 1. The handshake must complete within 5 seconds.
@@ -251,10 +264,20 @@ The connection identifies the caller and determines its permissions:
 :  client
 |  holder of an observer key
 :  role observer
-:  *hello*, *list jobs*, *ask cluster*, *ask explanation*
+:  observer
+|  a member
+:  role member, purpose 1
+:  administrator, client or observer, as the roster says
 |  another peer
-:  role peer, purpose 3 or 4
-:  administrator, and peer-only requests
+:  role peer or member, purpose 3 or 4
+:  administrator, except for members and keys; peer-only requests
+|  a peer with the role worker
+:  role member, purpose 3 or 4
+:  the files, secrets, inputs, checkpoints and services of its assigned jobs
+
+An observer may send *list jobs*, *ask cluster*, *ask explanation*, *ask members*, *ask
+trusted machines* and *ask usage*. On a peer with the role worker, local callers are
+observers. Its owner may also drain, resume and remove that peer.
 
 A client may submit jobs; change, follow, fetch and connect to its own jobs; read all
 lists; and send *ask explanation*.
@@ -264,7 +287,7 @@ peer*, *resume peer*, *forget peer*, *leave cluster* and *ask health* require an
 administrator. *recover cluster* requires an administrator on _peer.sock_.
 
 The peer-only requests are *follow attempt*, *fetch manifest*, *fetch chunks* without
-_results_, *ask job notes*, *ask kept jobs*, *keep copy* and *ask secrets*. A request
+_results_, *ask job notes*, *ask kept jobs*, *ask parts*, *ask gang key*, *keep copy* and *ask secrets*. A request
 without permission is refused.
 
 _peer.sock_ and _keeper.sock_ have mode 0600, so only the peer's owner and root can
@@ -273,7 +296,7 @@ time: a new connection with a valid hello replaces the previous one.
 
 ## Job ownership
 
-A job submitted through _peer.sock_ belongs to a peer and a UID. A job submitted over TCP
+A member's job belongs to that person. Otherwise, a job submitted through _peer.sock_ belongs to a peer and a UID. A job submitted over TCP
 belongs to the fingerprint of the client's static key (see *KEYS*), whichever peer and
 role key the client uses. A client must keep its static key pair to keep access to its
 jobs.
@@ -571,6 +594,34 @@ Final response
 	its credit. _End_ is a half-close. With _returned credit_, an idle sender gives up what
 	it holds beyond the initial credit. There is no response.
 
+*48 invite member* (request, invitation)
+	Level 3, as are 49 to 56. Response: invited.
+
+*49 redeem ticket* (request, secret, host, peer)
+	Registers the connection's static key. _Peer_ is 0 unless the ticket is a worker's.
+	Response: members.
+
+*50 enrol machine* (request, key, host, peer)
+	Adds a machine under the requesting administrator's name. Response: members.
+
+*51 revoke member* (request, name)
+	Response: members.
+
+*52 rotate key* (request)
+	Response: members.
+
+*53 ask members* ()
+	Response: members.
+
+*54 ask audit trail* ()
+	Responses: audit trail, until one does not have _has more_.
+
+*55 ask trusted machines* ()
+	Response: trusted machines.
+
+*56 ask gang key* (job, gang)
+	Sent to the peer of node 0. Response: secrets are, with the key as its only value.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
@@ -579,7 +630,8 @@ Final response
 *1 done* ()
 	The request succeeded, or all its responses have been sent.
 
-*2 refused* (exit code, message, explanation?)
+*2 refused* (exit code, message, explanation?, is final@3)
+	In place of a hello, _is final_ means that the other peers will refuse the client too.
 	_Exit code_ is the status that the command should exit with: 2 for an invalid
 	request, otherwise 125. _Message_ is for display.
 
@@ -694,6 +746,18 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 
 *29 tunnel data* (data, credit, is blocked, end, returned credit)
 	Level 3. As the request of the same name.
+
+*30 invited* (member key, cluster, machine, addresses...)
+	Level 3, as are 31 to 33. The parts of a ticket that the peer provides.
+
+*31 members* (cluster, now, roster, unlisted..., trusted, you, unreachable..., active jobs...)
+	Only administrators get the roster's invitations. _Active jobs_ are a revoked person's.
+
+*32 audit trail* (events..., has more)
+
+*33 trusted machines* (version, keys..., is complete, untrusted..., addresses...)
+	The machines that may serve clients. A client keeps its other keys unless the list _is
+	complete_ or they are _untrusted_.
 
 # FLOW CONTROL
 
@@ -956,7 +1020,8 @@ wireless, epoch, said at, newest level@3, cluster level@3) _(+)_
 	epoch joins again. _Newest level_ is the highest feature level that the sender
 	supports, or 1 if absent. A peer below _cluster level_ is refused.
 
-*1 link refused* (why)
+*1 link refused* (why, roster@3)
+	_Roster_ is set if that version excludes the receiver, which exits if its own is older.
 	_Why_ is for display. The connection is then closed.
 
 *2 ping* (number)
@@ -1008,6 +1073,12 @@ wireless, epoch, said at, newest level@3, cluster level@3) _(+)_
 	connection with purpose 4. The sender then uses that connection as if it had
 	opened it with purpose 3. It waits 5 s for the connection. An unexpected call-back
 	connection is closed.
+
+*14 ask roster* (known)
+	Level 3. The response is roster is, if the receiver has a later version.
+
+*15 roster is* (roster)
+	Level 3. Ignored if the sender has the role worker.
 
 # COMMANDS
 
@@ -1101,6 +1172,13 @@ encoded like a message. The field _at_ is the time at which the command was crea
 
 *22 wake* (job, at)
 	Level 3. Starts an idle service. It has no effect on any other job.
+
+*23 change roster* (request, by, by key, change, at)
+	Level 3. Also adds an audit event. It is refused if _by key_ is no longer an
+	administrator's, except for redeem.
+
+*24 record action* (event, at)
+	Level 3. Adds an audit event.
 
 # FUNCTIONS
 
@@ -1212,7 +1290,7 @@ carry no known answers.
 
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
-submitted by@3, services...@3)
+submitted by@3, services...@3, notify@3, notifies@3)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1331,7 +1409,34 @@ failure?, replicas..., last lines...)
 *dependency* (job, after)
 	After: ok, any, fail, each@3.
 
-*submitter* (client, peer, uid)
+*submitter* (client, peer, uid, person@3)
+
+*roster* (version, members..., invitations..., key retired at?, first attempt)
+	Gangs from _first attempt_ on use ask gang key.
+
+*roster version* (epoch, changes)
+
+*member record* (name, role, key, host, peer, added at, expires at?, revoked at?)
+	Roles: observer, user, admin, worker. _Peer_ is 0 for a person's device.
+
+*invitation* (hash, name, role, invited by, expires at, access for?, used by, is cancelled)
+
+*invite* (hash, name, role, valid for, access for?)
+	The alternatives of a roster change are invite, redeem, enrol and revoke.
+
+*redeem* (hash, key, host, peer)
+
+*enrol* (members..., retires key)
+
+*revoke* (name, device?)
+
+*audit event* (kind, number, request, at, by, action, subject)
+	Kinds: membership, cluster, job.
+
+*unlisted peer* (id, name)
+
+*trusted machines* (version, keys..., is complete, untrusted..., addresses...)
+	The response of the same name.
 
 *exited* (code)
 	The alternatives of an outcome are exited, signalled, timed out, cancelled, failed

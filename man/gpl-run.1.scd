@@ -106,6 +106,20 @@ the handling of signals.
 	Set the queue priority. Higher priorities start first, and equal ones in submission
 	order. It may be negative. Default: 0. Needs a cluster.
 
+*--notify* _COMMAND_
+	When the job ends with any outcome, queue a job of the same owner, named notify-_JOB_, that
+	runs _COMMAND_ with *sh -c*. Its standard input is one line: the ended job's object from
+	*gpl status --json*, with *schema*. The counts of kept files cover only that machine. An
+	array or a version of a service notifies once.
+
+	The command has the job's input files and *--env* variables, but not its secrets, Python
+	environment or output files. It runs for at most 5 minutes, preferably on the job's
+	machine, and is not retried. It reserves nothing, so it waits for no CPU or quota; at most
+	four of one owner run on a machine at once. *last* never means a notification.
+
+	At most 4,096 bytes. Default: *notify* in *gpl.toml*(5), which an empty _COMMAND_ turns
+	off. Needs a cluster.
+
 *--after* _JOB_[:_COND_]
 	Start only after _JOB_, a number or *last*, has ended. If the condition is not met, this
 	job fails to start, with exit code 125. May be repeated; all conditions must hold. In a

@@ -201,6 +201,7 @@ has the list *jobs*. Otherwise it has these keys:
 	The position in the queue, from 1. It is null beyond the first 10,000 jobs.
 
 *user*, *by*, *uid*
+	For a member, *user* and *by* are the name from *gpl-members*(1). For others:
 	The submitter. *user* is the value in the USER column. For a client without a local
 	peer, *by* identifies its key and *uid* is null. Otherwise *by* equals *user*, and
 	*uid* is the numeric user ID.
@@ -246,7 +247,8 @@ has the list *jobs*. Otherwise it has these keys:
 With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_stage*,
 *stage*, *out*, *stdin*, *env* (names only), *secrets* (names only), *time_limit_ms*,
 *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
-*priority*, *services* (the names given to
+*priority*, *notify* (the command, or null), *notifies* (the job that a notification is
+about, or null), *services* (the names given to
 *--service*), and *after*, a list of objects with *job* and *how* (ok, any, fail or each).
 *command_truncated* is true if *command* is only the
 beginning of a command of about 64 KiB or more. The rest is among the job's input files,

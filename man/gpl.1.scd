@@ -123,7 +123,21 @@ first argument.
 	Remove this machine from its cluster. See *gpl-leave*(1).
 
 *key*
-	Show, create, install or derive a cluster key. See *gpl-key*(1).
+	Show, create, install, derive or retire a cluster key. See *gpl-key*(1).
+
+## Share the cluster
+
+*invite*
+	Print a ticket for a new person or machine. See *gpl-invite*(1).
+
+*join*
+	Join a cluster with a ticket. See *gpl-join*(1).
+
+*members*
+	List the people and machines that have access. See *gpl-members*(1).
+
+*revoke*
+	End the access of a person, device or machine. See *gpl-revoke*(1).
 
 ## Set up and diagnose
 
@@ -413,7 +427,7 @@ Input line of *gpl match --stdin*
 
 The system unit _gpl-worker.service_ runs a worker as the user _gpl_. The Debian package
 enables and starts it. Commands of root and of members of the group _gpl_ go to this
-worker, unless the caller has a worker or a cluster key of their own. While it is stopped,
+worker, unless the caller has a worker, a cluster key or a membership of their own. While it is stopped,
 these commands wait 10 seconds and then fail; *--local* runs a job without it.
 
 Members can submit jobs, list all jobs, and read and control their own. Only root and the

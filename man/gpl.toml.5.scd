@@ -22,6 +22,10 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 
 ## General
 
+*notify* = "_COMMAND_"
+	The default of *--notify* for *gpl run*, *gpl submit* and *gpl serve*. It does not apply
+	to function calls or to runs without a cluster. Default: none.
+
 *forward_env* = [_GLOB_, ...]
 	Variables to copy from the submitter's environment to every job. \* matches any
 	characters, ? matches one, and a glob must match the whole name. SLURM\_\*, OMPI\_\*

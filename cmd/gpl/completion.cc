@@ -178,15 +178,26 @@ class Candidates {
   std::string text_;
 };
 
-/// What the cluster says of itself; nothing where there is none.
-wire::ClusterStatus cluster() {
+/// Returns an empty response if there is no cluster.
+template <class Response>
+Response query_cluster(const wire::Question& request) {
   static const client::Voice silent(true);
   const Result<probe::Folders> folders = probe::user_folders();
   if (!folders.ok()) return {};
   const auto session = client::find_cluster(cluster_choice({}), folders.value(), silent);
   if (!session.ok() || session.value() == nullptr) return {};
-  auto status = session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{});
-  return status.ok() ? std::move(status).value() : wire::ClusterStatus();
+  return session.value()->ask_for<Response>(request).value_or({});
+}
+
+wire::ClusterStatus cluster() { return query_cluster<wire::ClusterStatus>(wire::AskCluster{}); }
+
+void add_members(Candidates& to) {
+  const auto members = query_cluster<wire::Members>(wire::AskMembers{});
+  std::set<std::string> names;
+  for (const MemberRecord& member : members.roster.members)
+    if (member.is_current(members.now)) names.insert(member.name);
+  for (const wire::UnlistedPeer& peer : members.unlisted) names.insert(peer.name);
+  for (const std::string& name : names) to.add(name);
 }
 
 std::string summary(const std::string& name, const std::vector<std::string>& command) {
@@ -248,6 +259,7 @@ void add_values(Candidates& to, const OptionRow& row) {
   if (value == "DIR") return to.ask_shell("folders");
   if (value == "KIND") return to.add_all({"any", "cuda", "mps", "rocm", "xpu"});
   if (value == "POLICY") return to.add_all({"wait", "restart", "retry", "fail"});
+  if (value == "ROLE") return to.add_all({"admin", "user", "observer", "worker"});
   if (value == "SPEC") return add_frameworks(to);
   if (value == "PEER") return add_peers(to);
   if (value.starts_with("JOB")) return add_jobs(to, false);
@@ -263,6 +275,7 @@ void add_options(Candidates& to, std::span<const OptionRow> rows) {
 void add_words(Candidates& to, Takes takes, Words before) {
   switch (takes) {
     case Takes::nothing:
+    case Takes::refused_word:
     case Takes::specifier:
       return;
     case Takes::job_file_or_command:
@@ -285,9 +298,11 @@ void add_words(Candidates& to, Takes takes, Words before) {
       if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin"});
       return;
     case Takes::key_word:
-      if (before.empty()) return to.add_all({"show", "new", "set", "derive"});
+      if (before.empty()) return to.add_all({"show", "new", "set", "derive", "rotate"});
       if (before.back() == "derive") to.add_all({"client", "observer"});
       return;
+    case Takes::member:
+      return add_members(to);
     case Takes::shell:
       return to.add_all({"bash", "zsh", "fish"});
     case Takes::log_folder:

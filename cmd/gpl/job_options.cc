@@ -47,6 +47,9 @@ constexpr OptionRow run_options_rows[] = {
      "after a reboot), 'retry' "
      "(on another machine after 3 minutes) or 'fail'"},
     {"priority", Kind::value, "N", "Job:", "queue priority; higher starts first (default: 0)"},
+    {"notify", Kind::value, "COMMAND", "Job:",
+     "run this shell command on a worker when the job ends, with the job's JSON on standard input. "
+     "An empty COMMAND turns off 'notify' of gpl.toml"},
     {"after", Kind::list, "JOB[:COND]", "Job:",
      "start only after JOB (a number or 'last', not a name) has ended. COND is 'ok' (exit code 0, "
      "default), 'fail', 'any' or 'each' (task N of this array starts once task N of JOB has "

@@ -235,6 +235,7 @@ Result<JobRequest> read_options(const ParsedOptions& given, std::string& faulty)
       each("secret", parse_secret, [&](const auto& name) { job.spec.secrets.push_back(name); }) &&
       each("data", client::parse_data, [&](const auto& wish) { asked.data.push_back(wish); });
   if (!read) return std::move(*error);
+  job.notify = options.last("notify");
   std::set<std::string> names;
   for (const client::DataWish& wish : asked.data)
     if (!names.insert(wish.name).second)
@@ -329,6 +330,7 @@ Result<JobRequest> read_job_request(const std::string& command, std::span<const 
 
 std::string needing_cluster(const JobRequest& asked) {
   if (asked.job.retries > 0) return "--retries";
+  if (!asked.job.notify->empty()) return "--notify";
   for (const char* option : {"nodes", "array", "each-line", "max-failures", "on-loss", "priority",
                              "after", "allow-pending", "checkpoint", "output-dir", "service"})
     if (asked.options.has(option)) return std::string("--") + option;
@@ -390,6 +392,7 @@ Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice
   Result<client::SubmissionRequest> request = submission_of(asked, folders, here);
   if (!request.ok()) return std::move(request).error();
   forward_variables(request.value().job.spec, configuration);
+  if (!asked.options.has("notify")) request.value().job.notify = configuration.notify;
   if (asked.job.spec.staging != StagingMode::none)
     request.value().listing = client::begin_listing(here);
   Result<std::unique_ptr<client::Session>> session =

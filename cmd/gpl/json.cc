@@ -111,6 +111,8 @@ void add_description(const JobDescription& job, Json& json) {
   json["on_loss"] = enumerator_name(job.on_loss);
   if (is_service(job) && !service_of(job)->has_loss_policy) json["on_loss"] = "replace";
   json["priority"] = job.priority;
+  json["notify"] = or_null(*job.notify);
+  json["notifies"] = or_null(*job.notifies);
   json["after"] = list_of(job.after, dependency_json);
   json["services"] = list_of(*job.services, [](const ServiceUse& use) { return use.name; });
 }
@@ -265,6 +267,12 @@ std::string cluster_json(const wire::ClusterStatus& status) {
 
 std::string jobs_json(const std::vector<wire::JobSummary>& jobs) {
   return to_text({{"schema", 1}, {"jobs", list_of(jobs, job_json)}});
+}
+
+std::string notification_json(const wire::JobSummary& job) {
+  Json json = {{"schema", 1}};
+  json.update(job_json(job));
+  return to_text(json);
 }
 
 std::string peers_json(const wire::ClusterStatus& status) {

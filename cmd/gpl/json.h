@@ -78,6 +78,8 @@ std::string explanation_json(const Explanation& explanation, const Requirement& 
 std::string cluster_json(const wire::ClusterStatus& status);
 /// That of `gpl status --json` with JOB words: with the jobs' descriptions, where they are there.
 std::string jobs_json(const std::vector<wire::JobSummary>& jobs);
+/// One job of that list, with "schema": the standard input of a --notify command.
+std::string notification_json(const wire::JobSummary& job);
 /// That of `gpl peers --json`.
 std::string peers_json(const wire::ClusterStatus& status);
 

@@ -9,11 +9,13 @@
 #include <vector>
 
 #include "commands.h"
+#include "enrolment.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/error.h"
 #include "gpl/probe/system_worker.h"
+#include "key_rotation.h"
 
 namespace gpl::cmd {
 namespace {
@@ -23,6 +25,7 @@ using auth::Role;
 constexpr OptionRow key_rows[] = {
     {"force", Kind::flag, "", "Options:", "with set: overwrite a different or damaged key"},
     {"quiet", Kind::flag, "", "Options:", "suppress gpl's own messages, except errors"},
+    peers_row,
 };
 
 constexpr const char* key_help_head =
@@ -32,7 +35,7 @@ constexpr const char* key_help_head =
   gpl key derive client > ana.key       let ana submit jobs without joining
   gpl key set < ana.key                 install that key on ana's machine
 
-Usage: gpl key show|new|set
+Usage: gpl key show|new|set|rotate
        gpl key derive client|observer
 
   show             print this machine's key
@@ -40,10 +43,13 @@ Usage: gpl key show|new|set
   set              read a key from standard input and install it
   derive client    print a key that can submit jobs and manage its own jobs
   derive observer  print a key that can only view jobs and machines
+  rotate           retire this key and its derived keys, without stopping jobs.
+                   Connected machines stay; everyone else needs a ticket
 
 Give client keys only to people you trust: their jobs can read the cluster key.
 This is because a job runs as the user who started the worker, and can read and
-change all of that user's files.
+change all of that user's files. For access that you can revoke, use
+'gpl invite'.
 )";
 
 constexpr std::size_t most_line_bytes = 4096;
@@ -60,6 +66,8 @@ std::string described(const Key& key) {
       return "a client key " + fingerprint;
     case Role::observer:
       return "an observer key " + fingerprint;
+    case Role::member:
+      break;
   }
   return fingerprint;
 }
@@ -72,6 +80,8 @@ std::string what_its_holder_can(Role role) {
       return "submit jobs to the cluster";
     case Role::observer:
       return "see the jobs and machines of the cluster";
+    case Role::member:
+      break;
   }
   return "";
 }
@@ -197,12 +207,13 @@ std::optional<Role> derived_role(const std::string& word) {
 /// "" when the words make sense. A word that nobody expects is not repeated: it may be a key.
 std::string key_fault(const ParsedOptions& options) {
   const std::vector<std::string>& words = options.rest;
-  if (words.empty()) return "missing subcommand: expected show, new, set or derive";
+  if (words.empty()) return "missing subcommand: expected show, new, set, derive or rotate";
   const std::string& what = words.front();
-  if (what == "rotate" || what == "revoke")
-    return "'" + what + "' is not supported by this version of gpl";
-  if (what != "show" && what != "new" && what != "set" && what != "derive")
-    return "unknown subcommand: expected show, new, set or derive";
+  if (what == "revoke")
+    return "use 'gpl revoke NAME' for a member, or 'gpl key rotate' for the shared key";
+  if (what != "show" && what != "new" && what != "set" && what != "derive" && what != "rotate")
+    return "unknown subcommand: expected show, new, set, derive or rotate";
+  if (options.has("peers") && what != "rotate") return "--peers applies only to 'gpl key rotate'";
   if (options.has("force") && what != "set") return "--force applies only to 'gpl key set'";
   if (what == "derive") {
     if (words.size() != 2 || !derived_role(words[1]))
@@ -215,6 +226,19 @@ std::string key_fault(const ParsedOptions& options) {
   return words.size() > 1 ? what + " takes no arguments" : "";
 }
 
+Status check_shared_key_applies(const std::string& action, const probe::Folders& folders) {
+  if (peer::read_roster(folders.state).value_or({}).key_retired_at)
+    return Error{
+        Code::denied,
+        "this cluster's shared key was retired. Add people and machines with 'gpl invite NAME'"};
+  const bool has_key = probe::read_key(folders.configuration).value_or(std::nullopt).has_value();
+  if (probe::read_membership(folders.state).value_or(std::nullopt) && (action == "set" || !has_key))
+    return Error{Code::denied,
+                 "this device has joined its cluster with a ticket, and uses no shared key. Add "
+                 "others with 'gpl invite NAME', or run 'gpl leave' to switch to a key"};
+  return success();
+}
+
 int do_key(Call& call) {
   const std::string& what = call.options.rest.front();
   const auto failed = [](const Error& error) {
@@ -223,6 +247,9 @@ int do_key(Call& call) {
   };
   const Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return failed(folders.error());
+  if (what == "rotate") return rotate_shared_key(call, folders.value());
+  if (const Status usable = check_shared_key_applies(what, folders.value()); !usable.ok())
+    return failed(usable.error());
   // Easily typed in place of `sudo -u gpl gpl key`, and a new key redirects this user's commands.
   if (probe::uses_system_worker(folders.value()) && !probe::is_system_state(folders.value().state))
     call.voice.say(

@@ -1,8 +1,11 @@
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <vector>
 
 #include "commands.h"
+#include "enrolment.h"
+#include "gpl/posix/file.h"
 
 namespace gpl::cmd {
 namespace {
@@ -24,6 +27,8 @@ This deletes the machine's copy of the queue and the job records, logs and
 output files stored on it. It fails while jobs are running here. If this is the
 cluster's last machine, it also fails while jobs are queued. To stop the worker
 and keep its data, use 'gpl worker stop'.
+
+On a device without a worker, this removes the credentials of 'gpl join'.
 )";
 
 constexpr useconds_t look_every_us = 50'000;
@@ -47,6 +52,16 @@ int leave(Call& call) {
   const client::Voice& voice = call.voice;
   Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return complain_of(folders.error(), 125);
+  if (const std::string& own = folders.value().state;
+      is_there(probe::membership_path(own)) && !is_there(own + "/peer/identity")) {
+    Status removed = posix::remove_tree_at(AT_FDCWD, own + "/peer");
+    if (removed.ok()) removed = remove_membership(own, false);
+    if (!removed.ok()) return complain_of(removed.error(), 1);
+    voice.say(
+        "this device no longer uses the cluster. An administrator removes it from the members with "
+        "'gpl revoke'");
+    return 0;
+  }
   client::ClusterChoice choice = cluster_choice(options);
   choice.only_here = true;
   Result<std::unique_ptr<client::Session>> session =

@@ -37,16 +37,15 @@ Run 'gpl COMMAND --help' for examples and options. The reference is 'man gpl'.
 )";
 
 constexpr const Command* command_table[] = {
-    &run_command,         &submit_command,   &call_command,    &map_command,
-    &serve_command,       &forward_command,  &status_command,  &top_command,
-    &explain_command,     &wait_command,     &logs_command,    &attach_command,
-    &cancel_command,      &hold_command,     &release_command, &modify_command,
-    &exec_command,        &rsh_command,      &rerun_command,   &get_command,
-    &forget_command,      &history_command,  &data_command,    &worker_command,
-    &coordinator_command, &peers_command,    &leave_command,   &key_command,
-    &doctor_command,      &devices_command,  &match_command,   &python_command,
-    &completion_command,  &wal_command,      &keeper_command,  &complete_command,
-    &node_command,        &terminal_command, &batch_command,
+    &run_command,     &submit_command,     &call_command,   &map_command,     &serve_command,
+    &forward_command, &status_command,     &top_command,    &explain_command, &wait_command,
+    &logs_command,    &attach_command,     &cancel_command, &hold_command,    &release_command,
+    &modify_command,  &exec_command,       &rsh_command,    &rerun_command,   &get_command,
+    &forget_command,  &history_command,    &data_command,   &worker_command,  &coordinator_command,
+    &peers_command,   &leave_command,      &key_command,    &invite_command,  &join_command,
+    &members_command, &revoke_command,     &doctor_command, &devices_command, &match_command,
+    &python_command,  &completion_command, &wal_command,    &keeper_command,  &complete_command,
+    &node_command,    &terminal_command,   &batch_command,
 };
 /// The headings of gpl --help, each with the first command of its group.
 constexpr std::pair<const Command*, const char*> command_groups[] = {
@@ -55,6 +54,7 @@ constexpr std::pair<const Command*, const char*> command_groups[] = {
     {&cancel_command, "Control jobs"},
     {&get_command, "Manage files"},
     {&worker_command, "Manage the cluster"},
+    {&invite_command, "Share the cluster"},
     {&doctor_command, "Set up and diagnose"},
 };
 /// What people say who come from docker, Slurm, kubectl or a shell.
@@ -78,7 +78,8 @@ constexpr std::pair<const char*, const char*> other_words[] = {
     {"deploy service", "serve"},
     {"port-forward tunnel", "forward"},
     {"scale", "modify --replicas"},
-    {"join", "worker --join"},
+    {"users whoami", "members"},
+    {"audit", "members --history"},
     {"version", "--version"},
 };
 
@@ -147,7 +148,8 @@ int run_in_cluster(const Command& command, Call& call) {
         "expected exactly one job: a number, a name or 'last'. Run 'gpl status' to list jobs");
   if (command.needs != Needs::cluster && words.empty())
     return usage_error(command.name, missing_job_message);
-  Result<std::unique_ptr<client::Session>> session = open_session(call.options, call.voice);
+  Result<std::unique_ptr<client::Session>> session =
+      open_session(call.options, call.voice, &command == &peers_command && words.size() == 1);
   if (!session.ok()) return complain_of(session.error(), command.no_peer);
   call.session = std::move(session).value();
   if (command.needs == Needs::cluster) return command.run(call);

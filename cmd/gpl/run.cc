@@ -274,6 +274,8 @@ int run(Call& call) {
   Result<client::SubmissionRequest> request = submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   request.value().listing = std::move(listing);
+  if (session != nullptr && !asked.options.has("notify"))
+    request.value().job.notify = configuration.notify;
   client::choose_python(request.value(), session == nullptr, voice);
   if (asked.options.has("explain"))
     return show_explanation(explain(session, std::move(request).value(), configuration), asked);

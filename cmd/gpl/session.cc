@@ -48,10 +48,13 @@ client::ClusterChoice cluster_choice(const ParsedOptions& options) {
 }
 
 Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& options,
-                                                      const client::Voice& voice) {
+                                                      const client::Voice& voice,
+                                                      bool prefers_here) {
   Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return std::move(folders).error();
-  return client::need_cluster(cluster_choice(options), folders.value(), voice);
+  client::ClusterChoice choice = cluster_choice(options);
+  choice.prefers_here = prefers_here;
+  return client::need_cluster(choice, folders.value(), voice);
 }
 
 Result<std::optional<Instant>> since_of(const ParsedOptions& options) {

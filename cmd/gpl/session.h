@@ -47,7 +47,8 @@ client::ClusterChoice cluster_choice(const ParsedOptions& options);
 
 /// The session of a command that needs a cluster. `voice` outlives it.
 Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& options,
-                                                      const client::Voice& voice);
+                                                      const client::Voice& voice,
+                                                      bool prefers_here = false);
 
 /// What --since says, a time ago or a date and time here; nothing: it was not given.
 Result<std::optional<Instant>> since_of(const ParsedOptions& options);

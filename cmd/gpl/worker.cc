@@ -8,6 +8,7 @@
 
 #include "commands.h"
 #include "daemon.h"
+#include "enrolment.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/auth/key.h"
 #include "gpl/client/job_words.h"
@@ -25,6 +26,7 @@
 #include "gpl/probe/set_up_check.h"
 #include "gpl/probe/system_worker.h"
 #include "input_warnings.h"
+#include "json.h"
 #include "worker_control.h"
 
 namespace gpl::cmd {
@@ -97,9 +99,10 @@ struct Service {
   std::string log_path;
   bool detached = false;
   bool events = false;
-  bool told_to_end = false;  ///< by a signal, before it served
-  bool may_found = true;     ///< else it waits until it has found a cluster
-  bool new_key = false;      ///< nobody else can have it
+  bool told_to_end = false;      ///< by a signal, before it served
+  bool may_found = true;         ///< else it waits until it has found a cluster
+  bool new_key = false;          ///< nobody else can have it
+  std::optional<Error> refusal;  ///< of the cluster that was searched for
 };
 
 std::string describe(const peer::Peer& peer, bool has_learnt_key) {
@@ -137,7 +140,7 @@ constexpr Duration silent_search = seconds(2);
 
 /// What of a cluster with this key is there, looked for until it is found, a signal came, or
 /// `at_most` has passed.
-std::optional<peer::FoundCluster> search(posix::Loop& loop, const Service& service,
+std::optional<peer::FoundCluster> search(posix::Loop& loop, Service& service,
                                          const Announcement& announcement,
                                          std::optional<Duration> at_most) {
   std::optional<peer::FoundCluster> found;
@@ -147,7 +150,11 @@ std::optional<peer::FoundCluster> search(posix::Loop& loop, const Service& servi
         found = std::move(cluster);
         loop.stop();
       },
-      [&](const std::string& note) { announcement.report_progress(note); });
+      [&](const std::string& note) { announcement.report_progress(note); },
+      [&](const Error& error) {
+        service.refusal = error;
+        loop.stop();
+      });
   posix::Timer limit;
   posix::Timer word;
   if (at_most) {
@@ -171,10 +178,11 @@ Status choose_cluster(posix::Loop& loop, Service& service, const Announcement& a
   const Result<std::optional<peer::Identity>> known =
       peer::read_identity(service.options.state_folder);
   if (!known.ok()) return known.error();
-  if (known.value()) return success();
+  if (known.value() || service.options.join) return success();
   if (!service.may_found) {
     const auto found = search(loop, service, announcement, std::nullopt);
-    if (!found) return Error{Code::busy, "interrupted before a cluster was found"};
+    if (!found)
+      return service.refusal.value_or(Error{Code::busy, "interrupted before a cluster was found"});
     service.options.join = found->cluster;
     service.options.seeds.push_back(found->seed);
     return success();
@@ -183,7 +191,7 @@ Status choose_cluster(posix::Loop& loop, Service& service, const Announcement& a
   const auto found = search(loop, service, announcement, others_answer_within);
   if (service.told_to_end)
     return Error{Code::busy, "interrupted while checking for an existing cluster"};
-  if (!found) return success();
+  if (!found) return service.refusal ? Status(*service.refusal) : success();
   return Error{Code::busy, "cluster " + peer::short_name(found->cluster) +
                                " already uses this key (found " + found->name + " at " +
                                net::to_text(found->seed) + "). Run 'gpl worker --join' to join it"};
@@ -250,6 +258,9 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     complain(cleaned.error().message);
     return exit_no_service;
   }
+  if (const Status removed = remove_membership(service.folders.state, !key_is_of_no_use);
+      !removed.ok())
+    complain(removed.error().message);
   // With it every command would look for a cluster that is no more.
   if (key_is_of_no_use) std::remove(probe::key_file_path(service.folders.configuration).c_str());
   return 0;
@@ -322,6 +333,7 @@ Result<Service> make_service(const ParsedOptions& options, bool lends) {
   service.folders = std::move(folders).value();
   service.options.state_folder = service.folders.state;
   service.options.program = "/proc/self/exe";
+  service.options.format_job = notification_json;
   service.options.configuration = std::move(configuration).value();
   if (Status meeting = set_meeting(options, service); !meeting.ok())
     return std::move(meeting).error();
@@ -356,6 +368,10 @@ Result<Service> make_service(const ParsedOptions& options, bool lends) {
 Result<Service> make_service_with_key(const ParsedOptions& options, bool lends) {
   Result<Service> service = make_service(options, lends);
   if (!service.ok()) return service;
+  if (Status joined = configure_member_peer(service.value().options, service.value().folders);
+      !joined.ok())
+    return joined.error();
+  if (service.value().options.key) return service;
   Result<auth::Key> key =
       find_key(service.value().folders, options.has("join"), service.value().new_key);
   if (!key.ok()) return std::move(key).error();
@@ -414,6 +430,9 @@ Result<bool> check_arguments(const std::vector<std::string>& arguments) {
   if (!options.ok()) return options.error();
   const Result<Service> service = make_service(options.value(), lends);
   if (!service.ok()) return service.error();
+  const auto joined = probe::read_membership(service.value().folders.state);
+  if (!joined.ok()) return joined.error();
+  if (joined.value()) return service.value().detached;
   const std::string& configuration = service.value().folders.configuration;
   const Result<std::optional<auth::Key>> key = probe::read_key(configuration);
   if (!key.ok()) return key.error();

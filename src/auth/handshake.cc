@@ -17,7 +17,7 @@ constexpr std::size_t message_1_bytes = 32 + tag_bytes;
 constexpr std::size_t message_2_payload_bytes = hello_bytes + signature_bytes;
 constexpr std::size_t message_2_bytes = 32 + 32 + tag_bytes + message_2_payload_bytes + tag_bytes;
 constexpr std::size_t message_3_payload_bytes(Role role) {
-  return role == Role::peer ? 1 + signature_bytes : 1;
+  return role == Role::peer || role == Role::member ? 1 + signature_bytes : 1;
 }
 constexpr std::size_t message_3_bytes(Role role) {
   return 32 + tag_bytes + message_3_payload_bytes(role) + tag_bytes;
@@ -37,18 +37,22 @@ enum class Stage {
 };
 
 std::optional<Role> role_of(std::uint8_t word) {
-  for (const Role role : {Role::peer, Role::client, Role::observer})
+  for (const Role role : {Role::peer, Role::client, Role::observer, Role::member})
     if (static_cast<std::uint8_t>(role) == word) return role;
   return std::nullopt;
 }
 
 std::optional<Purpose> purpose_of(std::uint8_t word) {
-  for (const Purpose purpose : {Purpose::client, Purpose::link, Purpose::relay, Purpose::callback})
+  for (const Purpose purpose :
+       {Purpose::client, Purpose::link, Purpose::relay, Purpose::callback, Purpose::join})
     if (static_cast<std::uint8_t>(purpose) == word) return purpose;
   return std::nullopt;
 }
 
-bool may(Role role, Purpose purpose) { return purpose == Purpose::client || role == Role::peer; }
+bool may(Role role, Purpose purpose) {
+  return purpose == Purpose::client || role == Role::member ||
+         (role == Role::peer && purpose != Purpose::join);
+}
 
 Signature signature_in(std::string_view bytes) {
   assert(bytes.size() == signature_bytes);
@@ -59,8 +63,8 @@ Signature signature_in(std::string_view bytes) {
 
 std::string signed_by(const Key& key, const KeyBytes& static_public) {
   const Result<Signature> signature = key.sign(static_public);
-  assert(signature.ok() && "only the cluster key signs");
-  return std::string(text_of(signature.value()));
+  // A member has no signature, and sends zeros.
+  return std::string(text_of(signature.ok() ? signature.value() : Signature{}));
 }
 
 Error no_protocol(const ProtocolRange& own, const ProtocolRange& other) {
@@ -76,6 +80,8 @@ Error no_gpl() {
 }
 
 Error refused(Role role) {
+  if (role == Role::member)
+    return {Code::denied, "that machine belongs to another cluster, or runs a gpl without members"};
   const std::string shown = role == Role::peer ? "show" : "derive " + std::string(name_of(role));
   return {Code::denied,
           "this machine's key was refused: it belongs to another cluster, or the cluster's key was "
@@ -112,6 +118,8 @@ struct Handshake::State {
   std::uint16_t protocol = 0;
   std::optional<NoiseHandshake> noise{};
   bool handed_out = false;
+  decltype(Call::trusts) trusts{};
+  bool is_signed = false;
 
   Status take_initiators_hello(std::string_view bytes);
   Status take_message_1(std::string_view bytes);
@@ -141,6 +149,7 @@ Handshake Handshake::initiate(const Call& call) {
                                              .role = call.role,
                                              .purpose = call.purpose,
                                              .stage = Stage::responders_hello});
+  state->trusts = call.trusts;
   state->prologue = encode(Hello{static_cast<std::uint8_t>(call.role), call.protocols});
   state->noise.emplace(Side::initiator, state->prologue, psk.value(), state->own);
   state->out = state->prologue + state->noise->write({});
@@ -148,7 +157,7 @@ Handshake Handshake::initiate(const Call& call) {
 }
 
 Handshake Handshake::respond(const Answering& answering) {
-  assert(answering.key.role() == Role::peer);
+  assert(answering.key.role() == Role::peer || answering.key.role() == Role::member);
   return Handshake(std::make_unique<State>(State{.side = Side::responder,
                                                  .key = answering.key,
                                                  .own = answering.own,
@@ -230,7 +239,11 @@ Status Handshake::State::take_message_1(std::string_view bytes) {
   role = *known;
   protocol = *common;
   const Result<SecretKey> psk = key.psk(role);
-  assert(psk.ok());
+  if (!psk.ok()) {
+    out += encode_answer(HelloOutcome::members_only);
+    return Error{Code::denied,
+                 "the remote side used a shared key, which this machine does not have"};
+  }
   noise.emplace(Side::responder, prologue, psk.value(), own);
   const Result<std::string> payload = noise->read(bytes);
   if (!payload.ok()) {
@@ -249,6 +262,10 @@ Status Handshake::State::take_responders_hello(std::string_view bytes) {
   if (!hello) return no_gpl();
   if (hello->word == static_cast<std::uint8_t>(HelloOutcome::no_protocol))
     return no_protocol(protocols, hello->protocols);
+  if (hello->word == static_cast<std::uint8_t>(HelloOutcome::members_only))
+    return Error{Code::denied,
+                 "that machine accepts only members, not a shared key. Ask an administrator for a "
+                 "ticket ('gpl invite') and pass it to 'gpl join'"};
   if (hello->word != static_cast<std::uint8_t>(HelloOutcome::fine)) return refused(role);
   stage = Stage::message_2;
   return success();
@@ -263,7 +280,13 @@ Status Handshake::State::take_message_2(std::string_view bytes) {
   const std::string_view said = payload.value();
   if (said.substr(0, hello_bytes) != encode(*hello))
     return Error{Code::denied, "the remote side's hello message was modified in transit"};
-  if (!key.verify(noise->remote_static(), signature_in(said.substr(hello_bytes))))
+  is_signed = key.verify(noise->remote_static(), signature_in(said.substr(hello_bytes)));
+  if (role == Role::member && (!trusts || !trusts(noise->remote_static(), is_signed)))
+    return Error{
+        Code::denied,
+        "that machine is not trusted to serve this connection: it has the role worker, was "
+        "revoked, or is not known here yet"};
+  if (role != Role::member && !is_signed)
     return Error{Code::denied,
                  "the remote side did not prove that it is a peer of this cluster. It may have "
                  "only a key for the role " +
@@ -272,7 +295,7 @@ Status Handshake::State::take_message_2(std::string_view bytes) {
   if (!common) return no_protocol(protocols, hello->protocols);
   protocol = *common;
   std::string answer(1, static_cast<char>(purpose));
-  if (role == Role::peer) answer += signed_by(key, own.public_half);
+  if (message_3_payload_bytes(role) > 1) answer += signed_by(key, own.public_half);
   out += noise->write(answer);
   stage = Stage::complete;
   return success();
@@ -282,7 +305,9 @@ Status Handshake::State::take_message_3(std::string_view bytes) {
   const Result<std::string> payload = noise->read(bytes);
   if (!payload.ok()) return payload.error();
   const std::string_view said = payload.value();
-  if (role == Role::peer && !key.verify(noise->remote_static(), signature_in(said.substr(1))))
+  const Signature signature = said.size() > 1 ? signature_in(said.substr(1)) : Signature{};
+  is_signed = signature != Signature{} && key.verify(noise->remote_static(), signature);
+  if (role == Role::peer && !is_signed)
     return Error{Code::denied, "the remote side did not prove that it is a peer of this cluster"};
   const std::optional<Purpose> known = purpose_of(octets(said)[0]);
   if (!known || !may(role, *known))
@@ -304,7 +329,8 @@ Established Handshake::established() {
                    .remote_static = state_->noise->remote_static(),
                    .role = state_->role,
                    .purpose = state_->purpose,
-                   .protocol = state_->protocol};
+                   .protocol = state_->protocol,
+                   .is_signed = state_->is_signed};
   state_->noise.reset();
   return made;
 }

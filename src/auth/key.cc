@@ -10,9 +10,11 @@
 namespace gpl::auth {
 namespace {
 
-// The numbers of crypto_kdf's subkeys: a role's pre-shared key has the role's own.
+// The numbers of crypto_kdf's subkeys: a role's pre-shared key has the role's own, except a
+// member's.
 constexpr std::uint64_t signing_subkey = 4;
 constexpr std::uint64_t circles_subkey = 5;
+constexpr std::uint64_t member_subkey = 6;
 constexpr const char* derivation = "gpl-key1";
 constexpr std::string_view signed_context = "gpl-peer-static-1";
 constexpr std::size_t check_bytes = 4;
@@ -30,6 +32,7 @@ constexpr Form forms[] = {
     {Role::peer, "gpl-cluster-key-1", 32},
     {Role::client, "gpl-client-key-1", 64},
     {Role::observer, "gpl-observer-key-1", 64},
+    {Role::member, "gpl-member-key-1", 64},
 };
 
 const Form& form_of(Role role) {
@@ -73,6 +76,8 @@ Error malformed(const std::string& why) {
 /// What a line is the word of. The line itself is a secret, and in no message.
 Result<const Form*> form_by(std::string_view word) {
   if (word.empty()) return malformed("the line is empty");
+  if (word.starts_with("gpl-ticket-"))
+    return Error{Code::invalid, "this is a ticket, not a key. Pass it to 'gpl join'"};
   for (const Form& form : forms) {
     if (word == form.word) return &form;
     const std::string_view without_version = form.word.substr(0, form.word.size() - 1);
@@ -106,6 +111,8 @@ std::string_view name_of(Role role) {
       return "client";
     case Role::observer:
       return "observer";
+    case Role::member:
+      return "member";
   }
   return "unknown";
 }
@@ -117,12 +124,14 @@ Key Key::draw() {
   return Key(Role::peer, secret, SigningPair(secret).public_half);
 }
 
-Key Key::of_circle(std::string_view name) const {
-  const SecretKey of_all = subkey(secret_, circles_subkey);
-  SecretKey secret;
-  crypto_generichash_blake2b(secret.data(), secret.size(), octets(name), name.size(), of_all.data(),
-                             of_all.size());
-  return Key(Role::peer, secret, SigningPair(secret).public_half);
+Key Key::of_circle(std::string_view name) const { return of_private_circle(secret_, name); }
+
+Key Key::of_private_circle(const SecretKey& secret, std::string_view name) {
+  const SecretKey of_all = subkey(secret, circles_subkey);
+  SecretKey derived;
+  crypto_generichash_blake2b(derived.data(), derived.size(), octets(name), name.size(),
+                             of_all.data(), of_all.size());
+  return Key(Role::peer, derived, SigningPair(derived).public_half);
 }
 
 Result<Key> Key::parse(std::string_view line) {
@@ -175,11 +184,12 @@ Result<Key> Key::derive(Role role) const {
   if (role_ != Role::peer)
     return Error{Code::denied, "cannot derive a key from a key for the role " +
                                    std::string(name_of(role_)) + ". The cluster key is required"};
-  return Key(role, subkey(secret_, static_cast<std::uint64_t>(role)), verifier_);
+  return Key(role, psk(role).value(), verifier_);
 }
 
 Result<SecretKey> Key::psk(Role role) const {
-  if (role_ == Role::peer) return subkey(secret_, static_cast<std::uint64_t>(role));
+  if (role_ == Role::peer)
+    return subkey(secret_, role == Role::member ? member_subkey : static_cast<std::uint64_t>(role));
   if (role_ == role) return secret_;
   return Error{Code::denied, "a key for the role " + std::string(name_of(role_)) +
                                  " cannot authenticate as " + std::string(name_of(role))};
@@ -220,6 +230,14 @@ KeyPair key_pair_of(const KeyBytes& secret) {
 }
 
 std::string name_of(const KeyBytes& public_half) { return digest_name(text_of(public_half)); }
+
+std::string bytes_of(const KeyBytes& key) { return std::string(text_of(key)); }
+
+KeyBytes key_of_bytes(std::string_view bytes) {
+  KeyBytes key{};
+  std::copy_n(octets(bytes), std::min(bytes.size(), key.size()), key.begin());
+  return key;
+}
 
 std::string hex_of(const KeyBytes& key) {
   std::string text(2 * key.size() + 1, '\0');

@@ -14,6 +14,7 @@
 #include "gpl/probe/folders.h"
 #include "peer/base/local_peer.h"
 #include "peer/clients/client_context.h"
+#include "peer/clients/notification_input.h"
 #include "peer/clients/reception.h"
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
@@ -77,6 +78,7 @@ struct Peer::State {
   std::unique_ptr<Execution> execution;
   std::unique_ptr<ClientContext> client_context;
   std::unique_ptr<Reception> reception;
+  std::optional<NotificationInput> notifications;
 
   posix::Timer without_leader;  ///< it serves all the same
   posix::Timer last_words;
@@ -86,6 +88,8 @@ struct Peer::State {
 Status Peer::State::build() {
   Result<auth::KeyPair> own = static_key(local.state_folder);
   if (!own.ok()) return std::move(own).error();
+  Result<Roster> roster = read_roster(local.state_folder);
+  if (!roster.ok()) return std::move(roster).error();
   auto opened_cluster = Cluster::open(local, {.identity = local.identity,
                                               .key = *options.key,
                                               .own = own.value(),
@@ -93,7 +97,8 @@ Status Peer::State::build() {
                                               .listen = options.listen,
                                               .seeds = options.seeds,
                                               .mdns = options.mdns,
-                                              .epoch = read_epoch(local.state_folder)});
+                                              .epoch = read_epoch(local.state_folder),
+                                              .roster = std::move(roster).value()});
   if (!opened_cluster.ok()) return std::move(opened_cluster).error();
   cluster = std::move(opened_cluster).value();
   auto opened_storage = Storage::open(local, *cluster, own.value());
@@ -108,6 +113,7 @@ Status Peer::State::build() {
       [this](const std::function<void(Status)>& done) { leave(done); });
   client_context->is_settling = [this] { return is_settling(); };
   reception = std::make_unique<Reception>(*client_context);
+  notifications.emplace(*client_context, options.format_job);
 
   ClusterEvents& events = cluster->events();
   events.command_applied.subscribe(ticket, [this](const Command& command, const Applied&) {
@@ -214,7 +220,7 @@ Result<std::unique_ptr<Peer>> Peer::open(posix::Loop& loop, PeerOptions options)
     if (options.join)
       if (Status marked = Cluster::mark_as_joining(folder); !marked.ok())
         return std::move(marked).error();
-    Result<Identity> made = make_identity(folder, options.join);
+    Result<Identity> made = make_identity(folder, options.join, options.enrolled_id);
     if (!made.ok()) return std::move(made).error();
     known = std::optional<Identity>(std::move(made).value());
   }

@@ -154,6 +154,7 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
                    "'forward_env' has the pattern '" + glob.substr(0, glob.find('\0')) +
                        "', which cannot match a variable name");
   }
+  configuration.notify = table.string("notify", "a shell command in quotes").value_or("");
   if (auto roots = table.strings("environments", "for example, [\"/opt/conda\", \"~/venvs/llm\"]"))
     configuration.environments = std::move(*roots);
   configuration.overlay = table.boolean("overlay").value_or(true);

@@ -18,6 +18,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/probe/configuration.h"
+#include "gpl/probe/membership_file.h"
 #include "gpl/probe/system_worker.h"
 #include "probe/devices/system_root.h"
 
@@ -199,11 +200,22 @@ std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
   std::vector<Finding> findings;
   findings.push_back(check_configuration(folders.configuration + "/gpl.toml"));
   const bool is_system = uses_system_worker(folders);
-  findings.push_back(is_system ? Finding{Level::ok, "key", "not needed with the system worker"}
-                               : check_key(folders.configuration));
+  const Result<std::optional<Membership>> member = read_membership(folders.state);
+  const bool has_joined = member.ok() && member.value();
+  if (!member.ok())
+    findings.push_back({Level::fail, "key", member.error().message});
+  else if (has_joined)
+    findings.push_back(
+        {Level::ok, "key", "joined with a ticket (" + membership_path(folders.state) + ")"});
+  else
+    findings.push_back(is_system ? Finding{Level::ok, "key", "not needed with the system worker"}
+                                 : check_key(folders.configuration));
   findings.push_back(check_state_folder(folders.state));
   std::string peer = is_system ? "the system worker responds" : "running on this machine";
-  if (!peer_answers && ::access((folders.configuration + "/cluster.key").c_str(), F_OK) == 0) {
+  if (!peer_answers && has_joined) {
+    peer = "none responds on this machine, so 'gpl run' connects to the cluster that it has joined";
+  } else if (!peer_answers &&
+             ::access((folders.configuration + "/cluster.key").c_str(), F_OK) == 0) {
     peer =
         "none responds on this machine, so 'gpl run' connects to another peer of the key's "
         "cluster. To add this machine to the cluster, run: gpl worker --join";

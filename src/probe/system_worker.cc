@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "gpl/probe/machine.h"
+#include "gpl/probe/membership_file.h"
 
 namespace gpl::probe {
 
@@ -21,7 +22,8 @@ bool is_system_state(const std::string& state_directory) {
 bool uses_system_worker(const Folders& folders) {
   const auto exists = [](const std::string& path) { return ::access(path.c_str(), F_OK) == 0; };
   return system_worker_access() == SystemWorkerAccess::granted &&
-         !exists(key_file_path(folders.configuration)) && !exists(folders.state + "/peer/identity");
+         !exists(key_file_path(folders.configuration)) &&
+         !exists(folders.state + "/peer/identity") && !exists(membership_path(folders.state));
 }
 
 std::string system_worker_access_hint() {

@@ -100,6 +100,13 @@ template Result<std::string> encode_request(const GangPlan&, FeatureLevel);
 template Result<std::string> encode_reply(const PeerMessage&, FeatureLevel);
 template Result<std::string> encode_reply(const KeeperToPeer&, FeatureLevel);
 
+std::optional<Roster> decode_roster(std::string_view bytes) {
+  Result<LinkMessage> message = decode<LinkMessage>(bytes);
+  auto* stored = message.ok() ? std::get_if<RosterIs>(&message.value()) : nullptr;
+  if (stored == nullptr || !validate(stored->roster).ok()) return std::nullopt;
+  return std::move(stored->roster);
+}
+
 }  // namespace gpl::wire
 
 template class gpl::OneOf<gpl::wire::Questions>;

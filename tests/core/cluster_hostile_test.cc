@@ -42,6 +42,8 @@ class Vandal {
   void operator()(WaitingPart& part) { run(one_of(part.tasks)); }
   void operator()(EndedPart& part) { run(one_of(part.tasks)); }
   void operator()(RetriedPart& part) { run(one_of(part.tasks)); }
+  void operator()(AuditPart& part) { pick({&one_of(part.events).number}); }
+  void operator()(RosterPart& part) { pick({&part.roster.version.changes}); }
   void operator()(StoredPart& part) {
     StoredTasks& row = one_of(part.tasks);
     if (prng_.one_in(2)) return run(row);

@@ -45,6 +45,8 @@ struct Records {
   void take(FencedPart& part) { append(fenced, part.attempts); }
   void take(PeersPart& part) { append(peers, part.peers); }
   void take(StoredPart& part) { append(stored, part.tasks); }
+  void take(AuditPart&) {}
+  void take(RosterPart&) {}
   void take(DescriptionsPart&) { FAIL("no part of a state"); }
 };
 

@@ -15,7 +15,7 @@ from conftest import eventually
 COMMANDS = {"run", "submit", "call", "map", "status", "top", "explain", "wait", "logs", "attach", "cancel", "hold", "release",
             "serve", "forward",
             "modify", "exec", "rsh", "rerun", "get", "forget", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
-            "python", "completion", "wal"}
+            "python", "completion", "wal", "invite", "join", "members", "revoke"}
 BASH_COMPLETION = pathlib.Path("/usr/share/bash-completion/bash_completion")
 
 

@@ -221,6 +221,7 @@ def source_of(name, *functions):
 
 
 JSON_SOURCES = {
+    "members": ["members.cc"],
     "run": ["run.cc", "format_run_report"], "submit": ["run.cc", "submit(Call"],
     "status": ["json.cc", "add_description", "job_json", "hold_json", "device_json", "peer_json", "cluster_json",
                "jobs_json", "service_json", "replica_json"],

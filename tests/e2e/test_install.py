@@ -18,6 +18,7 @@ PAGES = [
     "gpl-sbatch.7", "gpl-serve.1", "gpl-forward.1",
     "gpl-release.1", "gpl-rerun.1", "gpl-run.1", "gpl-status.1", "gpl-submit.1", "gpl-wait.1",
     "gpl-wal.1", "gpl-wal.5", "gpl-worker.1", "gpl.1", "gpl.toml.5",
+    "gpl-invite.1", "gpl-join.1", "gpl-members.1", "gpl-revoke.1",
 ]
 SERVICES = ["lib/systemd/user/gpl-worker.service", "lib/systemd/system/gpl-worker.service",
             "lib/sysusers.d/gpl.conf"]

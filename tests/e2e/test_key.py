@@ -218,10 +218,9 @@ def test_usage_errors_give_2(run, key_file, words):
     assert not key_file.exists()
 
 
-@pytest.mark.parametrize("word", ["rotate", "revoke"])
-def test_what_a_later_version_has_is_named(run, word):
-    done = run("key", word)
-    assert done.returncode == 2 and word in said(done) and "not supported by this version" in said(done)
+def test_key_revoke_names_the_commands_that_do_it(run):
+    done = run("key", "revoke")
+    assert done.returncode == 2 and "gpl revoke NAME" in said(done) and "gpl key rotate" in said(done)
 
 
 @pytest.mark.parametrize("words", [["set"], []])
@@ -256,4 +255,4 @@ def test_a_folder_that_cannot_be_made_is_told(run):
 def test_help(run):
     done = run("key", "--help", text=True)
     assert (done.returncode, done.stderr) == (0, "")
-    assert "Usage: gpl key show|new|set\n       gpl key derive client|observer" in done.stdout
+    assert "Usage: gpl key show|new|set|rotate\n       gpl key derive client|observer" in done.stdout

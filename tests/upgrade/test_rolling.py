@@ -9,6 +9,7 @@ from conftest import eventually
 from gates import Gate
 from held import submit_held
 from machines import machines
+from members import admit, refused
 
 OLD_VERSION = "0.1.0"
 TASKS = 400
@@ -297,3 +298,34 @@ def test_an_old_worker_in_the_foreground_is_restarted_in_the_background(gpl, old
             assert (peer["version"], peer["cpus"]) == (version_of(machine), 1)
         finally:
             machine("worker", "stop")
+
+
+def test_an_upgraded_cluster_gains_members_and_rotates_its_key_while_jobs_run(gpl, old):
+    with cluster_of(gpl, [old] * 3, spare=3) as (*lab, bob, worker, old_client):
+        first, gate = lab[0], Gate(lab[0])
+        install(old_client, old)
+        gang = ok(first, "submit", "--nodes", "3", "--", "sh", "-c", f"{gate.wait}; echo done").strip()
+        attached = lab[1].start("run", "--", "sh", "-c", count_until(gate))
+        eventually(lambda: [job["state"] for job in first.told("status")["active"]] == ["running"] * 2, 60)
+        for machine in lab:
+            upgrade(machine, gpl)
+            await_voters(lab)
+            if machine is first:
+                assert "Upgrade gpl on lab2 and lab3" in refused(first, "invite", "bob")
+        eventually(lambda: level_of(first) > 1, 30, "that the level rises")
+        admit(first, bob, "bob")
+        admit(first, worker, worker.name, "worker")
+        ok(worker, "worker", "--detach")
+        assert ok(old_client, "run", "--on", worker.name, "--", "hostname").strip() == worker.name
+        queued = ok(bob, "submit", "--nodes", "4", "--", "true").strip()
+
+        ok(first, "key", "rotate")
+        assert "was retired" in refused(old_client, "status", "--peers", first.host.v4, code=125)
+        for machine in lab:
+            ok(machine, "worker", "restart")
+        assert state_of(bob, gang) == "running"
+        gate.open()
+        ok(first, "wait", gang, queued, timeout=120)
+        assert ok(first, "logs", gang).count("done") == 3
+        assert_complete(attached.communicate(timeout=60)[0])
+        assert attached.returncode == 0

@@ -146,6 +146,12 @@ inline std::vector<Command> sample_commands() {
       command::SetReadiness{fence, Readiness::unused, at},
       command::ReplaceReplicas{JobId{12}, placing, {fence.placing()}, at},
       command::Wake{JobId{12}, at},
+      command::ChangeRoster{{1, 2},
+                            "ana",
+                            "key",
+                            roster_change::Invite{"hash", "bob", MemberRole::user, seconds(1), {}},
+                            at},
+      command::RecordAction{{AuditEvent::Kind::cluster, 0, {1, 2}, at, "ana", "drain", "lab2"}, at},
   };
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,11 +19,12 @@ std::string digest_name(std::string_view bytes);
 /// What a connection is for; the initiator says so, encrypted.
 enum class Purpose : std::uint8_t {
   client = 1,  ///< a person's command: client protocol
-  link = 2,    ///< between two peers: link protocol; role peer only
-  relay = 3,   ///< one peer on behalf of another's clients: client protocol; role peer only
+  link = 2,    ///< between two peers: link protocol; machines only
+  relay = 3,   ///< one peer on behalf of another's clients: client protocol; machines only
   /// One peer to another that cannot dial it, and has asked for this: client protocol, on which who
-  /// was dialled asks; role peer only.
+  /// was dialled asks; machines only.
   callback = 4,
+  join = 5,  ///< client protocol, to redeem a ticket; role member only
 };
 
 /// Of the protocol between machines. Both ends are told in the clear.
@@ -40,8 +42,10 @@ struct Call {
   KeyPair own;               ///< the static pair
   Purpose purpose = Purpose::client;
   ProtocolRange protocols = spoken_protocols;
+  /// Required for Role::member: whether to accept the responder. `is_signed` is as in Established.
+  std::function<bool(const KeyBytes& remote_static, bool is_signed)> trusts = {};
 };
-/// With what a responder answers: a peer, which holds the cluster key.
+/// With what a responder answers: a peer, with the cluster key or a member key.
 struct Answering {
   Key key;
   KeyPair own;
@@ -55,6 +59,7 @@ struct Established {
   Role role = Role::client;  ///< of the initiator
   Purpose purpose = Purpose::client;
   std::uint16_t protocol = 1;
+  bool is_signed = false;  ///< the cluster key has signed `remote_static`
 };
 
 /// One side of how a connection between machines begins, as pure steps over its bytes:
@@ -104,9 +109,10 @@ inline constexpr std::size_t handshake_message_limit_bytes = 512;
 inline constexpr std::size_t hello_bytes = 8;
 
 enum class HelloOutcome : std::uint8_t {
-  fine = 0,         ///< message 2 follows
-  no_protocol = 1,  ///< none in common
-  refused = 2,      ///< message 1 is not of this cluster's key for the role
+  fine = 0,          ///< message 2 follows
+  no_protocol = 1,   ///< none in common
+  refused = 2,       ///< message 1 is not of this cluster's key for the role
+  members_only = 3,  ///< the responder has no shared key
 };
 
 struct Hello {

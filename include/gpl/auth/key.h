@@ -42,8 +42,9 @@ enum class Role : std::uint8_t {
   peer = 1,      ///< everything: it is, or may act as, a machine of the cluster
   client = 2,    ///< submit, and its own jobs
   observer = 3,  ///< status, explain and devices
+  member = 4,    ///< nothing by itself: the roster decides by the holder's static key
 };
-/// "peer", "client", "observer".
+/// "peer", "client", "observer", "member".
 std::string_view name_of(Role role);
 
 /// A key of a cluster: the cluster key itself (role peer), or one that was derived from it for a
@@ -68,6 +69,8 @@ class Key {
   Result<Key> derive(Role role) const;
   /// The key of a circle of its own, the same on every peer. It proves nothing to the cluster.
   Key of_circle(std::string_view name) const;
+  /// Like `of_circle`, but only the holder of `secret` can derive it.
+  static Key of_private_circle(const SecretKey& secret, std::string_view name);
   /// The pre-shared key of a role's handshakes. Code::denied: this key was derived for another
   /// role.
   Result<SecretKey> psk(Role role) const;
@@ -80,6 +83,7 @@ class Key {
   friend bool operator==(const Key&, const Key&) = default;
 
  private:
+  friend struct JoinTicket;
   Key(Role role, const KeyBytes& secret, const KeyBytes& verifier)
       : role_(role), secret_(secret), verifier_(verifier) {}
 
@@ -100,6 +104,10 @@ KeyPair key_pair_of(const KeyBytes& secret);
 /// Name of a public key: the first 16 hex digits of its BLAKE2b-256, for a Submitter's `client` and
 /// for people.
 std::string name_of(const KeyBytes& public_half);
+
+/// Converts between the forms of a public key here and in the roster. Missing bytes become 0.
+std::string bytes_of(const KeyBytes& key);
+KeyBytes key_of_bytes(std::string_view bytes);
 
 /// 64 digits, as key files have them.
 std::string hex_of(const KeyBytes& key);

@@ -16,6 +16,8 @@ struct ClusterChoice {
   std::string peers;   ///< --peers, or GPL_PEERS; empty: not named
   /// Only the peer of this machine is meant: no other one will do.
   bool only_here = false;
+  /// Use this machine's peer even if it has the role worker.
+  bool prefers_here = false;
 };
 
 /// A session with a peer; null: there is no cluster, and the embedded peer is to do it. In order:
@@ -32,6 +34,11 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
 /// The same for a command that needs a cluster: Code::not_found, with the way to one, when there is
 /// none.
 Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
+                                              const probe::Folders& folders, const Voice& voice);
+
+/// Connects over the network with this proof, to the named peers or to those that the proof knows,
+/// gpl.toml lists or multicast DNS finds. Code::not_found lists the attempts.
+Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,
                                               const probe::Folders& folders, const Voice& voice);
 
 }  // namespace gpl::client

@@ -43,11 +43,10 @@ class PortForward {
   void connect(PeerId peer, const net::Connection::Told& told, const net::FarSessions::Made& made);
   void connect_through_peer(Path& path, const net::Connection::Told& told,
                             const net::FarSessions::Made& made);
-  auth::Call handshake() const;
 
   Session& session_;
   const Voice& voice_;
-  std::optional<Proof> proof_;
+  probe::Folders folders_;
   std::map<PeerId, Path> paths_;
   net::Forwarder forwarder_;
   std::optional<Error> refusal_;

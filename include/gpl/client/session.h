@@ -143,6 +143,7 @@ class Session {
   void say_waiting();
   Error gone() const;
   void learn_peers();
+  void learn_machines();
   void received(std::string_view payload);
   void greet(wire::Answer& answer);
   void deliver(std::uint32_t question, wire::Answer&& answer);

@@ -252,9 +252,20 @@ struct StoredPart {
   std::vector<StoredTasks> tasks;  ///< by job and task
   friend bool operator==(const StoredPart&, const StoredPart&) = default;
 };
-struct StateParts : Alternatives<StateCounters, JobsPart, WaitingPart, EndedPart, RetriedPart,
-                                 PlacedPart, FencedPart, PeersPart, DescriptionsPart, StoredPart> {
+struct AuditPart {
+  static constexpr FeatureLevel added_in = 3;
+  std::vector<AuditEvent> events;  ///< by kind and number
+  friend bool operator==(const AuditPart&, const AuditPart&) = default;
 };
+/// Present only if the roster is in use.
+struct RosterPart {
+  static constexpr FeatureLevel added_in = 3;
+  Roster roster;
+  friend bool operator==(const RosterPart&, const RosterPart&) = default;
+};
+struct StateParts
+    : Alternatives<StateCounters, JobsPart, WaitingPart, EndedPart, RetriedPart, PlacedPart,
+                   FencedPart, PeersPart, DescriptionsPart, StoredPart, AuditPart, RosterPart> {};
 using StatePart = OneOf<StateParts>;
 
 struct FrozenTables;
@@ -399,6 +410,12 @@ class ClusterState {
   PeerView view_of(PeerId peer) const;
   /// How many processors nobody holds there, without a view. Requires a known peer.
   std::int64_t free_cpus(PeerId peer) const;
+
+  const Roster& roster() const;
+  /// By kind, then oldest first.
+  std::vector<AuditEvent> audit_trail() const;
+  /// The jobs of --notify that wait for a peer. They are never `placeable`.
+  const std::set<JobId>& queued_notifications() const;
 
   std::uint64_t epoch() const;
   /// The highest level that commands may use. It never decreases.

@@ -11,6 +11,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
+#include "gpl/core/roster.h"
 #include "gpl/core/time.h"
 
 /// What the replicated log holds. Every command carries its time: the state machine has no clock.
@@ -242,7 +243,8 @@ struct SetReadiness {
 
 /// Drains `replaced`, and reserves `placing` for a replica of `job`, which starts when they are
 /// gone. `replaced` is either that replica's own attempt, which moves to another peer, or replicas
-/// of the previous version. Those get their resources back if the update fails.
+/// of the previous version. Those get their resources back if the update fails. If `placing` has no
+/// peer, nothing is reserved.
 struct ReplaceReplicas {
   static constexpr FeatureLevel added_in = 3;
   JobId job;
@@ -271,7 +273,8 @@ struct Commands
                    command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
                    command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
                    command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
-                   command::SetReadiness, command::ReplaceReplicas, command::Wake> {};
+                   command::SetReadiness, command::ReplaceReplicas, command::Wake,
+                   command::ChangeRoster, command::RecordAction> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

@@ -242,6 +242,7 @@ bool lies_in_a_folder(std::string_view path);
 /// A job as the cluster knows it, from its submit on. Only a JobChange makes another of it.
 struct JobDescription {
   static constexpr std::size_t max_submitted_by_bytes = 128;
+  static constexpr std::size_t max_notify_bytes = 4096;
   JobSpec spec;
   Requirement requirement;
   JobShape shape;
@@ -260,9 +261,12 @@ struct JobDescription {
   /// The submitter's name, for listings. The peer that admits the job sets it.
   Hint<3, std::string> submitted_by = {};
   Since<3, std::vector<ServiceUse>> services = {};
+  Since<3, std::string> notify = {};  ///< a shell command that is queued when the job ends
+  Since<3, JobId> notifies = {};      ///< set in the job that runs that command; never by a client
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 
+inline bool is_notification(const JobDescription& job) { return !job.notifies.is_default(); }
 inline bool is_gang(const JobDescription& job) { return std::holds_alternative<Gang>(job.shape); }
 inline bool is_service(const JobDescription& job) {
   return std::holds_alternative<Service>(job.shape);

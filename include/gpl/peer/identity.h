@@ -8,6 +8,7 @@
 #include "gpl/auth/key.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
+#include "gpl/core/roster.h"
 #include "gpl/core/text.h"
 
 namespace gpl::peer {
@@ -32,13 +33,19 @@ struct Identity {
 Result<std::optional<Identity>> read_identity(const std::string& state);
 /// A new peer in this cluster, or a new one of its own, on disk and synced before it returns.
 /// Code::busy when there is an identity already.
-Result<Identity> make_identity(const std::string& state, std::optional<std::uint64_t> cluster);
+Result<Identity> make_identity(const std::string& state, std::optional<std::uint64_t> cluster,
+                               std::optional<PeerId> enrolled_id = {});
+Result<PeerId> draw_peer_id();
 /// STATE/peer/inode names its own inode, which a copy of the folder has not: then Code::busy, with
 /// the ways out. Where there is no such file, or `is_new`, it is made. One that says "any" stays.
 Status check_not_copied(const std::string& state, bool is_new);
 /// The static pair of this peer's handshakes: STATE/peer/static.key, mode 0600. One that is not
 /// there is made. Code::invalid for a damaged one.
 Result<auth::KeyPair> static_key(const std::string& state);
+
+/// STATE/peer/roster: the latest roster that this machine knows. It is empty if there is no file.
+Result<Roster> read_roster(const std::string& state);
+Status write_roster(const std::string& state, const Roster& roster);
 
 enum class Epoch {
   known,   ///< the cluster's, as this peer knows it: STATE/peer/epoch

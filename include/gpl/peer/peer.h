@@ -15,6 +15,7 @@
 #include "gpl/peer/offer.h"
 #include "gpl/posix/loop.h"
 #include "gpl/probe/configuration.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::peer {
 
@@ -28,6 +29,9 @@ struct PeerOptions {
   std::optional<net::PeerAddress> listen;  ///< nothing: everywhere, at the default port if free
   std::vector<net::PeerAddress> seeds;
   bool mdns = true;
+  std::optional<PeerId> enrolled_id;  ///< with `join`: the ID under which the roster lists it
+  /// Makes the standard input of a --notify command.
+  std::function<std::string(const wire::JobSummary&)> format_job;
   /// A line, without its end: of what went wrong, or what happened.
   enum class Matter { trouble, event };
   std::function<void(Matter, const std::string&)> log;

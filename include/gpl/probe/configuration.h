@@ -42,6 +42,7 @@ struct Meeting {
 struct Configuration {
   /// Globs of the caller's environment variables that every job gets, see `matches`.
   std::vector<std::string> forward_env;
+  std::string notify;  ///< the default of --notify
   /// Roots of Python environments that are looked at besides those found where they usually are.
   std::vector<std::string> environments;
   Lending lending;

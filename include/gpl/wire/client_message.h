@@ -17,6 +17,7 @@
 #include "gpl/core/requirement.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/keeper_message.h"
+#include "gpl/wire/member_message.h"
 #include "gpl/wire/service_message.h"
 
 /// What a command line and a peer say to each other, one message a frame. The client asks, each
@@ -351,7 +352,8 @@ struct Questions
                    FetchManifest, FetchChunks, AskJobNotes, ForgetPeer, KeepCopy, AskSecrets,
                    RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment,
                    ModifyJob, WithdrawJob, ForgetJob, AskKeptJobs, WatchRoutes, WakeService,
-                   OpenTunnel, TunnelData> {};
+                   OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
+                   RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -363,6 +365,8 @@ struct Refused {
   std::int32_t exit_code = 125;  ///< what the command should exit with
   std::string message;           ///< for a person
   std::optional<Explanation> explanation;
+  /// In place of a Hello: the other peers will refuse this client too.
+  Hint<3, bool> is_final = {};
 };
 struct TreeKept {
   ContentId tree;
@@ -617,11 +621,12 @@ struct KeptJobs {
   std::vector<JobId> jobs;
 };
 
-struct Answers : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output,
-                              TaskEnded, JobEnded, JobList, ClusterStatus, Explained, InputTaken,
-                              ExecEnded, Results, FilePiece, Health, AttemptOver, TreePiece,
-                              ChunksAre, JobNotes, Again, SecretsAre, PartsAre, Transfers, DataSets,
-                              EnvironmentFound, KeptJobs, Routes, TunnelData> {};
+struct Answers
+    : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output, TaskEnded,
+                   JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
+                   FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
+                   SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs, Routes,
+                   TunnelData, Invited, Members, AuditTrail, TrustedMachines> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

@@ -52,4 +52,7 @@ Result<std::string> encode_reply(const T& value, FeatureLevel reader);
 template <class T>
 Result<T> decode(std::string_view bytes);
 
+/// Decodes a RosterIs. Returns nothing unless it holds a valid roster.
+std::optional<Roster> decode_roster(std::string_view bytes);
+
 }  // namespace gpl::wire

@@ -43,7 +43,8 @@ struct LinkHello {
 };
 /// The other side is not taken as a peer; the link ends with it.
 struct LinkRefused {
-  std::string why;  ///< for a person
+  std::string why;                     ///< for a person
+  Hint<3, RosterVersion> roster = {};  ///< set if this version of the roster excludes the receiver
   friend bool operator==(const LinkRefused&, const LinkRefused&) = default;
 };
 struct Ping {
@@ -102,9 +103,23 @@ struct CallBack {
   friend bool operator==(const CallBack&, const CallBack&) = default;
 };
 
+/// Answered with RosterIs if the receiver has a later version.
+struct AskRoster {
+  static constexpr FeatureLevel added_in = 3;
+  RosterVersion known;
+  friend bool operator==(const AskRoster&, const AskRoster&) = default;
+};
+/// Also the content of the file STATE/peer/roster.
+struct RosterIs {
+  static constexpr FeatureLevel added_in = 3;
+  Roster roster;
+  friend bool operator==(const RosterIs&, const RosterIs&) = default;
+};
+
 struct LinkMessages
     : Alternatives<LinkHello, LinkRefused, Ping, Pong, KnownPeers, RaftSays, Renew, Renewed,
-                   Propose, Proposed, NotProposed, GiveUp, GivenUp, CallBack> {};
+                   Propose, Proposed, NotProposed, GiveUp, GivenUp, CallBack, AskRoster, RosterIs> {
+};
 using LinkMessage = OneOf<LinkMessages>;
 
 }  // namespace gpl::wire

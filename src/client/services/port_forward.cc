@@ -16,8 +16,8 @@ constexpr Duration direct_retry_time = seconds(10);
 /// A local user with a lesser key would be a different user to other peers.
 std::optional<Proof> proof_for_workers(const Session& session, const probe::Folders& folders) {
   if (session.proof()) return session.proof();
-  std::optional<Proof> own = read_proof(folders).value_or(std::nullopt);
-  return own && own->key.role() == auth::Role::peer ? own : std::nullopt;
+  std::optional<Proof> own = read_machine_proof(folders).value_or(std::nullopt);
+  return own && (own->key.role() == auth::Role::peer || own->machines) ? own : std::nullopt;
 }
 
 }  // namespace
@@ -25,7 +25,7 @@ std::optional<Proof> proof_for_workers(const Session& session, const probe::Fold
 PortForward::PortForward(Session& session, const probe::Folders& folders, const Voice& voice)
     : session_(session),
       voice_(voice),
-      proof_(proof_for_workers(session, folders)),
+      folders_(folders),
       forwarder_(
           session.loop(),
           {[this](PeerId peer, const auto& told, const auto& made) { connect(peer, told, made); },
@@ -62,11 +62,6 @@ void PortForward::finish() {
   (void)session_.run_until([&] { return is_late || !forwarder_.is_receiving(); });
 }
 
-auth::Call PortForward::handshake() const {
-  return {proof_->key, proof_->key.role(), proof_->own, auth::Purpose::client,
-          auth::spoken_protocols};
-}
-
 void PortForward::connect(PeerId peer, const net::Connection::Told& told,
                           const net::FarSessions::Made& made) {
   Path& path = paths_[peer];
@@ -74,7 +69,9 @@ void PortForward::connect(PeerId peer, const net::Connection::Told& told,
   const auto route = std::ranges::find(routes, peer, &wire::Route::peer);
   const Result<net::PeerAddress> address =
       net::parse_peer_address(route != routes.end() ? route->address : "");
-  if (!proof_ || !address.ok()) return connect_through_peer(path, told, made);
+  // It is read each time, because the shared key may be retired while the forward runs.
+  const std::optional<Proof> proof = proof_for_workers(session_, folders_);
+  if (!proof || !address.ok()) return connect_through_peer(path, told, made);
   const auto dialed = [this, &path, told, made](Result<net::SecureSocket> socket) {
     const Moment now = session_.loop().now();
     path.was_direct = path.was_direct || socket.ok();
@@ -84,7 +81,7 @@ void PortForward::connect(PeerId peer, const net::Connection::Told& told,
       return connect_through_peer(path, told, made);
     net::adopt_for<net::SecureSocket>(session_.loop(), told, made)(std::move(socket));
   };
-  path.direct.emplace(session_.loop(), address.value(), handshake(), tunnel_dial_timeout, dialed);
+  path.direct.emplace(session_.loop(), address.value(), proof->call(), tunnel_dial_timeout, dialed);
 }
 
 void PortForward::connect_through_peer(Path& path, const net::Connection::Told& told,
@@ -94,8 +91,9 @@ void PortForward::connect_through_peer(Path& path, const net::Connection::Told& 
     path.local_relay = net::Dialer::unix_socket(loop, *socket, tunnel_dial_timeout,
                                                 net::adopt_for<posix::Fd>(loop, told, made));
   else
-    path.relay.emplace(loop, std::get<net::PeerAddress>(session_.peer_place()), handshake(),
-                       tunnel_dial_timeout, net::adopt_for<net::SecureSocket>(loop, told, made));
+    path.relay.emplace(loop, std::get<net::PeerAddress>(session_.peer_place()),
+                       session_.proof()->call(), tunnel_dial_timeout,
+                       net::adopt_for<net::SecureSocket>(loop, told, made));
 }
 
 Status listen_for_user(net::ForwardListener& listener, const net::PeerAddress& address,

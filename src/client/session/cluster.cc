@@ -19,6 +19,7 @@
 #include "gpl/posix/loop.h"
 #include "gpl/probe/configuration.h"
 #include "gpl/probe/folders.h"
+#include "gpl/probe/membership_file.h"
 #include "gpl/probe/system_worker.h"
 
 namespace gpl::client {
@@ -76,10 +77,8 @@ class Look {
       if (std::find(addresses_.begin(), addresses_.end(), address) != addresses_.end()) continue;
       addresses_.push_back(address);
       ++of_instance;
-      auth::Call call{proof_.key, proof_.key.role(), proof_.own, auth::Purpose::client,
-                      auth::spoken_protocols};
       dials_.emplace_back(
-          loop_, address, std::move(call), at_most_,
+          loop_, address, proof_.call(), at_most_,
           [this, address](Result<net::SecureSocket> made) { answered(address, made); });
     }
   }
@@ -160,7 +159,8 @@ class Search {
         voice_(voice),
         identity_(folders.state + "/peer/identity"),
         key_(probe::key_file_path(folders.configuration)),
-        has_key_(path_exists(key_)),
+        has_joined_(path_exists(probe::membership_path(folders.state))),
+        has_key_(has_joined_ || path_exists(key_)),
         // It is about to be one while a worker founds or joins.
         is_member_(path_exists(identity_) ||
                    (has_key_ && path_exists(folders.state + "/peer/lock"))) {}
@@ -172,7 +172,10 @@ class Search {
                    "GPL_PEERS"};
     if (!choice_.peers.empty()) return ask_named();
     if (probe::uses_system_worker(folders_)) return ask_system_worker();
-    if (Found found = ask_this_machine(); found_or_wrong(found)) return found;
+    if (is_person_on_worker())
+      is_member_ = false;
+    else if (Found found = ask_this_machine(); found_or_wrong(found))
+      return found;
     if (!is_member_ && (choice_.only_here || !has_key_)) return std::unique_ptr<Session>();
     if (has_key_ && !choice_.only_here) {
       if (Found found = ask_others(); found_or_wrong(found)) return found;
@@ -180,7 +183,32 @@ class Search {
     return nobody();
   }
 
+  Found find_with(const Proof& proof) {
+    if (!choice_.peers.empty()) {
+      Result<std::vector<net::PeerAddress>> named = net::parse_peer_addresses(choice_.peers);
+      return named.ok() ? ask(std::move(named).value(), proof) : named.error();
+    }
+    if (Found found = ask_others(proof); found_or_wrong(found)) return found;
+    return Error{Code::not_found, tried_};
+  }
+
  private:
+  /// A peer with the role worker cannot submit or control jobs for its local users.
+  bool is_person_on_worker() const {
+    if (!has_joined_ || choice_.only_here || choice_.prefers_here) return false;
+    const auto joined = probe::read_membership(folders_.state).value_or(std::nullopt);
+    return joined && joined->is_worker && !joined->person.empty();
+  }
+
+  /// Updates a member's list of machines through one that it knows. Returns true if it has changed.
+  bool learn_machines(const Proof& proof) {
+    const std::set<PublicKey> before = proof.machines->keys;
+    // The session requests the list by itself, before this.
+    if (const Found known = ask(proof.machines->addresses, proof); known.ok())
+      (void)known.value()->ask_once(wire::ListJobs{});
+    return proof.machines->keys != before;
+  }
+
   static bool found_or_wrong(const Found& found) {
     return found.ok() ? found.value() != nullptr : !is_nobody(found);
   }
@@ -197,7 +225,10 @@ class Search {
                        "). Run 'gpl key show' on a machine of the cluster and pipe it into 'gpl "
                        "key set' here, or pass --local to run without a cluster"};
     }
-    Found found = ask(std::move(addresses).value(), std::move(*proof.value()));
+    Found found = ask(addresses.value(), *proof.value());
+    if (!found.ok() && found.error().code == Code::denied && proof.value()->machines &&
+        learn_machines(*proof.value()))
+      found = ask(addresses.value(), *proof.value());
     if (!is_nobody(found) && !(!found.ok() && found.error().code == Code::invalid)) return found;
     return Error{Code::not_found, "cannot reach the cluster at " + choice_.peers + ": " +
                                       found.error().message +
@@ -231,7 +262,10 @@ class Search {
   Found ask_others() {
     Result<std::optional<Proof>> proof = read_proof(folders_);
     if (!proof.ok()) return std::move(proof).error();
-    if (!proof.value()) return std::unique_ptr<Session>();
+    return proof.value() ? ask_others(*proof.value()) : std::unique_ptr<Session>();
+  }
+
+  Found ask_others(const Proof& proof) {
     const std::string file = folders_.configuration + "/gpl.toml";
     Result<probe::Configuration> configuration = probe::read_configuration(file);
     if (!configuration.ok()) return std::move(configuration).error();
@@ -243,11 +277,16 @@ class Search {
         return Error{Code::invalid, file + ": 'peers': " + address.error().message};
       seeds.push_back(std::move(address).value());
     }
+    if (proof.machines) std::ranges::copy(proof.machines->addresses, std::back_inserter(seeds));
     if (!seeds.empty()) {
-      if (Found found = noted(ask(seeds, *proof.value())); !is_nobody(found)) return found;
+      Found found = noted(ask(seeds, proof));
+      // Another machine may have taken over a remembered address.
+      if (!found.ok() && !is_nobody(found) && proof.machines && meeting.mdns)
+        if (Found seen = ask_seen(proof); seen.ok()) return seen;
+      if (!is_nobody(found)) return found;
     }
     if (!meeting.mdns) return std::unique_ptr<Session>();
-    return ask_seen(*proof.value());
+    return ask_seen(proof);
   }
 
   /// Where a peer answered the last time, since looking may take a second; then who is seen now.
@@ -288,6 +327,10 @@ class Search {
               tried +
               ". Start it with 'gpl worker --detach', or pass --local to run without the cluster"};
     }
+    if (has_joined_)
+      return Error{Code::not_found,
+                   "this device has joined a cluster, but none of its peers responds" + tried +
+                       ". Name one with --peers HOST, or pass --local to run without the cluster"};
     return Error{Code::not_found,
                  "this machine has a cluster key (" + key_ +
                      "), but no peer of that cluster responds" + tried +
@@ -301,6 +344,7 @@ class Search {
   const Voice& voice_;
   std::string identity_;
   std::string key_;
+  bool has_joined_;
   bool has_key_;
   bool is_member_;
   std::string tried_;
@@ -314,6 +358,11 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
   return Search(choice, folders, voice).find();
 }
 
+Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,
+                                              const probe::Folders& folders, const Voice& voice) {
+  return Search(choice, folders, voice).find_with(proof);
+}
+
 Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
                                               const probe::Folders& folders, const Voice& voice) {
   Result<std::unique_ptr<Session>> session = find_cluster(choice, folders, voice);
@@ -324,7 +373,8 @@ Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
                choice.local
                    ? "this command needs a cluster and cannot be used with --local"
                    : "this machine is not in a cluster. Create one with 'gpl worker --detach', or "
-                     "join one with 'gpl key set' and 'gpl worker --join --detach'"};
+                     "join one with 'gpl key set' and 'gpl worker --join --detach'. If you have a "
+                     "ticket, run 'gpl join'"};
 }
 
 }  // namespace gpl::client

@@ -1,5 +1,7 @@
 #include "client/session/places.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <string_view>
@@ -8,7 +10,11 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/record.h"
 #include "gpl/probe/folders.h"
+#include "gpl/probe/membership_file.h"
+#include "gpl/wire/codec.h"
+#include "gpl/wire/frame.h"
 
 namespace gpl::client {
 namespace {
@@ -35,6 +41,27 @@ std::optional<auth::KeyPair> pair_of(std::string_view text) {
 
 Error not_usable(const std::string& why) {
   return Error{Code::denied, why + ". Pass --local to run without a cluster"};
+}
+
+std::optional<Proof> listed_machine_proof(const std::string& state, const auth::Key& key) {
+  const auto read = [&](const char* name) {
+    return posix::read_file_at(AT_FDCWD, state + "/peer/" + name, wire::frame_limit_bytes)
+        .value_or("");
+  };
+  const std::optional<Roster> roster = wire::decode_roster(read("roster"));
+  if (!roster) return std::nullopt;
+  const auto secret =
+      auth::key_in_hex(posix::Record::decode(read("static.key")).value_or({}).get("secret"));
+  if (!secret) return std::nullopt;
+  Proof proof{key, auth::key_pair_of(*secret),
+              std::make_shared<KnownMachines>(KnownMachines::read(state))};
+  if (roster->find(auth::bytes_of(proof.own.public_half)) == nullptr) return std::nullopt;
+  proof.machines->state.clear();
+  if (roster->key_retired_at) proof.machines->keys.clear();
+  for (const MemberRecord& member : roster->members)
+    if (member.is_machine() && member.role == MemberRole::admin && !member.revoked_at)
+      proof.machines->keys.insert(member.key);
+  return proof;
 }
 
 }  // namespace
@@ -146,12 +173,37 @@ Result<auth::KeyPair> client_key_pair(const std::string& state_folder) {
       " is not a valid client key pair. Move the file away, and gpl creates a new one");
 }
 
+auth::Call Proof::call() const {
+  return {key,
+          key.role(),
+          own,
+          purpose,
+          auth::spoken_protocols,
+          [known = machines](const auth::KeyBytes& remote, bool) {
+            return known && known->keys.contains(auth::bytes_of(remote));
+          }};
+}
+
 Result<std::optional<Proof>> read_proof(const probe::Folders& folders) {
+  const Result<std::optional<probe::Membership>> joined = probe::read_membership(folders.state);
+  if (!joined.ok()) return not_usable(joined.error().message);
+  if (!joined.value() || joined.value()->person.empty()) return read_machine_proof(folders);
+  Result<auth::KeyPair> own = client_key_pair(folders.state);
+  if (!own.ok()) return std::move(own).error();
+  return std::optional(Proof{joined.value()->key, own.value(),
+                             std::make_shared<KnownMachines>(KnownMachines::read(folders.state))});
+}
+
+Result<std::optional<Proof>> read_machine_proof(const probe::Folders& folders) {
+  if (const auto joined = probe::read_membership(folders.state).value_or(std::nullopt))
+    if (auto proof = listed_machine_proof(folders.state, joined->key)) return proof;
   Result<std::optional<auth::Key>> key = probe::read_key(folders.configuration);
   if (!key.ok())
     return not_usable(key.error().message +
                       (key.error().code == Code::invalid ? ". Replace it with 'gpl key set'" : ""));
   if (!key.value()) return std::optional<Proof>();
+  if (const Result<auth::Key> member = key.value()->derive(auth::Role::member); member.ok())
+    if (auto proof = listed_machine_proof(folders.state, member.value())) return proof;
   Result<auth::KeyPair> own = client_key_pair(folders.state);
   if (!own.ok()) return std::move(own).error();
   return std::optional(Proof{*std::move(key).value(), own.value()});

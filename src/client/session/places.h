@@ -2,13 +2,16 @@
 
 #include <cstddef>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <variant>
 #include <vector>
 
+#include "gpl/auth/handshake.h"
 #include "gpl/auth/key.h"
+#include "gpl/client/known_machines.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/net/address.h"
@@ -21,11 +24,17 @@ namespace gpl::client {
 struct Proof {
   auth::Key key;
   auth::KeyPair own;
+  std::shared_ptr<KnownMachines> machines = {};  ///< set for a member key; shared by all copies
+  auth::Purpose purpose = auth::Purpose::client;
+
+  auth::Call call() const;
 };
 
-/// The key of the configuration folder's cluster.key and the pair of the state folder. Nothing
-/// where there is no key. Code::denied, with the file, for one that is no key or may not be used.
+/// The proof of the person who has joined on this device, or else `read_machine_proof`.
 Result<std::optional<Proof>> read_proof(const probe::Folders& folders);
+/// The peer's own key pair if the roster lists this machine, or else cluster.key with the device's
+/// pair. Nothing without either. Code::denied names a file that is damaged or may not be used.
+Result<std::optional<Proof>> read_machine_proof(const probe::Folders& folders);
 
 /// The pair kept in the state folder's client.key, made there (mode 0600) when it is first needed.
 /// Of two that make it at once both get the same. Where it cannot be kept or read, one drawn for

@@ -197,9 +197,8 @@ void Session::dial() {
                                        [this](Result<posix::Fd> made) { dialed(std::move(made)); });
     return;
   }
-  auth::Call call{place_.proof->key, place_.proof->key.role(), place_.proof->own,
-                  auth::Purpose::client, auth::spoken_protocols};
-  secure_dialer_.emplace(*loop_, std::get<net::PeerAddress>(*place), std::move(call), dial_limit,
+  secure_dialer_.emplace(*loop_, std::get<net::PeerAddress>(*place), place_.proof->call(),
+                         dial_limit,
                          [this](Result<net::SecureSocket> made) { dialed(std::move(made)); });
 }
 
@@ -300,6 +299,19 @@ void Session::learn_peers() {
   });
 }
 
+/// A member checks each peer's key, so it must know a machine before it can fail over to it.
+void Session::learn_machines() {
+  learning_ = loop_->after(seconds(60), [this] { learn_machines(); });
+  cluster_ = ask(wire::AskTrustedMachines{}, [this](wire::Answer&& answer) {
+    const auto* trusted = std::get_if<wire::TrustedMachines>(&answer);
+    if (trusted == nullptr) return;
+    KnownMachines& known = *place_.proof->machines;
+    // With a read-only state directory, the list still serves this session.
+    (void)known.update(*trusted, std::get<net::PeerAddress>(places_.current()));
+    places_.learn(known.addresses);
+  });
+}
+
 /// Machines and processes that are gone end the connection. One that is stopped, or hangs, does
 /// not.
 void Session::listen() {
@@ -325,7 +337,8 @@ void Session::received(std::string_view payload) {
 
 void Session::greet(wire::Answer& answer) {
   if (const auto* no = std::get_if<wire::Refused>(&answer)) {
-    return refused(Error{Code::denied, no->message});
+    const Error error{Code::denied, no->message};
+    return *no->is_final ? give_up(error) : refused(error);
   }
   const auto* hello = std::get_if<wire::Hello>(&answer);
   if (hello == nullptr) {
@@ -348,10 +361,13 @@ void Session::greet(wire::Answer& answer) {
   backoff_ = first_backoff;
   said_waiting_ = false;
   places_.settled();
-  if (!places_.at_socket() && connections_ == 1) {
+  if (!places_.at_socket() && connections_ == 1 && !place_.proof->machines) {
     learning_ = loop_->after(place_.before_learning, [this] { learn_peers(); });
   }
   for (const auto& [number, asked] : outstanding_) ask_anew(number);
+  if (!places_.at_socket() && place_.proof->machines &&
+      place_.proof->purpose == auth::Purpose::client)
+    learn_machines();
   silent_looks_ = 0;
   listen();
 }

@@ -380,6 +380,11 @@ Status validate(const JobDescription& job) {
   if (job.submitted_by->size() > JobDescription::max_submitted_by_bytes)
     return invalid_description("the submitter's name is longer than " +
                                std::to_string(JobDescription::max_submitted_by_bytes) + " bytes");
+  if (job.notify->size() > JobDescription::max_notify_bytes ||
+      job.notify->find('\0') != std::string::npos)
+    return invalid_description("notify: the command must have at most " +
+                               std::to_string(JobDescription::max_notify_bytes) +
+                               " bytes and no NUL. Put it into a script");
   if (job.spec.time_limit > longest_duration)
     return invalid_description("time limit: must be at most " + format_duration(longest_duration));
   Status requirement = validate(job.requirement);
@@ -490,6 +495,7 @@ JobDescription abridged(const JobDescription& job) {
   row.has_lines = job.has_lines;
   row.checkpoint = job.checkpoint;
   row.submitted_by = job.submitted_by;
+  row.notifies = job.notifies;
   return row;
 }
 

@@ -625,6 +625,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
     return {JobReason::retry_delay, "failed, retrying in " + format_short(*at - now)};
   if (std::string keeper = format_keeper_wait(state, *job.description); !keeper.empty())
     return {JobReason::keeper_upgrade, std::move(keeper)};
+  if (is_notification(*job.description))
+    return {JobReason::peer_unavailable, "waiting for a worker to run this notification"};
   if (std::string port = format_port_wait(state, job, now); !port.empty())
     return {JobReason::resources, std::move(port)};
   Wait wait = wait_for_room(state, job.description->requirement, now);

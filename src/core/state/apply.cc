@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/roster/roster_change.h"
 #include "core/state/outcome_text.h"
 #include "core/state/service_change.h"
 #include "gpl/core/service.h"
@@ -98,6 +99,8 @@ Status check_report(const command::Report& report) {
 Status check_submit(const State& state, const JobDescription& job) {
   Status valid = validate(job);
   if (!valid.ok()) return valid;
+  if (is_notification(job))
+    return Error{Code::invalid, "a notification cannot be submitted or rerun by itself"};
   for (const Dependency& dependency : job.after) {
     if (state.jobs.find(dependency.job) == nullptr) {
       Error error = no_such_job(dependency.job);
@@ -489,6 +492,9 @@ Status apply(State& state, const command::GiveUpPeer& wish, Effect& effect) {
 Status apply(State& state, const command::PeerForgotten& forgotten, Effect& effect) {
   const PeerRecord* peer = state.peers.find(forgotten.peer);
   if (peer == nullptr) return no_such_peer(forgotten.peer);
+  if (state.roster->is_in_use())
+    append_to_audit_trail(
+        state, {AuditEvent::Kind::cluster, 0, {}, forgotten.at, "", "remove", peer->offer.name});
   StateChange change(state, effect.applied, forgotten.at);
   change.lose(parts_on(state, forgotten.peer, [](const JobDescription&) { return true; }),
               outcome_text::peer_removed(state.counters.feature_level, peer->offer.name));
@@ -531,6 +537,7 @@ Status apply(State& state, const command::SetEpoch& set, Effect& effect) {
   constexpr std::uint64_t jobs_left_out = 1'000'000;
   if (effect.changed) state.counters.next_job.value += jobs_left_out;
   state.counters.epoch = set.epoch;
+  advance_roster_epoch(state);
   return success();
 }
 

@@ -10,7 +10,9 @@
 #include <variant>
 #include <vector>
 
+#include "core/roster/roster_change.h"
 #include "core/state/dependencies.h"
+#include "core/state/notification_jobs.h"
 #include "core/state/service_change.h"
 #include "core/state/state.h"
 #include "core/state/state_change.h"
@@ -53,6 +55,18 @@ class Restoring {
   Status operator()(const DescriptionsPart&) { return success(); }
   Status operator()(StoredPart part) {
     return append(state_.stored, std::move(part.tasks), "stored tasks");
+  }
+  Status operator()(AuditPart part) {
+    constexpr std::uint64_t max_number = std::uint64_t{1} << 62U;
+    if (std::ranges::any_of(part.events, [](const auto& each) { return each.number > max_number; }))
+      return damaged("an audit event has an invalid number");
+    return append(state_.audit_trail, std::move(part.events), "audit events");
+  }
+  Status operator()(RosterPart part) {
+    if (state_.roster->is_in_use() || !part.roster.is_in_use() || !validate(part.roster).ok())
+      return damaged("its list of members is invalid");
+    state_.roster = std::make_shared<const Roster>(std::move(part.roster));
+    return success();
   }
 
   bool counted() const { return counted_; }
@@ -111,6 +125,9 @@ Applied ClusterState::apply(const Command& command) {
                        std::visit([](const auto& one) { return one.at; }, command));
     ServiceChange(change).reconcile();
   }
+  if (!effect.applied.abridged.empty())
+    queue_notifications(*state_, effect.applied,
+                        std::visit([](const auto& one) { return one.at; }, command));
   if (effect.changed)
     state_->counters.digest = digest_after(state_->counters.digest, command, effect.applied);
   return std::move(effect.applied);
@@ -387,6 +404,20 @@ PeerView ClusterState::view_of(PeerId id) const {
 
 FeatureLevel ClusterState::feature_level() const { return state_->counters.feature_level; }
 
+const Roster& ClusterState::roster() const { return *state_->roster; }
+
+std::vector<AuditEvent> ClusterState::audit_trail() const {
+  std::vector<AuditEvent> events;
+  for (const AuditEvent* event = state_->audit_trail.first(); event != nullptr;
+       event = state_->audit_trail.after(key_of(*event)))
+    events.push_back(*event);
+  return events;
+}
+
+const std::set<JobId>& ClusterState::queued_notifications() const {
+  return state_->index.notifications;
+}
+
 std::uint64_t ClusterState::epoch() const { return state_->counters.epoch; }
 JobId ClusterState::next_job() const { return state_->counters.next_job; }
 AttemptId ClusterState::next_attempt() const { return state_->counters.next_attempt; }
@@ -394,10 +425,10 @@ std::uint64_t ClusterState::digest() const { return state_->counters.digest; }
 
 FrozenState ClusterState::freeze() const {
   State& state = *state_;
-  return FrozenState(std::make_shared<const FrozenTables>(
-      FrozenTables{state.counters, state.jobs.freeze(), state.waiting.freeze(),
-                   state.ended.freeze(), state.retried.freeze(), state.placed.freeze(),
-                   state.fenced.freeze(), state.peers.freeze(), state.stored.freeze()}));
+  return FrozenState(std::make_shared<const FrozenTables>(FrozenTables{
+      state.counters, state.jobs.freeze(), state.waiting.freeze(), state.ended.freeze(),
+      state.retried.freeze(), state.placed.freeze(), state.fenced.freeze(), state.peers.freeze(),
+      state.stored.freeze(), state.audit_trail.freeze(), state.roster}));
 }
 
 FrozenState::FrozenState(std::shared_ptr<const FrozenTables> tables) : tables_(std::move(tables)) {}
@@ -405,7 +436,8 @@ FrozenState::FrozenState(std::shared_ptr<const FrozenTables> tables) : tables_(s
 std::size_t FrozenState::part_count() const {
   const FrozenTables& t = *tables_;
   return 1 + t.jobs.size() + t.waiting.size() + t.ended.size() + t.retried.size() +
-         t.placed.size() + t.fenced.size() + t.peers.size() + t.stored.size();
+         t.placed.size() + t.fenced.size() + t.peers.size() + t.stored.size() +
+         t.audit_trail.size() + (t.roster->is_in_use() ? 1 : 0);
 }
 
 namespace {
@@ -428,13 +460,15 @@ StatePart FrozenState::part(std::size_t index) const {
   const FrozenTables& t = *tables_;
   StatePart part = t.counters;
   if (index == 0) return part;
+  if (t.roster->is_in_use() && index + 1 == part_count()) return RosterPart{*t.roster};
   --index;
   take_part<JobsPart>(t.jobs, index, part) || take_part<WaitingPart>(t.waiting, index, part) ||
       take_part<EndedPart>(t.ended, index, part) ||
       take_part<RetriedPart>(t.retried, index, part) ||
       take_part<PlacedPart>(t.placed, index, part) ||
       take_part<FencedPart>(t.fenced, index, part) || take_part<PeersPart>(t.peers, index, part) ||
-      take_part<StoredPart>(t.stored, index, part);
+      take_part<StoredPart>(t.stored, index, part) ||
+      take_part<AuditPart>(t.audit_trail, index, part);
   return part;
 }
 

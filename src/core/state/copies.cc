@@ -12,7 +12,8 @@ namespace gpl {
 
 std::optional<PeerId> copy_holder(const ClusterState& state, const JobRecord& job, PeerId worker) {
   const auto is_available = [&](const PeerRecord* peer) {
-    return peer != nullptr && peer->id != worker && !peer->down_at;
+    return peer != nullptr && peer->id != worker && !peer->down_at &&
+           !state.roster().is_worker(peer->id);
   };
   if (is_available(state.find_peer(job.submitter.peer))) return job.submitter.peer;
 

@@ -92,6 +92,7 @@ void StateIndex::add_to_queue(const JobRecord& job) {
 void StateIndex::take_from_queue(const JobRecord& job) {
   placeable.erase(place_of(job));
   off_the_queue.erase(place_of(job));
+  notifications.erase(job.id);
 }
 
 void StateIndex::touch(const JobRecord& job) {

@@ -140,7 +140,8 @@ void put_tasks(std::vector<TaskRange>& ranges, TaskRange range);
 struct StateIndex {
   std::map<RequestId, JobId> requests;
   std::set<QueuePlace> placeable;
-  std::set<QueuePlace> off_the_queue;  ///< held or blocked
+  std::set<QueuePlace> off_the_queue;  ///< held, blocked, or a notification
+  std::set<JobId> notifications;       ///< those that wait for a peer
   std::uint64_t peer_changes = 0;
   std::uint64_t queue_entries = 0;
   std::deque<QueuePlace> latest_entries;  ///< into `placeable`, oldest first
@@ -201,6 +202,9 @@ inline std::pair<AttemptId, TaskId> key_of(const FencedAttempt& attempt) {
   return {attempt.fence.attempt, attempt.fence.task};
 }
 inline PeerId key_of(const PeerRecord& peer) { return peer.id; }
+inline std::pair<AuditEvent::Kind, std::uint64_t> key_of(const AuditEvent& event) {
+  return {event.kind, event.number};
+}
 
 /// All that the replicated state is; the index follows from it.
 struct State {
@@ -214,6 +218,8 @@ struct State {
   PartedTable<PeerRecord> peers;
   /// Also has rows for tasks that await a retry: they may end without starting again.
   PartedTable<StoredTasks> stored;
+  PartedTable<AuditEvent> audit_trail;
+  std::shared_ptr<const Roster> roster = std::make_shared<const Roster>();  ///< replaced as a whole
   StateIndex index;
 };
 
@@ -227,6 +233,8 @@ struct FrozenTables {
   PartedTable<FencedAttempt>::Frozen fenced;
   PartedTable<PeerRecord>::Frozen peers;
   PartedTable<StoredTasks>::Frozen stored;
+  PartedTable<AuditEvent>::Frozen audit_trail;
+  std::shared_ptr<const Roster> roster;
 };
 
 /// Puts it into the index's queue if it has tasks to place and is neither held nor blocked, or

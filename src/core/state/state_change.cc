@@ -70,7 +70,9 @@ bool is_news_that_outlived(const State& state, const FencedAttempt& attempt) {
 void file_in_queue(State& state, const JobRecord& job) {
   state.index.take_from_queue(job);
   if (job.has_ended()) return;
-  if (job.held || is_blocked(state, job))
+  if (is_notification(*job.description) && !job.held && job.waiting_count > 0)
+    state.index.notifications.insert(job.id);
+  if (job.held || is_blocked(state, job) || is_notification(*job.description))
     state.index.off_the_queue.insert(place_of(job));
   else if (job.waiting_count > 0 && !(job.gang && job.under_way_count > 0))
     state.index.add_to_queue(job);
@@ -366,7 +368,8 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
                                     (each.cause->empty() || *each.until + longest_pause < at_));
   });
   const bool is_for_now = end.refusal == TasksEnd::Refusal::not_now;
-  const bool is_bound = !state_.jobs.find(id)->description->requirement.on.empty();
+  const bool is_bound = !state_.jobs.find(id)->description->requirement.on.empty() ||
+                        is_notification(*state_.jobs.find(id)->description);
   bool another = is_for_now;
   for (const PeerRecord* peer = state_.peers.first(); peer != nullptr && !is_bound && !another;
        peer = state_.peers.after(peer->id))

@@ -13,26 +13,13 @@
 #include "gpl/wire/client_message.h"
 #include "gpl/wire/course.h"
 #include "peer/base/pool.h"
+#include "peer/clients/members/permissions.h"
 #include "peer/cluster/log/job_history.h"
 
 namespace gpl::peer {
 
 class ClientSession;
 struct ClientContext;
-
-/// Who asks, and what that allows.
-struct Caller {
-  enum class Rights {
-    all,      ///< the peer's owner, root, a holder of the cluster key
-    own,      ///< submit, and own jobs
-    looking,  ///< status and explain
-  };
-  Submitter submitter;
-  Rights rights = Rights::own;
-  /// Another peer, for clients of its own, whose rights it has looked at: it wants to know what is
-  /// here, and nothing that it could ask a third one.
-  bool is_peer = false;
-};
 
 /// A question that a client waits to have answered. Whoever works on it has a copy, usually in what
 /// it is to be called back with. When the last copy is gone and no last answer was given, that is

@@ -59,11 +59,28 @@ void tell_cluster(ClientSession& session, const OpenQuestion& question);
 void tell_explanation(ClientSession& session, const OpenQuestion& question,
                       const wire::AskExplanation& asked);
 void tell_health(ClientSession& session, const OpenQuestion& question);
+/// A known job in detail, without asking other peers. `whole` is as in ListingContext.
+wire::JobSummary summarise_here(const ClientContext& context, const ClusterState& state, JobId job,
+                                const JobDescription* whole);
 
 // data_answer.cc: what lies on the peers for jobs to use.
 void tell_data(ClientSession& session, const OpenQuestion& question, const wire::AskData& asked);
 void find_environment(ClientSession& session, const OpenQuestion& question,
                       const wire::FindEnvironment& asked);
+
+// members/roster_answer.cc and members/member_listing.cc: members and keys.
+void invite_member(ClientSession& session, const OpenQuestion& question,
+                   const wire::InviteMember& asked);
+void redeem_ticket(ClientSession& session, const OpenQuestion& question,
+                   const wire::RedeemTicket& asked);
+void enrol_machine(ClientSession& session, const OpenQuestion& question,
+                   const wire::EnrolMachine& asked);
+void revoke_member(ClientSession& session, const OpenQuestion& question,
+                   const wire::RevokeMember& asked);
+void rotate_key(ClientSession& session, const OpenQuestion& question, const wire::RotateKey& asked);
+void tell_members(ClientSession& session, const OpenQuestion& question);
+void tell_trusted_machines(ClientSession& session, const OpenQuestion& question);
+void tell_audit_trail(ClientSession& session, const OpenQuestion& question);
 
 // peer_answer.cc: peers come and go.
 void drain_peer(ClientSession& session, const OpenQuestion& question, wire::DrainPeer& asked);

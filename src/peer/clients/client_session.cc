@@ -5,6 +5,7 @@
 
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
+#include "gpl/core/worker_role.h"
 #include "gpl/posix/clock.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
@@ -12,11 +13,13 @@
 #include "gpl/wire/hello.h"
 #include "peer/clients/admission.h"
 #include "peer/clients/answers.h"
+#include "peer/execution/gang_keys.h"
 
 namespace gpl::peer {
 namespace {
 
 constexpr Duration client_hello_within = seconds(5);
+constexpr Duration join_timeout = seconds(90);
 constexpr std::size_t observer_frame_bytes = std::size_t{64} * 1024;  // its questions are short
 constexpr std::size_t observer_queue_bytes = std::size_t{2} * 1024 * 1024;
 
@@ -61,6 +64,31 @@ class RelayedAnswer : public Answering {
 };
 
 }  // namespace
+
+/// Dispatches a worker's request once the state shows that its jobs need it. The worker may have
+/// learned of its assignment before this peer.
+class ClientSession::WorkerRequest : public Answering {
+ public:
+  WorkerRequest(ClientSession& session, OpenQuestion question, wire::Question body)
+      : Answering(session, std::move(question)), body_(std::move(body)) {}
+
+  void begin() override {
+    constexpr int max_polls = 300;
+    const ClusterState* state = context().cluster.replicated().state();
+    if (state != nullptr && is_needed_by_worker(*state, session().caller().worker, body_)) {
+      session().end(question());
+      return session().dispatch(question(), body_);
+    }
+    if (++polls_ > max_polls || (state != nullptr && !context().cluster.consensus().may_lag()))
+      return refuse({Code::denied, "permission denied: no job of this worker needs that"});
+    poll_ = context().local.loop.after(milliseconds(10), guarded([this] { begin(); }));
+  }
+
+ private:
+  wire::Question body_;
+  int polls_ = 0;
+  posix::Timer poll_;
+};
 
 Answering::Answering(ClientSession& session, OpenQuestion question)
     : session_(session), question_(std::move(question)) {}
@@ -135,6 +163,7 @@ ClientSession::ClientSession(ClientContext& context, std::uint64_t number, Calle
     : context_(context), number_(number), caller_(std::move(caller)), closed_(std::move(closed)) {}
 
 ClientSession::~ClientSession() {
+  actions_.record_pending();
   ticket_.drop();
   for (const auto& [question, work] : works_) work->end();
   works_.clear();
@@ -166,7 +195,8 @@ Status ClientSession::adopt(posix::Fd socket) {
 Status ClientSession::adopt(net::SecureSocket socket) {
   hello_is_due_ = true;
   net::ConnectionOptions options;
-  if (caller_.rights == Caller::Rights::looking) options.queue_limit_bytes = observer_queue_bytes;
+  if (caller_.rights == Caller::Rights::looking || caller_.rights == Caller::Rights::joining)
+    options.queue_limit_bytes = observer_queue_bytes;
   return adopted(net::Connection::adopt(context_.local.loop, std::move(socket), options, told()));
 }
 
@@ -174,7 +204,25 @@ void ClientSession::resume() {
   connection_->resume();
   if (hello_is_due_ && !greeted_)
     hello_deadline_ =
-        context_.local.loop.after(client_hello_within, [this] { connection_->close(); });
+        context_.local.loop.after(client_hello_within, [closed = closed_] { closed(); });
+}
+
+void ClientSession::update_caller(Caller caller) {
+  if (greeted_ && caller_.rights == Caller::Rights::none) return;
+  const bool is_other_person =
+      !submitter().person->empty() && caller.submitter.person != submitter().person;
+  const bool must_close = greeted_ && (caller.rights != caller_.rights || is_other_person);
+  caller_ = std::move(caller);
+  if (!must_close) return;
+  caller_.rights = Caller::Rights::none;
+  while (!works_.empty()) end(works_.begin()->first);
+  close_soon();
+}
+
+/// A client that does not read must not keep its connection.
+void ClientSession::close_soon() {
+  connection_->close_after_writing();
+  close_deadline_ = context_.local.loop.after(seconds(1), [closed = closed_] { closed(); });
 }
 
 bool ClientSession::is_full() const {
@@ -218,15 +266,12 @@ void ClientSession::take(std::string_view payload) {
   if (context_.is_settling() && (std::holds_alternative<wire::SubmitJob>(body) ||
                                  std::holds_alternative<wire::AskExplanation>(body)))
     return answer(question, wire::Again{"the worker is still starting"});
-  if (may_ask(body)) return dispatch(question, body);
-  refuse(question,
-         Error{Code::denied,
-               caller_.rights == Caller::Rights::looking
-                   ? "permission denied: an observer key can only view "
-                     "status. Use a client key or the cluster key"
-                   : "permission denied: this request needs the cluster key. This machine has only "
-                     "a client key, or your account is not the worker's. Run the command on a "
-                     "machine of the cluster, as the user who started its worker"});
+  if (const Status allowed = check_permission(caller_, body); !allowed.ok())
+    return refuse(question, allowed.error());
+  if (caller_.rights == Caller::Rights::worker)
+    return work_on<WorkerRequest>(question, std::move(body));
+  actions_.requested(number, body);
+  dispatch(question, body);
 }
 
 /// One that everybody has let go of without an answer is to be asked again.
@@ -239,41 +284,32 @@ OpenQuestion ClientSession::opened(std::uint32_t number, const wire::Question& b
 }
 
 void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello) {
-  answer(question, wire::own_hello());
   const std::optional<FeatureLevel> level = wire::common_level(hello);
+  if (caller_.rights == Caller::Rights::none) {
+    level_ = level.value_or(first_feature_level);
+    answer(question, caller_.refusal);
+    return close_soon();
+  }
+  answer(question, wire::own_hello());
   if (!level) return connection_->close_after_writing();
   level_ = *level;
   if (!came_from_here()) user_name_ = hello.user->substr(0, JobDescription::max_submitted_by_bytes);
   greeted_ = true;
   hello_deadline_.cancel();
+  if (caller_.rights == Caller::Rights::joining) {
+    close_deadline_ = context_.local.loop.after(join_timeout, [this] { close_soon(); });
+    return;  // a ticket fits the frame limit of a hello
+  }
   connection_->set_frame_limit(caller_.rights == Caller::Rights::looking ? observer_frame_bytes
                                                                          : wire::frame_limit_bytes);
 }
 
 const std::string& ClientSession::user_name() {
+  if (!submitter().person->empty()) return *submitter().person;
   if (user_name_.empty() && came_from_here())
     user_name_ =
         probe::user_name(submitter().uid).substr(0, JobDescription::max_submitted_by_bytes);
   return user_name_;
-}
-
-bool ClientSession::may_ask(const wire::Question& body) const {
-  const auto* chunks = std::get_if<wire::FetchChunks>(&body);
-  const bool is_of_peers = std::holds_alternative<wire::FollowAttempt>(body) ||
-                           std::holds_alternative<wire::FetchManifest>(body) ||
-                           (chunks != nullptr && !*chunks->results) ||
-                           std::holds_alternative<wire::AskParts>(body) ||
-                           std::holds_alternative<wire::AskJobNotes>(body) ||
-                           std::holds_alternative<wire::AskKeptJobs>(body) ||
-                           std::holds_alternative<wire::KeepCopy>(body) ||
-                           std::holds_alternative<wire::AskSecrets>(body);
-  if (is_of_peers) return caller_.is_peer;
-  if (std::holds_alternative<wire::AskHealth>(body)) return has_every_right() || came_from_here();
-  if (std::holds_alternative<wire::AskData>(body)) return has_every_right();
-  if (caller_.rights != Caller::Rights::looking) return true;
-  return std::holds_alternative<wire::ListJobs>(body) ||
-         std::holds_alternative<wire::AskCluster>(body) ||
-         std::holds_alternative<wire::AskExplanation>(body);
 }
 
 /// What is said about an open question: it may be over by now.
@@ -352,6 +388,18 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](wire::AskKeptJobs& asked) { tell_kept_jobs(*this, question, asked); },
           [&](const wire::AskCluster&) { tell_cluster(*this, question); },
           [&](const wire::AskExplanation& asked) { tell_explanation(*this, question, asked); },
+          [&](const wire::InviteMember& asked) { invite_member(*this, question, asked); },
+          [&](const wire::RedeemTicket& asked) { redeem_ticket(*this, question, asked); },
+          [&](const wire::EnrolMachine& asked) { enrol_machine(*this, question, asked); },
+          [&](const wire::RevokeMember& asked) { revoke_member(*this, question, asked); },
+          [&](const wire::RotateKey& asked) { rotate_key(*this, question, asked); },
+          [&](const wire::AskMembers&) { tell_members(*this, question); },
+          [&](const wire::AskAuditTrail&) { tell_audit_trail(*this, question); },
+          [&](const wire::AskTrustedMachines&) { tell_trusted_machines(*this, question); },
+          [&](const wire::AskGangKey& asked) {
+            answer(question, wire::SecretsAre{{{"", own_gang_key(context_.cluster.mesh().options(),
+                                                                 asked.gang)}}});
+          },
           [&](const wire::AskHealth&) { tell_health(*this, question); },
           [&](wire::DrainPeer& asked) { drain_peer(*this, question, asked); },
           [&](wire::ResumePeer& asked) { resume_peer(*this, question, asked); },
@@ -362,6 +410,7 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
 }
 
 void ClientSession::answer(const OpenQuestion& question, wire::Answer answer) {
+  actions_.answered(question, answer);
   const wire::PeerMessage message{question, std::move(answer)};
   Result<std::string> encoded = wire::encode_reply(message, level_);
   if (!encoded.ok())
@@ -425,9 +474,9 @@ const JobRecord* ClientSession::job_for(const OpenQuestion& question, JobId id, 
     refuse(question, Error{Code::not_found, "there is no " + name});
   } else if (to_change && !has_every_right() && !is_own(*job, submitter())) {
     refuse(question,
-           Error{Code::denied, "permission denied: " + name +
-                                   " belongs to another user. Only that user, the worker's account "
-                                   "or a holder of the cluster key can do this"});
+           Error{Code::denied,
+                 "permission denied: " + name +
+                     " belongs to another user. Only that user or an administrator can do this"});
     return nullptr;
   }
   return job;
@@ -435,10 +484,16 @@ const JobRecord* ClientSession::job_for(const OpenQuestion& question, JobId id, 
 
 bool ClientSession::may_use(const OpenQuestion& question, const JobRecord& job) {
   if (!is_service(*job.description)) return may_change(question, job.id);
-  if (has_every_right() || is_own(job, submitter())) return true;
-  refuse(question, Error{Code::denied, "permission denied: service " + job.description->spec.name +
-                                           " belongs to another user. Only that user, the worker's "
-                                           "account or a holder of the cluster key can use it"});
+  // A worker reaches the replicas on its own machine through its own socket.
+  const bool is_for_local_job =
+      caller_.rights == Caller::Rights::worker_account &&
+      uses_service(*context_.cluster.replicated().state(), context_.local.identity.peer, job.id);
+  if (has_every_right() || caller_.is_peer || is_for_local_job || is_own(job, submitter()))
+    return true;
+  refuse(question,
+         Error{Code::denied,
+               "permission denied: service " + job.description->spec.name +
+                   " belongs to another user. Only that user or an administrator can use it"});
   return false;
 }
 

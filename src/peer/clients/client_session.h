@@ -18,6 +18,7 @@
 #include "peer/clients/answering.h"
 #include "peer/clients/client_context.h"
 #include "peer/clients/client_trees.h"
+#include "peer/clients/members/admin_actions.h"
 
 namespace gpl::peer {
 
@@ -39,6 +40,8 @@ class ClientSession {
   /// Questions are left where they are for now: the peer does not know the cluster's state yet.
   void pause() { connection_->pause(); }
   void resume();
+  /// Applies a change of the roster. If the rights differ, all requests end and the session closes.
+  void update_caller(Caller caller);
 
   // For those who answer.
   ClientContext& context() const { return context_; }
@@ -111,11 +114,11 @@ class ClientSession {
   void take(std::string_view payload);
   void greet(const OpenQuestion& question, const wire::Hello& hello);
   OpenQuestion opened(std::uint32_t number, const wire::Question& body);
-  bool may_ask(const wire::Question& body) const;
   void dispatch(const OpenQuestion& question, wire::Question& body);
   bool is_about_another(const wire::Question& body);
   void end(std::uint32_t question);
   void go_on();
+  void close_soon();
 
   ClientContext& context_;
   std::uint64_t number_;
@@ -127,11 +130,15 @@ class ClientSession {
   FeatureLevel level_ = first_feature_level;  ///< agreed with the client; replies are reduced to it
   bool hello_is_due_ = false;                 ///< by a deadline
   posix::Timer hello_deadline_;
+  posix::Timer close_deadline_;
   Ticket ticket_;
   std::vector<std::unique_ptr<Answering>> ended_;  ///< until the end of the turn: may be in use
   std::map<std::uint32_t, std::unique_ptr<Answering>> works_;
 
+  AdminActions actions_{*this};
+
   friend class ClientTrees;
+  class WorkerRequest;
 };
 
 }  // namespace gpl::peer

@@ -442,7 +442,8 @@ bool Selection::step(const ClusterState& state) {
     const JobRecord* job = state.job_up_to(query.last);
     const bool is_over = job == nullptr || job->id < query.first;
     const bool is_meant = !is_over && (query.everyone || is_own(*job, asker_)) &&
-                          !(query.which == Which::active && job->has_ended());
+                          !(query.which == Which::active && job->has_ended()) &&
+                          !(query.which == Which::last && is_notification(*job->description));
     if (is_meant) found_.insert(job->id);
     if (is_over || (is_meant && query.which == Which::last))
       left_.pop_back();

@@ -51,16 +51,15 @@ std::optional<PeerId> peer_named(ClientSession& session, const OpenQuestion& que
   return std::nullopt;
 }
 
-/// As peer_named, for whoever may do this to peers.
+/// As peer_named, but the account of a machine with the role worker may name only that machine.
 std::optional<PeerId> peer_to(const char* what, ClientSession& session,
                               const OpenQuestion& question, const std::string& name) {
-  if (session.has_every_right()) return peer_named(session, question, name);
-  session.refuse(
-      question,
-      Error{Code::denied,
-            std::string(
-                "permission denied: you need the cluster key or the worker's own account to ") +
-                what});
+  const std::optional<PeerId> peer = peer_named(session, question, name);
+  if (!peer || session.has_every_right() || peer == session.context().local.identity.peer)
+    return peer;
+  session.refuse(question,
+                 Error{Code::denied, std::string("permission denied: only an administrator can ") +
+                                         what + " from another machine"});
   return std::nullopt;
 }
 
@@ -136,14 +135,26 @@ class LeaveAnswer : public Answering {
   void begin() override {
     context().execution.lender().set_leaving(true);
     if (const ClusterState* state = context().cluster.replicated().state())
-      for (const JobId job : lost_with_this_peer(context(), *state))
-        context().cluster.replicated().propose(
-            Command{command::Cancel{job, std::nullopt, posix::wall_clock()}},
-            [](const Result<Applied>&) {});
+      for (const command::Cancel& cancel : cancellations(*state))
+        context().cluster.replicated().propose(cancel, [](const Result<Applied>&) {});
     leave_when_idle();
   }
 
  private:
+  /// A machine with the role worker may cancel only its own tasks.
+  std::vector<command::Cancel> cancellations(const ClusterState& state) const {
+    std::vector<command::Cancel> all;
+    if (session().has_every_right()) {
+      for (const JobId job : lost_with_this_peer(context(), state))
+        all.push_back({job, std::nullopt, posix::wall_clock()});
+      return all;
+    }
+    for (const AttemptId id : state.placed_on(context().local.identity.peer))
+      for (const TaskRange& tasks : state.find_placed(id)->tasks)
+        all.push_back({state.find_placed(id)->job, tasks, posix::wall_clock()});
+    return all;
+  }
+
   void leave_when_idle() {
     const ClusterState* state = context().cluster.replicated().state();
     if (state == nullptr || !lost_with_this_peer(context(), *state).empty() || awaits_followers() ||
@@ -292,12 +303,6 @@ void leave_cluster(ClientSession& session, const OpenQuestion& question,
                    const wire::LeaveCluster& asked) {
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return;
-  if (!session.has_every_right())
-    return session.refuse(
-        question,
-        Error{
-            Code::denied,
-            "permission denied: only the user who runs the worker can remove it from the cluster"});
   if (!session.came_from_here())
     return session.refuse(
         question,

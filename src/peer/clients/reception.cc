@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "gpl/posix/clock.h"
 #include "gpl/probe/folders.h"
+#include "gpl/probe/membership_file.h"
 #include "gpl/probe/system_worker.h"
 
 namespace gpl::peer {
@@ -12,16 +14,26 @@ namespace {
 
 constexpr std::ptrdiff_t most_sessions_of_a_key = 256;
 
-Caller::Rights rights_of(auth::Role role) {
-  switch (role) {
-    case auth::Role::peer:
-      return Caller::Rights::all;
-    case auth::Role::client:
-      return Caller::Rights::own;
-    case auth::Role::observer:
-      return Caller::Rights::looking;
+/// Anyone can generate key pairs, so these callers share one limit of sessions for each kind.
+bool is_anonymous(const Caller& caller) {
+  return caller.rights == Caller::Rights::none || caller.rights == Caller::Rights::joining ||
+         (caller.rights == Caller::Rights::looking && caller.submitter.person->empty());
+}
+
+/// Applies the roster to a caller on a Unix socket.
+void apply_roster(Caller& caller, const Roster& roster, const LocalPeer& local) {
+  if (roster.is_worker(local.identity.peer)) {
+    caller.rights = caller.rights == Caller::Rights::all ? Caller::Rights::worker_account
+                                                         : Caller::Rights::looking;
+    return;
   }
-  return Caller::Rights::looking;
+  if (!roster.is_in_use() || caller.rights != Caller::Rights::all ||
+      caller.submitter.uid != ::geteuid())
+    return;
+  // The peer's account may have joined as a person.
+  if (const auto joined = probe::read_membership(local.state_folder).value_or(std::nullopt))
+    if (const auto member = admit_member(roster, joined->device, posix::wall_clock()); member.ok())
+      caller.submitter.person = member.value()->name;
 }
 
 }  // namespace
@@ -32,6 +44,10 @@ Reception::Reception(ClientContext& context) : context_(context) {
       ticket_, [this](net::SecureSocket& socket) { accept(std::move(socket)); });
   events.state_suspended.subscribe(ticket_, [this] { pause(); });
   events.state_restored.subscribe(ticket_, [this](const ClusterState&) { resume(); });
+  events.access_changed.subscribe(ticket_, [this] {
+    for (const auto& [number, session] : sessions_)
+      if (session->caller().remote) session->update_caller(identify(*session->caller().remote));
+  });
   events.log_closed.subscribe(ticket_, [this] { resume(); });
 }
 
@@ -70,25 +86,25 @@ void Reception::accept(posix::Fd socket) {
 
 void Reception::accept(net::SecureSocket socket) {
   const auth::Established& session = socket.session;
-  Caller caller;
-  caller.submitter = {auth::name_of(session.remote_static), context_.local.identity.peer, 0};
-  caller.rights = rights_of(session.role);
-  // A callback this peer has dialled itself: the role is its own, and who asks is the far end.
-  caller.is_peer = session.purpose != auth::Purpose::client;
-  begin_session(std::move(caller),
+  begin_session(identify({auth::bytes_of(session.remote_static), session.role, session.purpose,
+                          session.is_signed}),
                 [&](ClientSession& asking) { return asking.adopt(std::move(socket)); });
 }
 
+Caller Reception::identify(const RemoteIdentity& remote) const {
+  return identify_caller(remote, context_.cluster.mesh().roster(), context_.local.identity.peer,
+                         posix::wall_clock());
+}
+
 void Reception::begin_session(Caller caller, const std::function<Status(ClientSession&)>& adopt) {
+  if (!caller.remote) apply_roster(caller, context_.cluster.mesh().roster(), context_.local);
   // A shell's loop in the background has some; a thousand of one key would lock all others out.
   if (!caller.submitter.client.empty()) {
-    // A static pair of its own is drawn in no time: of observers all count.
-    const bool looks = caller.rights == Caller::Rights::looking;
     const auto of_same_key =
         std::count_if(sessions_.begin(), sessions_.end(), [&](const auto& each) {
           const Caller& other = each.second->caller();
-          return looks ? other.rights == Caller::Rights::looking
-                       : other.submitter.client == caller.submitter.client;
+          return is_anonymous(caller) ? is_anonymous(other) && other.rights == caller.rights
+                                      : other.submitter.client == caller.submitter.client;
         });
     if (of_same_key >= most_sessions_of_a_key)
       return context_.local.tell("refused a connection: too many connections with client key " +

@@ -33,6 +33,7 @@ class Reception {
   void resume();
   Status listen_on(const std::string& path, mode_t mode);
   void accept(posix::Fd socket);
+  Caller identify(const RemoteIdentity& remote) const;
   void begin_session(Caller caller, const std::function<Status(ClientSession&)>& adopt);
   bool answers() const;
 

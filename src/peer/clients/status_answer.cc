@@ -100,6 +100,7 @@ ListingContext listing_context(const ClientContext& context, bool details) {
   listing.name_of = [&context,
                      names = std::map<std::uint32_t, std::string>()](const JobRecord& job) mutable {
     const Submitter& submitter = job.submitter;
+    if (!submitter.person->empty()) return *submitter.person;
     if (!submitter.client.empty()) return "key " + submitter.client.substr(0, 4);
     std::string name = *job.description->submitted_by;
     // Older jobs have only a user ID, which may belong to someone else on this machine.
@@ -340,6 +341,8 @@ class ClusterAnswer : public NotesAnswer {
     for (wire::PeerSummary& peer : status.peers) {
       peer.part = part_of(consensus, peer.id);
       peer.address = address_of(context(), peer.id);
+      // A job could name these hashes to read other people's data.
+      if (!session().has_every_right()) peer.view.data.clear();
       add_live_version(context(), peer);
       // Who could write down that it is gone is missing.
       const bool is_linked =
@@ -364,6 +367,13 @@ void list_jobs(ClientSession& session, const OpenQuestion& question, wire::ListJ
                                              std::to_string(most_queries) + ")"});
   session.work_on<ListAnswer>(
       question, Selection(*state, std::move(asked.queries), session.submitter()), asked.details);
+}
+
+wire::JobSummary summarise_here(const ClientContext& context, const ClusterState& state, JobId job,
+                                const JobDescription* whole) {
+  ListingContext listing = listing_context(context, true);
+  listing.whole = whole;
+  return summarise(state, job, listing, posix::wall_clock());
 }
 
 void tell_notes(ClientSession& session, const OpenQuestion& question,

@@ -48,6 +48,10 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const LocalPeer& local, MeshOptio
   cluster->mesh_ = std::move(opened).value();
   cluster->connect_ = connect ? std::move(connect) : connect_by_mesh(local.loop, *cluster->mesh_);
   cluster->far_.emplace(local.loop, cluster->connect_);
+  cluster->roster_sync_.emplace(local, *cluster->mesh_, cluster->replicated_, cluster->events_,
+                                [self = cluster.get()](const Error& error) { self->fail(error); });
+  if (Status access = cluster->roster_sync_->check_own_access(); !access.ok())
+    return access.error();
   return cluster;
 }
 
@@ -70,7 +74,7 @@ Mesh::Told Cluster::mesh_callbacks() {
     consensus().link_changed(peer);
   };
   told.message = [this](PeerId from, const wire::LinkMessage& message) {
-    consensus().take(from, message);
+    if (!roster_sync_->take(from, message)) consensus().take(from, message);
   };
   told.client = [this](net::SecureSocket socket) { events_.client_connected.publish(socket); };
   told.twin = [this](const Error& error) { fail(error); };
@@ -123,7 +127,8 @@ Status Cluster::open_consensus() {
                                 probe::is_wireless(probe::SystemRoot()), posix::wall_clock()};
   Reach reach{[this] { return mesh_->up(); },
               [this](PeerId to, const wire::LinkMessage& message) { mesh_->send(to, message); },
-              [this](PeerId peer) { return mesh_->hello_of(peer); }};
+              [this](PeerId peer) { return mesh_->hello_of(peer); },
+              [this](PeerId peer) { return mesh_->is_worker(peer); }};
   auto opened = Consensus::open(local_.loop, std::move(consensus_options), rule_, std::move(reach),
                                 consensus_callbacks());
   if (!opened.ok()) return std::move(opened).error();

@@ -16,6 +16,7 @@
 #include "peer/cluster/log/consensus.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/cluster/roster_sync.h"
 
 namespace gpl::peer {
 
@@ -78,6 +79,7 @@ class Cluster {
   PlacementRule rule_;
   std::uint64_t disk_bytes_ = 0;
   ReplicatedState replicated_;
+  std::optional<RosterSync> roster_sync_;
   std::optional<Error> failure_;
   posix::Timer next_tick_;
   Ticket ticket_;

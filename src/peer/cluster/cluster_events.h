@@ -35,6 +35,8 @@ struct ClusterEvents {
 
   Event<PeerId> link_up;
   Event<PeerId> link_down;
+  /// Mesh::roster has changed, or a membership may have expired.
+  Event<> access_changed;
   /// An authenticated connection for requests. The only subscriber takes the socket.
   Event<net::SecureSocket&> client_connected;
 

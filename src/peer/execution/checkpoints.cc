@@ -243,7 +243,7 @@ void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
   };
   const bool lacks_holder = before != nullptr && before->attempt.task == attempt.task &&
                             std::ranges::count_if(before->holders, is_there) < 2 &&
-                            !deps_.mesh.up().empty();
+                            !deps_.mesh.trusted({}).empty();
   if (tree.empty() || (tree == job->tree_of(attempt.task) && !lacks_holder))
     return finish(attempt, success());
   deps_.trees.pin(job->id, tree);
@@ -254,8 +254,8 @@ void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
         return peer != self && deps_.replicated.known_state()->find_peer(peer) != nullptr;
       });
   deps_.far.ask_in_turn<wire::Done>(
-      deps_.mesh.linked(before != nullptr ? before->holders.back()
-                                          : deps_.replicated.consensus().facts().leader),
+      deps_.mesh.trusted(before != nullptr ? before->holders.back()
+                                           : deps_.replicated.consensus().facts().leader),
       wire::KeepCopy{job->request, self, {tree}, {}},
       ticket_.guard(
           [this, was_safe,

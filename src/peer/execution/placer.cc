@@ -1,4 +1,5 @@
 #include "peer/execution/placer.h"
+#include "gpl/core/notification.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -29,6 +30,8 @@ Placements Placer::place(const ClusterState& state, Instant now) {
   std::set<PeerId> away = unlinked(state);
   if (deps_.disk.shortage()) away.insert(deps_.local.identity.peer);
   Scheduler::Pass pass = scheduler_.pass(state, now, checks_a_pass, away);
+  for (command::Place& notification : place_notifications(state, now, away, pass.again_at))
+    pass.places.push_back(std::move(notification));
   if (!away.empty()) pass.again_at = std::min(pass.again_at.value_or(retry_at), retry_at);
   // A check takes some microseconds: most of the time is for others.
   constexpr std::size_t checks_a_ms = 100;

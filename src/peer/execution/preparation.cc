@@ -17,7 +17,7 @@ constexpr Duration prepare_again_after = seconds(2);
 constexpr Duration look_for_secrets = seconds(60);
 
 /// Nothing while the peer of node 0 is out of reach.
-std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps,
+std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps, GangKeys& keys,
                                            const AttemptOrder& order) {
   const ClusterState* state = deps.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(order.job) : nullptr;
@@ -28,7 +28,8 @@ std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps
                                                     ? mesh.listen.value_or(net::PeerAddress{"::"})
                                                     : deps.mesh.address_of(job->gang->first_peer);
   if (!first) return std::nullopt;
-  const auto& [epoch, attempt] = job->gang->name;
+  const std::optional<std::string> key = keys.find(*state, *job);
+  if (!key) return std::nullopt;
   const auto& wishes = order.description.requirement.frameworks;
   return wire::GangPlan{
       .job = order.job,
@@ -36,8 +37,7 @@ std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps
       .node = node,
       .peers = job->gang->peers,
       .host = first->host,
-      .key = mesh.key.of_circle(hex(deps.local.identity.cluster) + hex(epoch) + hex(attempt.value))
-                 .text(),
+      .key = *key,
       .gpus = static_cast<std::uint32_t>(order.allocation.devices.size()),
       .cpus = static_cast<std::uint32_t>(std::max(order.allocation.cpus, 1)),
       .needs_jax = std::any_of(wishes.begin(), wishes.end(),
@@ -221,7 +221,7 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
                               deps_.local.loop.now()))
     return put_off(attempt, true);
   if (const AttemptOrder& order = starting_.at(attempt).order; is_gang(order.description)) {
-    const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, order);
+    const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, gang_keys_, order);
     if (!plan) return put_off(attempt, true);
     // The keeper's own binary reads the plan.
     const Result<std::string> encoded = wire::encode_request(*plan, keeper_level);

@@ -20,6 +20,7 @@
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/execution/gang_keys.h"
 #include "peer/execution/job_inputs.h"
 #include "peer/execution/job_pythons.h"
 #include "peer/execution/keeper_link.h"
@@ -123,6 +124,7 @@ class Preparation {
 
   Dependencies deps_;
   bool overlays_;
+  GangKeys gang_keys_{deps_.mesh, deps_.far};
   std::map<Fence, Starting> starting_;  ///< by what was the first of its attempts
   std::map<Fence, Bringing> bringing_;
   std::set<Fence> put_off_;

@@ -206,7 +206,7 @@ void JobTrees::hold_elsewhere(const wire::SubmitJob& job, std::optional<PeerId> 
   std::vector<ContentId> trees = trees_of(job.job);
   if (worker == deps_.local.identity.peer) worker.reset();
   std::vector<PeerId> others =
-      deps_.mesh.linked(worker.value_or(deps_.replicated.consensus().facts().leader));
+      deps_.mesh.trusted(worker.value_or(deps_.replicated.consensus().facts().leader));
   if (others.empty() || (trees.empty() && job.secrets.empty())) return done();
   deps_.far.ask_in_turn<wire::Done>(
       std::move(others), wire::KeepCopy{job.request, deps_.local.identity.peer, trees, job.secrets},

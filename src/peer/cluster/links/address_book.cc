@@ -69,27 +69,6 @@ int rank(const ifaddrs& entry, AddressReach reach) {
   return points;
 }
 
-std::string of_interfaces() {
-  ifaddrs* all = nullptr;
-  if (::getifaddrs(&all) != 0) return "";
-  const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(all, &::freeifaddrs);
-  std::string best;
-  int best_rank = 0;
-  for (const ifaddrs* entry = all; entry != nullptr; entry = entry->ifa_next) {
-    if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_UP) == 0) continue;
-    const int family = entry->ifa_addr->sa_family;
-    if (family != AF_INET && family != AF_INET6) continue;
-    const std::string host = numeric(entry->ifa_addr);
-    const AddressReach reach = reach_of(host);
-    if (reach != AddressReach::wide && reach != AddressReach::link_local) continue;
-    const int points = rank(*entry, reach);
-    if (!best.empty() && points >= best_rank) continue;
-    best = host;
-    best_rank = points;
-  }
-  return best;
-}
-
 constexpr std::int64_t book_form = 1;  ///< of the file
 constexpr std::size_t most_book_name_bytes = 255;
 constexpr std::size_t most_file_bytes = std::size_t{2} << 20;
@@ -120,9 +99,30 @@ AddressReach reach_of_v6(const in6_addr& address) {
 
 }  // namespace
 
+std::vector<std::string> interface_addresses() {
+  ifaddrs* all = nullptr;
+  if (::getifaddrs(&all) != 0) return {};
+  const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> owner(all, &::freeifaddrs);
+  std::multimap<int, std::string> ranked;
+  for (const ifaddrs* entry = all; entry != nullptr; entry = entry->ifa_next) {
+    if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_UP) == 0) continue;
+    const int family = entry->ifa_addr->sa_family;
+    if (family != AF_INET && family != AF_INET6) continue;
+    const std::string host = numeric(entry->ifa_addr);
+    const AddressReach reach = reach_of(host);
+    if (reach == AddressReach::wide || reach == AddressReach::link_local)
+      ranked.emplace(rank(*entry, reach), host);
+  }
+  std::vector<std::string> hosts;
+  hosts.reserve(ranked.size());
+  for (auto& [points, host] : ranked) hosts.push_back(std::move(host));
+  return hosts;
+}
+
 std::string own_address() {
-  const std::string found = of_default_route();
-  return found.empty() ? of_interfaces() : found;
+  if (std::string found = of_default_route(); !found.empty()) return found;
+  const std::vector<std::string> hosts = interface_addresses();
+  return hosts.empty() ? "" : hosts.front();
 }
 
 AddressReach reach_of(const std::string& host) {

@@ -17,6 +17,8 @@ namespace gpl::peer {
 /// The address of this machine that the default route goes out from, else of an interface that is
 /// up, bridges last (docker0 is one): "" when it has none but loopback. Sends nothing.
 std::string own_address();
+/// The addresses of all interfaces that are up, except loopback. The best comes first.
+std::vector<std::string> interface_addresses();
 
 /// How far an address reaches.
 enum class AddressReach {

@@ -14,6 +14,8 @@
 #include "gpl/posix/random.h"
 #include "gpl/posix/record.h"
 #include "gpl/probe/machine.h"
+#include "gpl/wire/codec.h"
+#include "gpl/wire/frame.h"
 
 namespace gpl::peer {
 namespace {
@@ -57,17 +59,22 @@ Result<std::optional<Identity>> read_identity(const std::string& state) {
   return std::optional(std::move(identity));
 }
 
-Result<Identity> make_identity(const std::string& state, std::optional<std::uint64_t> cluster) {
+Result<PeerId> draw_peer_id() {
+  const Result<std::uint64_t> drawn = posix::drawn_number();
+  if (!drawn.ok()) return drawn.error();
+  return PeerId{drawn.value() >> 1 | 1};  // 63 bits, and never 0
+}
+
+Result<Identity> make_identity(const std::string& state, std::optional<std::uint64_t> cluster,
+                               std::optional<PeerId> enrolled_id) {
   const std::string path = identity_file(state);
   const Result<bool> there = posix::exists_at(AT_FDCWD, path);
   if (!there.ok()) return there.error();
   if (there.value()) return Error{Code::busy, path + " already exists"};
-  const Result<std::uint64_t> peer = posix::drawn_number();
+  const Result<PeerId> peer = enrolled_id ? Result(*enrolled_id) : draw_peer_id();
   const Result<std::uint64_t> founded = posix::drawn_number();
   if (!peer.ok() || !founded.ok()) return peer.ok() ? founded.error() : peer.error();
-  // 63 bits, and never 0, whatever was drawn.
-  const Identity identity{PeerId{peer.value() >> 1 | 1}, cluster.value_or(founded.value()),
-                          probe::host_name()};
+  const Identity identity{peer.value(), cluster.value_or(founded.value()), probe::host_name()};
   posix::Record record;
   record.add("form", identity_form);
   record.add("peer", static_cast<std::int64_t>(identity.peer.value));
@@ -133,6 +140,24 @@ Result<auth::KeyPair> static_key(const std::string& state) {
                                                 posix::Durability::synced);
   if (!written.ok()) return written.error();
   return pair;
+}
+
+Result<Roster> read_roster(const std::string& state) {
+  const std::string path = folder_of(state) + "/roster";
+  const Result<std::string> bytes = posix::read_file_at(AT_FDCWD, path, wire::frame_limit_bytes);
+  if (!bytes.ok()) return bytes.error().code == Code::not_found ? Result(Roster()) : bytes.error();
+  if (std::optional<Roster> roster = wire::decode_roster(bytes.value())) return *std::move(roster);
+  return Error{Code::invalid, path +
+                                  " is damaged, so the cluster's members are unknown. Copy "
+                                  "that file from another machine of the cluster"};
+}
+
+Status write_roster(const std::string& state, const Roster& roster) {
+  const Result<posix::Fd> folder = posix::open_folder(folder_of(state));
+  if (!folder.ok()) return folder.error();
+  return posix::replace_file_at(folder.value().get(), "roster",
+                                wire::encode(wire::LinkMessage(wire::RosterIs{roster})),
+                                posix::Durability::synced);
 }
 
 static const char* file_of(Epoch which) { return which == Epoch::known ? "epoch" : "joined-epoch"; }

@@ -53,6 +53,7 @@ struct Mesh::State : MeshBase {
   void set_epoch(std::uint64_t epoch);
   void set_feature_level(FeatureLevel level);
   void drop_stuck_links();
+  void enforce_roster();
   Link* find(std::uint64_t number);
   Link* find_up(PeerId peer);
   bool is_greeting(const PeerDialer::Goal& goal) const;
@@ -77,6 +78,8 @@ struct Mesh::State : MeshBase {
   void greet(Link& link);
   void heard_first(Link& link, wire::LinkMessage message);
   void judge(Link& link);
+  bool check_access(Link& link);
+  void heard_refusal(Link& link, const wire::LinkRefused& refused, const std::string& prefix);
   void judge_waiting(std::uint64_t ended = 0);
   void judge_rival(Link& link, Link& old);
   bool may_be_dialling(const Link& link) const;
@@ -148,6 +151,26 @@ std::vector<PeerId> Mesh::linked(PeerId first) const {
   return peers;
 }
 
+std::vector<PeerId> Mesh::trusted(PeerId first) const {
+  std::vector<PeerId> peers = linked(first);
+  std::erase_if(peers, [this](PeerId peer) { return is_worker(peer); });
+  return peers;
+}
+
+bool Mesh::is_worker(PeerId peer) const {
+  const MeshLink* const link = state_->find_up(peer);
+  return link != nullptr && link->is_worker;
+}
+
+PublicKey Mesh::key_of(PeerId peer) const {
+  const MeshLink* const link = state_->find_up(peer);
+  return link != nullptr ? auth::bytes_of(link->static_key) : "";
+}
+
+const Roster& Mesh::roster() const { return state_->roster; }
+void Mesh::set_roster(Roster roster) { state_->roster = std::move(roster); }
+void Mesh::enforce_roster() { state_->enforce_roster(); }
+
 bool Mesh::send(PeerId peer, const wire::LinkMessage& message) {
   MeshLink* const link = state_->find_up(peer);
   return link != nullptr && link->send(message);
@@ -181,6 +204,16 @@ std::string Mesh::shown_address() const {
   if (shown.host.empty()) shown.host = own_address();
   if (shown.host.empty()) shown.host = "localhost";
   return net::to_text(shown);
+}
+
+std::vector<std::string> Mesh::all_addresses() const {
+  std::vector<std::string> all{shown_address()};
+  if (reach_of(state_->entrance.address().host) != AddressReach::nowhere) return all;
+  for (const std::string& host : interface_addresses())
+    if (std::string text = net::to_text({host, port()});
+        reach_of(host) == AddressReach::wide && text != all.front())
+      all.push_back(std::move(text));
+  return all;
 }
 
 void Mesh::drop_stuck_links() { state_->drop_stuck_links(); }
@@ -291,6 +324,7 @@ void Mesh::State::not_there(Link& link) {
 void Mesh::State::entered(net::SecureSocket socket) {
   switch (socket.session.purpose) {
     case auth::Purpose::client:
+    case auth::Purpose::join:
     case auth::Purpose::relay:
       if (told.client) told.client(std::move(socket));
       return;
@@ -311,6 +345,7 @@ Mesh::State::Link* Mesh::State::add(net::SecureSocket socket, Link made) {
   made.remote = socket.remote;
   made.local = socket.local;
   made.static_key = socket.session.remote_static;
+  made.is_signed = socket.session.is_signed;
   net::Connection::Told to;
   to.frame = weakly([this, number](std::string_view payload) { received(number, payload); });
   to.closed = weakly([this, number](const net::Closing&) { drop(number); });
@@ -362,11 +397,8 @@ void Mesh::State::received(std::uint64_t number, std::string_view payload) {
 }
 
 void Mesh::State::heard_first(Link& link, wire::LinkMessage message) {
-  if (const auto* refused = std::get_if<wire::LinkRefused>(&message)) {
-    note_once(link.place() +
-              " rejected the connection: " + tame_text(refused->why, most_why_bytes));
-    return drop(link.number);
-  }
+  if (const auto* refused = std::get_if<wire::LinkRefused>(&message))
+    return heard_refusal(link, *refused, link.place() + " rejected the connection: ");
   auto* const hello = std::get_if<wire::LinkHello>(&message);
   if (hello == nullptr) {
     note_once(net::to_text(link.remote) + " did not identify itself");
@@ -402,18 +434,65 @@ void Mesh::State::heard(Link& link, wire::LinkMessage message) {
   } else if (std::holds_alternative<wire::CallBack>(message)) {
     side.call_back(link);
   } else if (const auto* refused = std::get_if<wire::LinkRefused>(&message)) {
-    note_once(link.hello->name + " (" + net::to_text(link.remote) +
-              ") closed the connection: " + tame_text(refused->why, most_why_bytes));
-    drop(link.number);
+    heard_refusal(
+        link, *refused,
+        link.hello->name + " (" + net::to_text(link.remote) + ") closed the connection: ");
   } else if (!std::holds_alternative<wire::LinkHello>(message)) {
     told.message(link.hello->peer, std::move(message));
   }
+}
+
+/// Only a trusted machine with a later roster can tell that this one is no longer a member.
+void Mesh::State::heard_refusal(Link& link, const wire::LinkRefused& refused,
+                                const std::string& prefix) {
+  const std::string message = prefix + tame_text(refused.why, most_why_bytes);
+  const bool is_final =
+      *refused.roster > roster.version &&
+      admit(link.static_key, link.is_signed).value_or(MemberRole::worker) == MemberRole::admin;
+  const auto end = is_final ? std::exchange(told.twin, nullptr) : nullptr;
+  if (!is_final) note_once(message);
+  drop(link.number);
+  if (end && !closed) end(Error{Code::denied, message});
+}
+
+/// Closes the link and returns false unless the roster admits its key under its peer ID.
+bool Mesh::State::check_access(Link& link) {
+  Result<MemberRole> role = admit(link.static_key, link.is_signed);
+  const MemberRecord* listed = roster.find(auth::bytes_of(link.static_key));
+  if (role.ok() && listed != nullptr && listed->peer != link.hello->peer)
+    role = Error{Code::denied, "this machine's key is registered for another peer ID"};
+  if (role.ok() && roster.is_revoked(link.hello->peer))
+    role = Error{Code::denied, "the access of this machine was revoked"};
+  if (role.ok()) {
+    link.is_worker = role.value() == MemberRole::worker;
+    return true;
+  }
+  note_once("refused " + link.hello->name + " (" + link.remote.host + "), which is not a member");
+  link.send(wire::LinkRefused{role.error().message, roster.version});
+  const bool was_up = link.stage == Link::Stage::up;
+  leave(link);
+  link.deadline = loop.after(seconds(1), weakly([this, number = link.number] { drop(number); }));
+  if (was_up) {
+    linked.erase(link.hello->peer);
+    if (told.down) told.down(link.hello->peer);
+  }
+  return false;
+}
+
+void Mesh::State::enforce_roster() {
+  const auto all = linked;
+  for (const auto& [peer, number] : all)
+    if (Link* link = find(number); link != nullptr && !closed) check_access(*link);
 }
 
 /// What is to become of a connection whose other end has said who it is.
 void Mesh::State::judge(Link& link) {
   const wire::LinkHello& hello = *link.hello;
   link.stage = Link::Stage::greeting;
+  if (!check_access(link)) return;
+  // A worker's word must not make this peer discard its log or exit.
+  if (link.is_worker && (hello.epoch > own.epoch || *hello.cluster_level > newest_feature_level))
+    return drop(link.number);
   if (options.looks_for_cluster() && hello.cluster != 0) return found_cluster(link);
   if (hello.cluster == 0 && !link.dialled) {  // it only looks whether somebody is here
     greet(link);

@@ -34,7 +34,7 @@ struct MeshPace {
 /// How this peer reaches others, and they it.
 struct MeshOptions {
   Identity identity;
-  auth::Key key;  ///< the cluster key
+  auth::Key key;  ///< the cluster key or a member key
   auth::KeyPair own;
   std::string state_folder;  ///< the addresses of others are kept in it
   std::optional<net::PeerAddress>
@@ -43,6 +43,7 @@ struct MeshOptions {
   bool mdns = true;
   MeshPace pace = {};
   std::uint64_t epoch = 0;  ///< of the cluster
+  Roster roster = {};       ///< at the start
 
   /// It has no cluster yet, and looks for one.
   bool looks_for_cluster() const { return identity.cluster == 0; }
@@ -68,8 +69,9 @@ class Mesh {
     /// On which somebody else asks: a client, or another peer on behalf of clients. Accepted; or
     /// dialled, for a linked peer that cannot dial this one and asked for it (Purpose::callback).
     std::function<void(net::SecureSocket)> client;
-    /// This process must end: its state directory is a copy of one that another process uses, or
-    /// the cluster has moved to a feature level that this release does not support.
+    /// This process must end: its state directory is a copy of one that another process uses, the
+    /// cluster has moved to a feature level that this release does not support, or the cluster no
+    /// longer admits this machine.
     std::function<void(const Error&)> twin;
     /// A peer is there that knows a later epoch: what this one's log has is not the cluster's.
     std::function<void(std::uint64_t epoch)> fenced;
@@ -88,6 +90,12 @@ class Mesh {
   std::vector<PeerId> up() const;  ///< ascending
   /// The same peers, with `first` at the front if it is among them.
   std::vector<PeerId> linked(PeerId first) const;
+  /// The same without the workers, which must not store the files and secrets of other jobs.
+  std::vector<PeerId> trusted(PeerId first) const;
+  /// Whether the peer is connected and has the role worker.
+  bool is_worker(PeerId peer) const;
+  /// Returns "" unless the peer is connected.
+  PublicKey key_of(PeerId peer) const;
   /// Whether it was given to the link; dropped without one. Messages of a link come in order.
   bool send(PeerId peer, const wire::LinkMessage& message);
   /// Of a linked peer: what it said of itself, and where it is.
@@ -104,6 +112,8 @@ class Mesh {
   /// The address to tell a person, "10.0.0.7:7457": the one that it was told to listen at, else of
   /// the route to a linked peer, of the default route, of any interface that is up.
   std::string shown_address() const;
+  /// `shown_address`, followed by this machine's other addresses on which the peer listens.
+  std::vector<std::string> all_addresses() const;
   /// A peer that has left or was forgotten: its addresses are not kept.
   void forget(PeerId peer);
   /// Those that are silent and have bytes on their way, with these bytes. They are made anew.
@@ -112,6 +122,10 @@ class Mesh {
   void set_epoch(std::uint64_t epoch);
   /// Sets the cluster's feature level. Peers that do not support it get no link.
   void set_feature_level(FeatureLevel level);
+  const Roster& roster() const;
+  /// Takes effect for new links. `enforce_roster` closes the existing ones that it excludes.
+  void set_roster(Roster roster);
+  void enforce_roster();
 
  private:
   struct State;

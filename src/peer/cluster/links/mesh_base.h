@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "gpl/posix/clock.h"
 #include "gpl/posix/loop.h"
 #include "peer/cluster/links/mesh.h"
 
@@ -29,6 +30,21 @@ struct MeshBase : std::enable_shared_from_this<MeshBase> {
     if (noted.insert(about).second) note(text);
   }
 
+  Result<MemberRole> admit(const auth::KeyBytes& key, bool is_signed) const {
+    return admit_machine(roster, auth::bytes_of(key), is_signed, posix::wall_clock());
+  }
+  /// Once there are members, every peer supports their handshake, and some have no shared key.
+  auth::Call call(auth::Purpose purpose) const {
+    auth::Call made = options.call(purpose);
+    if (!roster.is_in_use() && options.key.role() == auth::Role::peer) return made;
+    made.role = auth::Role::member;
+    made.trusts = [weak = weak_from_this()](const auth::KeyBytes& key, bool is_signed) {
+      const auto self = weak.lock();
+      return self && self->admit(key, is_signed).ok();
+    };
+    return made;
+  }
+
   /// `f` for whatever comes back later.
   template <class F>
   auto weakly(F f) {
@@ -40,6 +56,7 @@ struct MeshBase : std::enable_shared_from_this<MeshBase> {
 
   posix::Loop& loop;
   const MeshOptions options;
+  Roster roster = options.roster;
   const std::function<void(const std::string&)> tell_note;
   std::set<std::string> noted;
   bool closed = false;

@@ -34,6 +34,8 @@ struct MeshLink {
   net::PeerAddress remote;
   net::PeerAddress local;
   auth::KeyBytes static_key{};
+  bool is_signed = false;  ///< as in auth::Established
+  bool is_worker = false;  ///< it has the role worker
   std::optional<net::Connection> connection;
   std::optional<wire::LinkHello> hello;
   Stage stage = Stage::greeting;

@@ -53,7 +53,7 @@ void PeerDialer::dial(Goal goal) {
     return redial(goal, mesh_.options.pace.least_pause);
   target.last = mesh_.loop.now();
   target.dialer = std::make_unique<FirstDialer>(
-      mesh_.loop, std::move(addresses), mesh_.options.call(auth::Purpose::link),
+      mesh_.loop, std::move(addresses), mesh_.call(auth::Purpose::link),
       mesh_.weakly([this, goal](Result<FirstDialer::Reached> result) {
         targets_[goal].dialer.reset();
         if (!result.ok()) return not_reached(goal, result.error());

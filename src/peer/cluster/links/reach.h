@@ -15,6 +15,7 @@ struct Reach {
   std::function<void(PeerId, wire::LinkMessage)> send;
   /// What a linked peer said of itself; null without a link.
   std::function<const wire::LinkHello*(PeerId)> hello_of;
+  std::function<bool(PeerId)> is_worker = [](PeerId) { return false; };  ///< Mesh::is_worker
 
   bool is_up(PeerId peer) const { return hello_of(peer) != nullptr; }
 };

@@ -21,7 +21,7 @@ void SideDialer::begin(PeerId peer, std::deque<Mesh::Dialled> askers) {
   dialling.askers = std::move(askers);
   if (link != nullptr && link->dialled) {
     dialling.dialer.emplace(
-        mesh_.loop, link->address, mesh_.options.call(auth::Purpose::relay), within,
+        mesh_.loop, link->address, mesh_.call(auth::Purpose::relay), within,
         mesh_.weakly([this, peer, key = link->static_key](Result<net::SecureSocket> result) {
           if (result.ok() && result.value().session.remote_static != key)
             result = Error{Code::not_found, "a different peer now has that address"};
@@ -64,7 +64,7 @@ void SideDialer::call_back(const MeshLink& link) {
   call_backs_.emplace(
       peer,
       net::SecureDialer(
-          mesh_.loop, link.address, mesh_.options.call(auth::Purpose::callback),
+          mesh_.loop, link.address, mesh_.call(auth::Purpose::callback),
           mesh_.options.pace.connects_within,
           mesh_.weakly([this, peer, name = link.hello->name](Result<net::SecureSocket> result) {
             call_backs_.erase(peer);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/core/upgrade.h"
+#include "gpl/core/worker_role.h"
 #include "gpl/posix/clock.h"
 #include "gpl/store/wal.h"
 #include "gpl/wire/codec.h"
@@ -18,6 +19,16 @@ constexpr Duration ask_again = seconds(1);
 
 /// Without a leader for so long after it was opened, what is known has to do.
 constexpr Duration leader_within = seconds(5);
+
+/// A worker only follows. A later term in its reply would depose the leader.
+bool may_come_from_worker(const wire::LinkMessage& message, raft::Term term) {
+  if (const auto* said = std::get_if<wire::RaftSays>(&message))
+    return said->message.term <= term &&
+           (std::holds_alternative<raft::AppendReply>(said->message.body) ||
+            std::holds_alternative<raft::InstallSnapshotReply>(said->message.body));
+  return std::holds_alternative<Renew>(message) || std::holds_alternative<wire::Propose>(message) ||
+         std::holds_alternative<wire::GiveUp>(message);
+}
 
 }  // namespace
 
@@ -187,6 +198,7 @@ void Consensus::open_again() {
 
 void Consensus::take(PeerId from, const wire::LinkMessage& message) {
   if (!replica_ || !leader_) return;
+  if (reach_.is_worker(from) && !may_come_from_worker(message, replica_->node().term())) return;
   const Moment now = clock_.now();
   if (const auto* said = std::get_if<wire::RaftSays>(&message)) {
     // Nobody speaks for another.
@@ -218,6 +230,11 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
 void Consensus::take_proposal(PeerId from, const wire::Propose& ask) {
   if (!is_elected())
     return reach_.send(from, wire::NotProposed{ask.number, true, "this peer is not the leader"});
+  if (reach_.is_worker(from))
+    for (const Command& command : ask.commands)
+      if (const Status own = check_worker_command(replica_->state(), from, command); !own.ok())
+        return reach_.send(from, wire::NotProposed{ask.number, own.error().code == Code::busy,
+                                                   own.error().message});
   const auto proposed = replica_->propose(ask.commands);
   if (proposed.ok())
     return reach_.send(from,
@@ -314,7 +331,7 @@ bool Consensus::has_nothing_to_give_up() const {
   if (!members.contains(options_.node)) return true;
   const auto is_other = [&](raft::NodeId node) { return node != options_.node; };
   const auto is_linked_other = [&](raft::NodeId node) {
-    return is_other(node) && reach_.is_up(peer_of(node));
+    return is_other(node) && reach_.is_up(peer_of(node)) && !reach_.is_worker(peer_of(node));
   };
   const auto any = [&](auto which) {
     return std::any_of(members.voters.begin(), members.voters.end(), which) ||
@@ -494,7 +511,9 @@ ConsensusFacts Consensus::facts() const {
     const bool kept_twice =
         is_elected() ? replica_->node().is_kept_twice() : known_leader_ != PeerId{} && is_member();
     facts.unprotected = !kept_twice;
-    facts.can_lose = kept_twice ? 1 : 0;
+    // The second copy may be on a worker, which cannot take over.
+    const auto is_worker = [&](PeerId peer) { return replica_->state().roster().is_worker(peer); };
+    facts.can_lose = kept_twice && std::ranges::none_of(facts.learners, is_worker) ? 1 : 0;
   }
   return facts;
 }

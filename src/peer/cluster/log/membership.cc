@@ -93,10 +93,12 @@ bool Membership::remove_leaving(Replica& replica, const Reach& reach, Moment now
 raft::MemberFacts Membership::facts_of(const Replica& replica, const Reach& reach, raft::NodeId id,
                                        Moment now) const {
   const raft::Node& node = replica.node();
+  const Roster& roster = replica.state().roster();
   raft::MemberFacts facts;
   facts.id = id;
   facts.is_voter = node.configuration().is_voter(id);
-  facts.gives_up = gives_up(id) || is_forgotten(replica, id, now);
+  facts.gives_up = gives_up(id) || is_forgotten(replica, id, now) || reach.is_worker(peer_of(id)) ||
+                   roster.is_worker(peer_of(id)) || roster.is_revoked(peer_of(id));
   facts.process_began = Instant{std::numeric_limits<std::int64_t>::max()};
   if (id == self_) {
     facts.answers = facts.caught_up = true;

@@ -1,0 +1,69 @@
+#include "commands.h"
+#include "gpl/client/submission.h"
+#include "gpl/core/text.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow revoke_rows[] = {
+    {"quiet", Kind::flag, "", "Options:", "print only warnings and errors"},
+    peers_row,
+};
+
+constexpr const char* revoke_help =
+    R"(End the access of a person, device or machine.
+
+  gpl revoke bob                  all of bob's devices, machines and tickets
+  gpl revoke 5c1e0f6b2a9d4e77     one device, by its ID from 'gpl members'
+  gpl revoke lab3                 a machine
+
+Usage: gpl revoke [OPTIONS] NAME|ID
+
+Connections are closed, including forwards, and new ones are refused. A person's
+jobs continue until you cancel them. Jobs on a revoked machine are lost, so run
+'gpl peers drain' first if you can. Only administrators can revoke.
+)";
+
+std::string revoke_fault(const ParsedOptions& options) {
+  return options.rest.size() == 1 ? "" : "expected one name or ID from 'gpl members'";
+}
+
+int do_revoke(Call& call) {
+  const std::string& name = call.options.rest.front();
+  const Result<RequestId> request = client::draw_request_id();
+  if (!request.ok()) return complain_of(request.error(), 1);
+  const client::NotTaken not_taken(*call.session, nullptr, call.voice);
+  const auto result =
+      call.session->ask_for<wire::Members>(wire::RevokeMember{request.value(), name});
+  if (!result.ok()) return complain_of_answer(result.error(), *call.session);
+  const wire::Members& members = result.value();
+  call.voice.say("revoked " + printable(name));
+  if (!members.active_jobs.empty()) {
+    std::string list;
+    for (const JobId job : members.active_jobs) list += " " + std::to_string(job.value);
+    call.voice.say(name + " still has queued or running jobs. To end " +
+                   (members.active_jobs.size() < wire::Members::max_jobs ? "them" : "the oldest") +
+                   ", run: gpl cancel" + list);
+  }
+  if (!members.unreachable.empty())
+    complain("warning: unreachable peers learn of this only when they reconnect: " +
+             in_words(members.unreachable));
+  if (!members.roster.key_retired_at)
+    complain(
+        "warning: the shared key still admits anyone who has a copy. Retire it with 'gpl key "
+        "rotate'");
+  return 0;
+}
+
+}  // namespace
+
+const Command revoke_command = {.name = "revoke",
+                                .summary = "end the access of a person, device or machine",
+                                .run = do_revoke,
+                                .options = revoke_rows,
+                                .help = revoke_help,
+                                .takes = Takes::member,
+                                .needs = Needs::cluster,
+                                .fault = revoke_fault};
+
+}  // namespace gpl::cmd

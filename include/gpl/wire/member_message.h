@@ -1,0 +1,109 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/core/attempt.h"
+#include "gpl/core/roster.h"
+
+/// The client messages for members and keys.
+namespace gpl::wire {
+
+/// Answered with Invited. The client generates the ticket's secret and sends only its hash.
+struct InviteMember {
+  static constexpr FeatureLevel added_in = 3;
+  RequestId request;
+  roster_change::Invite invitation;
+};
+struct Invited {
+  static constexpr FeatureLevel added_in = 3;
+  std::string member_key;  ///< auth::Key::text
+  std::uint64_t cluster = 0;
+  PublicKey machine;  ///< of the responding peer
+  std::vector<std::string> addresses;
+};
+
+/// The only request of a connection with auth::Purpose::join. Answered with Members.
+struct RedeemTicket {
+  static constexpr FeatureLevel added_in = 3;
+  RequestId request;
+  std::string secret;
+  std::string host;
+  PeerId peer;  ///< only with a worker's ticket
+};
+/// Adds a machine under the name of the requesting administrator. Answered with Members.
+struct EnrolMachine {
+  static constexpr FeatureLevel added_in = 3;
+  RequestId request;
+  PublicKey key;
+  std::string host;
+  PeerId peer;
+};
+/// Answered with Members.
+struct RevokeMember {
+  static constexpr FeatureLevel added_in = 3;
+  RequestId request;
+  std::string name;  ///< of a member or a peer, or the ID of one device
+};
+/// Enrols the connected peers and a remote requester, and retires the key. Answered with Members.
+struct RotateKey {
+  static constexpr FeatureLevel added_in = 3;
+  RequestId request;
+};
+/// Answered with Members.
+struct AskMembers {
+  static constexpr FeatureLevel added_in = 3;
+};
+/// Answered with one AuditTrail or more.
+struct AskAuditTrail {
+  static constexpr FeatureLevel added_in = 3;
+};
+/// Answered with TrustedMachines.
+struct AskTrustedMachines {
+  static constexpr FeatureLevel added_in = 3;
+};
+/// From a node of a gang to the peer of node 0. Answered with SecretsAre, which has one value.
+struct AskGangKey {
+  static constexpr FeatureLevel added_in = 3;
+  JobId job;
+  PlacingName gang;
+};
+
+/// The machines that may serve clients.
+struct TrustedMachines {
+  static constexpr FeatureLevel added_in = 3;
+  RosterVersion version;
+  std::vector<PublicKey> keys;
+  /// Until the shared key is retired, unreachable machines may be missing from `keys`.
+  bool is_complete = false;
+  std::vector<PublicKey> untrusted;  ///< only if the list is incomplete
+  std::vector<std::string> addresses;
+};
+
+/// A peer that only the shared key admits, or admitted.
+struct UnlistedPeer {
+  PeerId id;
+  std::string name;
+};
+struct Members {
+  static constexpr FeatureLevel added_in = 3;
+  static constexpr std::size_t max_jobs = 20;
+  std::uint64_t cluster = 0;
+  Instant now;
+  Roster roster;  ///< only administrators get the invitations
+  std::vector<UnlistedPeer> unlisted;
+  TrustedMachines trusted;
+  std::string you;                       ///< the requester's name; "" unless it is a member
+  std::vector<std::string> unreachable;  ///< peers that may not know this version yet
+  std::vector<JobId> active_jobs = {};   ///< after RevokeMember: the person's first `max_jobs`
+};
+
+struct AuditTrail {
+  static constexpr FeatureLevel added_in = 3;
+  std::vector<AuditEvent> events;  ///< oldest first
+  bool has_more = false;
+};
+
+}  // namespace gpl::wire

@@ -1,0 +1,91 @@
+gpl-invite(1)
+
+# NAME
+
+gpl-invite - print a ticket with which a person or machine joins the cluster
+
+# SYNOPSIS
+
+*gpl invite* [_OPTIONS_] _NAME_
+
+# DESCRIPTION
+
+*gpl invite* prints a single-use ticket on standard output, for *gpl-join*(1). Whoever uses
+it first becomes _NAME_, so send it over a private channel. *gpl-revoke*(1) cancels it. Only
+administrators can invite, and all peers must run *gpl* 0.2.0 or later.
+
+Each device needs its own ticket. Devices that join under one name are one user, and have
+the same role. A name that is invited again after a revocation still owns its earlier jobs,
+so do not give it to someone else while those exist.
+
+# ROLES
+
+*observer*
+	Can list jobs with their command lines, machines, members and usage.
+
+*user*
+	Can also run jobs, and control and read their own.
+
+*admin*
+	Can do everything. *gpl worker* or *gpl coordinator* on an administrator's device adds
+	a machine that may vote. That machine is revoked together with the name, so invite a
+	server under its own name.
+
+*worker*
+	A machine that runs jobs. It never votes, serves no remote clients, and stores no copies
+	of other machines' results. Its own account can view status, and drain, resume or
+	remove that machine.
+
+The account that runs any other peer, root on that machine, and a holder of the shared key
+are administrators too.
+
+# LIMITS
+
+_NAME_ has 1 to 63 ASCII letters, digits, dots, underscores and hyphens, and starts with a
+letter or digit. A cluster has at most 4,096 devices and machines, and 1,024 unused tickets.
+
+# OPTIONS
+
+*--role* _ROLE_
+	Default: *user*.
+
+*--expires* _DUR_
+	How long the ticket is valid. Default: 24h. At most 30d.
+
+*--access-for* _DUR_
+	End the membership _DUR_ after joining, by each peer's clock. Another ticket renews it.
+	At most 100 years. Not for administrators. By default a membership does not end.
+
+*--quiet*
+	Print only the ticket and errors.
+
+*--peers* _HOST_[:_PORT_][,...]
+	Connect through these peers. See *gpl*(1).
+
+*-h*, *--help*
+	Print a usage summary.
+
+# EXIT STATUS
+
+*0*
+	Success.
+
+*1*
+	The request was refused.
+
+*2*
+	Usage error.
+
+*125*
+	No peer is reachable, or none admits this device.
+
+# EXAMPLES
+
+```
+gpl invite bob
+gpl invite lab3 --role worker | ssh lab3 'gpl join && gpl worker --detach'
+```
+
+# SEE ALSO
+
+*gpl-join*(1), *gpl-members*(1), *gpl-revoke*(1), *gpl-key*(1)

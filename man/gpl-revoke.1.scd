@@ -1,0 +1,57 @@
+gpl-revoke(1)
+
+# NAME
+
+gpl-revoke - end the access of a person, device or machine
+
+# SYNOPSIS
+
+*gpl revoke* [_OPTIONS_] _NAME_|_ID_
+
+# DESCRIPTION
+
+*gpl revoke* ends the access of all devices, machines and tickets of _NAME_, or of the one
+device or machine with that _ID_ in *gpl-members*(1). It also cancels the unused tickets that
+this member has issued. Only administrators can revoke. A new ticket restores access.
+
+Every peer closes the member's connections, including forwards, and refuses new ones. An
+unreachable peer learns of it when it reconnects; the command names such peers. Until *gpl
+key rotate* has been run, the shared key still admits anyone who has a copy.
+
+A person's jobs continue. The command lists up to 20 of them for *gpl-cancel*(1).
+
+A revoked machine's peer exits, and is removed as with *gpl peers forget*. Its jobs count as
+lost, although their processes keep running there. Results without a second copy are lost
+too, so drain the machine first if you can. To use it without the cluster afterwards, delete
+its state directory.
+
+The command refuses to revoke a machine if no majority of the voters would remain.
+
+# OPTIONS
+
+*--quiet*
+	Print only warnings and errors.
+
+*--peers* _HOST_[:_PORT_][,...]
+	Connect through these peers. See *gpl*(1).
+
+*-h*, *--help*
+	Print a usage summary.
+
+# EXIT STATUS
+
+*0*
+	Success.
+
+*1*
+	The request was refused.
+
+*2*
+	Usage error.
+
+*125*
+	No peer is reachable, or none admits this device.
+
+# SEE ALSO
+
+*gpl-invite*(1), *gpl-members*(1), *gpl-key*(1), *gpl-peers*(1)

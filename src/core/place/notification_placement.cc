@@ -1,0 +1,76 @@
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "gpl/core/notification.h"
+#include "gpl/core/service.h"
+#include "gpl/core/upgrade.h"
+
+namespace gpl {
+namespace {
+
+constexpr std::size_t max_notifications_per_pass = 256;
+
+/// The owners of the notifications on each peer that accepts jobs.
+using NotificationOwners = std::map<PeerId, std::vector<const Submitter*>>;
+
+NotificationOwners running_notifications(const ClusterState& state, const std::set<PeerId>& away) {
+  NotificationOwners all;
+  for (const PeerId id : state.peers()) {
+    const PeerRecord& peer = *state.find_peer(id);
+    if (peer.down_at || away.contains(id) || !peer.offer.closed.empty() || peer.offer.host.cpus < 1)
+      continue;
+    std::vector<const Submitter*>& owners = all[id];
+    for (const AttemptId placed : state.placed_on(id))
+      if (const JobRecord& job = *state.find_job(state.find_placed(placed)->job);
+          is_notification(*job.description))
+        owners.push_back(&job.submitter);
+  }
+  return all;
+}
+
+/// The peers that ran or accepted the subject already have its files.
+std::optional<PeerId> peer_for_notification(const ClusterState& state, const JobRecord& job,
+                                            const NotificationOwners& open, Instant now) {
+  const JobRecord* subject = state.find_job(*job.description->notifies);
+  std::optional<std::tuple<bool, bool, PeerId>> best;
+  for (const auto& entry : open) {
+    const PeerId id = entry.first;
+    const auto refusal = std::ranges::find(job.refused_by, id, &RefusedBy::peer);
+    const bool has_refused = refusal != job.refused_by.end();
+    if ((has_refused && refusal->until && !is_due(*refusal->until, now)) ||
+        !keeper_supports(state.find_peer(id)->offer, *job.description))
+      continue;
+    const bool ran =
+        subject != nullptr && std::ranges::count(*subject->attempt_peers, id, &JobWorker::id) > 0;
+    best = std::max(best, std::optional(std::tuple(ran, id == job.submitter.peer, id)));
+  }
+  return best ? std::optional(std::get<PeerId>(*best)) : std::nullopt;
+}
+
+}  // namespace
+
+std::vector<command::Place> place_notifications(const ClusterState& state, Instant now,
+                                                const std::set<PeerId>& away,
+                                                std::optional<Instant>& again_at) {
+  std::vector<command::Place> places;
+  if (state.queued_notifications().empty()) return places;
+  again_at = std::min(again_at.value_or(now + seconds(1)), now + seconds(1));
+  NotificationOwners open = running_notifications(state, away);
+  std::size_t examined = 0;
+  for (const JobId id : state.queued_notifications()) {
+    if (++examined > max_notifications_per_pass) break;
+    const JobRecord& job = *state.find_job(id);
+    const std::optional<PeerId> peer = peer_for_notification(state, job, open, now);
+    if (!peer) continue;
+    std::vector<const Submitter*>& owners = open.at(*peer);
+    const auto running = std::ranges::count_if(
+        owners, [&](const Submitter* owner) { return is_same_user(*owner, job.submitter); });
+    if (static_cast<std::size_t>(running) >= max_notifications_per_peer) continue;
+    owners.push_back(&job.submitter);
+    places.push_back({id, {{}, *peer, {}}, now});
+  }
+  return places;
+}
+
+}  // namespace gpl

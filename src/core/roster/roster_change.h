@@ -1,0 +1,15 @@
+#pragma once
+
+#include "core/state/state_change.h"
+
+namespace gpl {
+
+Status apply(State& state, const command::ChangeRoster& request, Effect& effect);
+Status apply(State& state, const command::RecordAction& action, Effect& effect);
+
+/// Numbers the event, shortens its texts and appends it. The oldest of its kind may be dropped.
+void append_to_audit_trail(State& state, AuditEvent event);
+/// Makes the roster of a new epoch take precedence over all copies from earlier epochs.
+void advance_roster_epoch(State& state);
+
+}  // namespace gpl

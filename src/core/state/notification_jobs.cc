@@ -1,0 +1,51 @@
+#include "core/state/notification_jobs.h"
+
+#include "core/state/state_change.h"
+#include "gpl/core/notification.h"
+
+namespace gpl {
+namespace {
+
+JobDescription notification_for(JobId id, const JobDescription& subject) {
+  JobDescription job;
+  job.spec.command = {"sh", "-c", *subject.notify};
+  job.spec.name = "notify-" + std::to_string(id.value);
+  job.spec.env = subject.spec.env;
+  job.spec.staging = subject.spec.staging;
+  job.spec.folder = subject.spec.folder;
+  job.spec.umask = subject.spec.umask;
+  job.spec.pass_stdin = true;
+  job.spec.time_limit = notification_time_limit;
+  job.tree = subject.tree;
+  for (const DataSet& set : subject.requirement.data)
+    if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)
+      job.requirement.data.push_back(set);
+  // The dependency keeps the subject's record until the notification has ended.
+  job.after = {{id, After::any}};
+  job.submitted_by = subject.submitted_by;
+  job.notifies = id;
+  return job;
+}
+
+}  // namespace
+
+void queue_notifications(State& state, const Applied& applied, Instant at) {
+  // Abridging removes `notify`, so every job that has one is in this list.
+  for (const auto& [id, description] : applied.abridged) {
+    if (description.notify->empty()) continue;
+    const JobRecord& subject = *state.jobs.find(id);
+    JobRecord job;
+    job.id = state.counters.next_job;
+    ++state.counters.next_job.value;
+    job.request = {~subject.request.high, subject.request.low};
+    while (state.index.requests.contains(job.request)) ++job.request.low;
+    job.submitter = subject.submitter;
+    job.description = std::make_shared<const JobDescription>(notification_for(id, description));
+    job.submitted_at = at;
+    job.submitted_at_level = state.counters.feature_level;
+    Applied unused;
+    StateChange(state, unused, at).add_job(std::move(job));
+  }
+}
+
+}  // namespace gpl

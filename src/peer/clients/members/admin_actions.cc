@@ -1,0 +1,107 @@
+#include "peer/clients/members/admin_actions.h"
+
+#include <utility>
+
+#include "gpl/core/members.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/random.h"
+#include "peer/clients/client_session.h"
+
+namespace gpl::peer {
+namespace {
+
+std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question& request) {
+  using Event = std::optional<AuditEvent>;
+  const auto on_cluster = [&](const std::string& action, const std::string& subject) -> Event {
+    return AuditEvent{AuditEvent::Kind::cluster,
+                      0,
+                      {},
+                      {},
+                      "",
+                      action,
+                      subject.empty() ? session.context().local.identity.name : subject};
+  };
+  const auto on_job = [&](const char* action, JobId id) -> Event {
+    const JobRecord* job = session.context().cluster.replicated().known_job(id);
+    if (job == nullptr || job->submitter.person->empty() || is_own(*job, session.submitter()))
+      return std::nullopt;
+    return AuditEvent{AuditEvent::Kind::job,
+                      0,
+                      {},
+                      {},
+                      "",
+                      action,
+                      name_of_job(id) + " of " + *job->submitter.person};
+  };
+  return std::visit(
+      Overloaded{[&](const wire::DrainPeer& drain) { return on_cluster("drain", drain.peer); },
+                 [&](const wire::ResumePeer& resume) { return on_cluster("resume", resume.peer); },
+                 [&](const wire::ForgetPeer& forget) { return on_cluster("forget", forget.peer); },
+                 [&](const wire::RecoverCluster&) { return on_cluster("recover", ""); },
+                 [&](const wire::AskData& data) {
+                   return data.action == wire::AskData::Action::list
+                              ? Event()
+                              : on_cluster(std::string(enumerator_name(data.action)),
+                                           "data " + hex_of_bytes(data.tree.substr(0, 6)));
+                 },
+                 [&](const wire::CancelJob& cancel) { return on_job("cancel", cancel.job); },
+                 [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },
+                 [&](const wire::ReleaseJob& release) { return on_job("release", release.job); },
+                 [&](const wire::ModifyJob& modify) { return on_job("modify", modify.job); },
+                 [&](const wire::ForgetJob& forget) { return on_job("forget", forget.job); },
+                 [&](const wire::SignalTask& signal) { return on_job("signal", signal.job); },
+                 [&](const wire::ExecInTask& exec) { return on_job("exec", exec.job); },
+                 [&](const wire::RerunJob& rerun) { return on_job("rerun", rerun.job); },
+                 [&](const wire::SubmitJob& submit) {
+                   const ServiceOptions* service = service_of(submit.job);
+                   return service != nullptr && service->updates_any_owner
+                              ? on_cluster("serve", "service " + submit.job.spec.name)
+                              : Event();
+                 },
+                 [](const auto&) { return Event(); }},
+      request);
+}
+
+}  // namespace
+
+std::string name_in_audit_trail(ClientSession& session) {
+  if (!session.submitter().person->empty()) return *session.submitter().person;
+  if (session.came_from_here())
+    return session.user_name() + "@" + session.context().local.identity.name;
+  // The client chose this name, so it must not pass for a member's.
+  return session.user_name() + " (key " + session.submitter().client.substr(0, 4) + ")";
+}
+
+void AdminActions::requested(std::uint32_t number, const wire::Question& request) {
+  if (!session_.has_every_right() || session_.caller().is_peer) return;
+  std::optional<AuditEvent> event = event_for(session_, request);
+  if (!event) return;
+  event->request = {posix::some_number(), posix::some_number()};
+  event->at = posix::wall_clock();
+  event->by = name_in_audit_trail(session_);
+  pending_[number] = *std::move(event);
+}
+
+void AdminActions::answered(std::uint32_t number, const wire::Answer& response) {
+  auto entry = pending_.extract(number);
+  if (!entry.empty() && !std::holds_alternative<wire::Refused>(response) &&
+      !std::holds_alternative<wire::Again>(response))
+    record(std::move(entry.mapped()));
+}
+
+void AdminActions::record_pending() {
+  for (auto& [number, event] : std::exchange(pending_, {})) record(std::move(event));
+}
+
+/// A response may be sent while an entry is being applied. Below level 3 the proposal is dropped.
+void AdminActions::record(AuditEvent event) {
+  ClientContext& context = session_.context();
+  context.local.loop.at_end_of_turn(context.ticket.guard([&context, event = std::move(event)] {
+    if (context.cluster.replicated().is_open())
+      context.cluster.replicated().propose(command::RecordAction{event, posix::wall_clock()},
+                                           [](const auto&) {});
+  }));
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,33 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "gpl/wire/client_message.h"
+
+namespace gpl::peer {
+
+class ClientSession;
+
+/// The caller's name for the audit trail: a member's name, or LOGIN@HOST.
+std::string name_in_audit_trail(ClientSession& session);
+
+/// Adds the administrative requests of one session to the audit trail, unless they are refused.
+class AdminActions {
+ public:
+  explicit AdminActions(ClientSession& session) : session_(session) {}
+
+  void requested(std::uint32_t number, const wire::Question& request);
+  void answered(std::uint32_t number, const wire::Answer& response);
+  /// Records the requests that have no response yet. They take effect without their client.
+  void record_pending();
+
+ private:
+  void record(AuditEvent event);
+
+  ClientSession& session_;
+  std::map<std::uint32_t, AuditEvent> pending_;
+};
+
+}  // namespace gpl::peer

@@ -1,0 +1,10 @@
+#pragma once
+
+#include "peer/clients/client_session.h"
+
+namespace gpl::peer {
+
+/// The members as this session may see them.
+wire::Members list_members(const ClientSession& session, const ClusterState& state);
+
+}  // namespace gpl::peer

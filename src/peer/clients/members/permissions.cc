@@ -1,0 +1,189 @@
+#include "peer/clients/members/permissions.h"
+
+#include <algorithm>
+#include <type_traits>
+
+#include "gpl/core/worker_role.h"
+
+namespace gpl::peer {
+namespace {
+
+using Rights = Caller::Rights;
+
+/// A set of kinds of callers.
+namespace audience {
+constexpr unsigned observer = 1, user = 2, admin = 4, peer = 8, worker = 16, worker_account = 32,
+                   joiner = 64;
+constexpr unsigned admins = admin | peer;
+constexpr unsigned users = user | admins;
+constexpr unsigned members = observer | worker_account | users;
+}  // namespace audience
+
+template <class T, class... Types>
+constexpr bool is_one_of = (std::is_same_v<T, Types> || ...);
+
+/// A new type of request does not compile until it is listed here.
+template <class T>
+unsigned audience_of(const T& request) {
+  using namespace wire;
+  if constexpr (is_one_of<T, Hello, Taken, SignalExec, TunnelData>)
+    return ~0U;  // they only continue a request
+  else if constexpr (is_one_of<T, ListJobs, AskCluster, AskExplanation, AskMembers,
+                               AskTrustedMachines>)
+    return audience::members;
+  else if constexpr (is_one_of<T, AskChunks, PutChunks, PutManifest, CommitTree, AskTree,
+                               AskTransfers, FindEnvironment, SubmitJob, RerunJob, WithdrawJob,
+                               CancelJob, HoldJob, ReleaseJob, ModifyJob, ForgetJob, Follow,
+                               WaitFor, SignalTask, SendInput, ExecInTask, FetchFile, ForgetFiles,
+                               WatchRoutes, WakeService>)
+    return audience::users;
+  else if constexpr (is_one_of<T, AskResults>)
+    return audience::users | audience::worker;
+  else if constexpr (is_one_of<T, OpenTunnel>)
+    return audience::users | audience::worker | audience::worker_account;
+  else if constexpr (is_one_of<T, FetchChunks>)
+    return (*request.results ? audience::users : audience::peer) | audience::worker;
+  else if constexpr (is_one_of<T, FetchManifest, AskParts, AskJobNotes, KeepCopy, AskSecrets,
+                               AskGangKey>)
+    return audience::peer | audience::worker;
+  else if constexpr (is_one_of<T, FollowAttempt, AskKeptJobs>)
+    return audience::peer;
+  else if constexpr (is_one_of<T, DrainPeer, ResumePeer, LeaveCluster, AskHealth>)
+    return audience::admins | audience::worker_account;
+  else if constexpr (is_one_of<T, AskData, ForgetPeer, RecoverCluster>)
+    return audience::admins;
+  else if constexpr (is_one_of<T, InviteMember, EnrolMachine, RevokeMember, RotateKey,
+                               AskAuditTrail>)
+    return audience::admin;
+  else {
+    static_assert(is_one_of<T, RedeemTicket>);
+    return audience::joiner;
+  }
+}
+
+unsigned kind_of(const Caller& caller) {
+  switch (caller.rights) {
+    case Rights::all:
+      return caller.is_peer ? audience::peer : audience::admin;
+    case Rights::own:
+      return audience::user;
+    case Rights::looking:
+      return audience::observer;
+    case Rights::worker:
+      return audience::worker;
+    case Rights::worker_account:
+      return audience::worker_account;
+    case Rights::joining:
+      return audience::joiner;
+    case Rights::none:
+      break;
+  }
+  return 0;
+}
+
+const char* reason_for_denial(const Caller& caller) {
+  const bool is_local = caller.submitter.client.empty();
+  const bool is_member = !caller.submitter.person->empty();
+  if (caller.rights == Rights::own)
+    return is_member
+               ? "only an administrator can do this"
+               : "this request needs the cluster key or the role admin. This machine has only a "
+                 "client key, or your account is not the worker's. Run the command on a machine of "
+                 "the cluster, as the user who started its worker";
+  if (caller.rights == Rights::looking && !is_local)
+    return is_member ? "an observer can only view status. Ask an administrator for the role user"
+                     : "an observer key can only view status. Use a client key or the cluster key";
+  if (is_local && caller.rights != Rights::all)
+    return "this machine has the role worker, so it can only run jobs and view status. To use the "
+           "cluster from here, pass a ticket in your own name to 'gpl join'";
+  return "this request is not allowed on this kind of connection";
+}
+
+bool has_tree(const JobRecord& job, const ContentId& tree) {
+  return std::ranges::count(trees_of(*job.description), tree) > 0 ||
+         std::ranges::count(job.checkpoints, tree, &command::Checkpoint::tree) > 0;
+}
+
+bool has_input_from(const JobRecord& job, JobId producer) {
+  return std::ranges::count(*job.description->spec.inputs, producer, &JobInput::job) > 0;
+}
+
+bool is_needed_for(const JobRecord& job, const wire::Question& request) {
+  if (const auto* manifest = std::get_if<wire::FetchManifest>(&request))
+    return has_tree(job, manifest->tree);
+  if (const auto* results = std::get_if<wire::AskResults>(&request))
+    return has_input_from(job, results->job);
+  if (const auto* chunks = std::get_if<wire::FetchChunks>(&request))
+    return has_input_from(job, chunks->results->value().job);
+  if (const auto* secrets = std::get_if<wire::AskSecrets>(&request))
+    return secrets->request == job.request;
+  if (const auto* copy = std::get_if<wire::KeepCopy>(&request))
+    return copy->request == job.request && job.description->checkpoint && copy->secrets.empty();
+  const auto* key = std::get_if<wire::AskGangKey>(&request);
+  return key != nullptr && job.gang && job.gang->name == key->gang;
+}
+
+}  // namespace
+
+Caller identify_caller(const RemoteIdentity& remote, const Roster& roster, PeerId self,
+                       Instant now) {
+  Caller caller{
+      {auth::name_of(auth::key_of_bytes(remote.key)), self, 0}, Rights::none, false, remote};
+  const MemberRecord* listed = roster.find(remote.key);
+  const auto refused = [&](const std::string& message, bool is_final) {
+    caller.refusal = {125, message, {}, is_final};
+    return caller;
+  };
+  if (remote.purpose != auth::Purpose::client && remote.purpose != auth::Purpose::join) {
+    const Result<MemberRole> role = admit_machine(roster, remote.key, remote.is_signed, now);
+    if (!role.ok()) return refused(role.error().message, false);
+    caller.is_peer = true;
+    caller.rights = role.value() == MemberRole::worker ? Rights::worker : Rights::all;
+    if (caller.rights == Rights::worker) caller.worker = listed->peer;
+    return caller;
+  }
+  if (roster.is_worker(self))
+    return refused("a machine with the role worker serves no clients", false);
+  if (remote.purpose == auth::Purpose::join) {
+    caller.rights = Rights::joining;
+  } else if (remote.role != auth::Role::member && !roster.key_retired_at) {
+    caller.rights = remote.role == auth::Role::peer     ? Rights::all
+                    : remote.role == auth::Role::client ? Rights::own
+                                                        : Rights::looking;
+  } else if (remote.role != auth::Role::member && listed == nullptr) {
+    return refused(retired_key_error().message, true);
+  } else {
+    const Result<const MemberRecord*> member = admit_member(roster, remote.key, now);
+    // Another peer may already know a device that this one does not.
+    if (!member.ok()) return refused(member.error().message, listed != nullptr);
+    const MemberRole role = member.value()->role;
+    caller.rights = role == MemberRole::admin  ? Rights::all
+                    : role == MemberRole::user ? Rights::own
+                                               : Rights::looking;
+    if (!member.value()->is_machine()) caller.submitter.person = member.value()->name;
+  }
+  return caller;
+}
+
+Status check_permission(const Caller& caller, const wire::Question& request) {
+  const unsigned allowed = std::visit([](const auto& one) { return audience_of(one); }, request);
+  const bool is_local_check =
+      std::holds_alternative<wire::AskHealth>(request) && caller.submitter.client.empty();
+  if ((allowed & kind_of(caller)) != 0 || is_local_check) return success();
+  return Error{Code::denied, std::string("permission denied: ") + reason_for_denial(caller)};
+}
+
+bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Question& request) {
+  // Only a manifest reveals the hashes of chunks. The other two return counts.
+  const auto* chunks = std::get_if<wire::FetchChunks>(&request);
+  if ((chunks != nullptr && !*chunks->results) || std::holds_alternative<wire::AskParts>(request) ||
+      std::holds_alternative<wire::AskJobNotes>(request))
+    return true;
+  if (const auto* tunnel = std::get_if<wire::OpenTunnel>(&request)) {
+    const PlacedTasks* placed = state.find_under_way(tunnel->attempt);
+    return placed == nullptr || (tunnel->port == 0 && uses_service(state, worker, placed->job));
+  }
+  return runs_job(state, worker, [&](const JobRecord& job) { return is_needed_for(job, request); });
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <optional>
+
+#include "gpl/auth/handshake.h"
+#include "gpl/core/cluster_state.h"
+#include "gpl/wire/client_message.h"
+
+/// Maps a connection to its rights, and rights to the requests that they allow.
+namespace gpl::peer {
+
+/// The facts that a handshake has proved.
+struct RemoteIdentity {
+  PublicKey key;
+  auth::Role role = auth::Role::member;
+  auth::Purpose purpose = auth::Purpose::client;
+  bool is_signed = false;
+};
+
+struct Caller {
+  enum class Rights {
+    all,             ///< an administrator, the peer's account, root, or a holder of the cluster key
+    own,             ///< a user: submitting, and their own jobs
+    looking,         ///< an observer
+    worker,          ///< a peer with the role worker: fetching what its jobs need
+    worker_account,  ///< the account that runs such a peer: observing, and that machine itself
+    joining,         ///< redeeming a ticket
+    none,
+  };
+  Submitter submitter;
+  Rights rights = Rights::own;
+  /// Another peer. It has checked the rights of its own clients, and is answered from here alone.
+  bool is_peer = false;
+  std::optional<RemoteIdentity> remote = {};  ///< absent on a Unix socket
+  PeerId worker = {};                         ///< with Rights::worker
+  wire::Refused refusal = {};                 ///< with Rights::none
+};
+
+/// `self` is the peer to which the connection was made.
+Caller identify_caller(const RemoteIdentity& remote, const Roster& roster, PeerId self,
+                       Instant now);
+
+/// Checks the type of the request. Its handler checks who owns the job.
+Status check_permission(const Caller& caller, const wire::Question& request);
+
+/// For a request that `check_permission` allows a worker: whether the worker's jobs need it.
+bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Question& request);
+
+}  // namespace gpl::peer

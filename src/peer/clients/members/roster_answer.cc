@@ -1,0 +1,212 @@
+// The requests that change the roster.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "gpl/auth/join_ticket.h"
+#include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
+#include "gpl/posix/clock.h"
+#include "peer/clients/answers.h"
+#include "peer/clients/members/member_listing.h"
+
+namespace gpl::peer {
+namespace {
+
+using RosterResponse = std::function<wire::Answer(const ClientSession&, const ClusterState&)>;
+
+/// Returns "" unless the peer is this one or is connected.
+PublicKey machine_key(const ClientContext& context, PeerId peer) {
+  const Mesh& mesh = context.cluster.mesh();
+  return peer == context.local.identity.peer ? auth::bytes_of(mesh.options().own.public_half)
+                                             : mesh.key_of(peer);
+}
+
+/// Returns "" for a remote holder of the shared key.
+PublicKey requester_key(const ClientSession& session) {
+  const ClientContext& context = session.context();
+  const std::optional<RemoteIdentity>& remote = session.caller().remote;
+  if (!remote) return machine_key(context, context.local.identity.peer);
+  const bool is_member =
+      remote->role == auth::Role::member || context.cluster.mesh().roster().key_retired_at;
+  return is_member ? remote->key : "";
+}
+
+void change_roster(ClientSession& session, const OpenQuestion& question, const RequestId& request,
+                   RosterChange change, const RosterResponse& respond = list_members) {
+  const ClusterState* known = session.state_for(question);
+  if (known == nullptr) return;
+  if (const Status level = check_feature_level(*known, command::ChangeRoster::added_in);
+      !level.ok())
+    return level.error().code == Code::busy
+               ? session.answer(question, wire::Again{level.error().message})
+               : session.refuse(question, level.error());
+  session.context().cluster.replicated().propose(
+      command::ChangeRoster{request, name_in_audit_trail(session), requester_key(session),
+                            std::move(change), posix::wall_clock()},
+      session.guarded([&session, question, respond](const Result<Applied>& applied) {
+        if (!applied.ok()) return session.refuse(question, applied.error());
+        if (applied.value().refused) return session.refuse(question, *applied.value().refused);
+        if (const ClusterState* state = session.state_for(question))
+          session.answer(question, respond(session, *state));
+      }));
+}
+
+/// Whether a majority of the voters would be connected without `excluded`.
+bool keeps_quorum(ClientContext& context, const std::set<PeerId>& excluded) {
+  const std::vector<PeerId> voters = context.cluster.consensus().facts().voters;
+  const auto left = std::ranges::count_if(voters, [&](PeerId voter) {
+    return !excluded.contains(voter) && !machine_key(context, voter).empty();
+  });
+  return static_cast<std::size_t>(left) > voters.size() / 2;
+}
+
+/// The record for a peer that joined with the shared key. Its name differs from all in `others`.
+MemberRecord machine_record(const ClientContext& context, PeerId peer,
+                            const std::vector<MemberRecord>& others) {
+  constexpr std::size_t id_digits = 6;
+  const std::string host = context.cluster.names().of(peer).substr(0, MemberRecord::max_host_bytes);
+  std::string name = to_member_name(host);
+  if (std::ranges::count(others, name, &MemberRecord::name) > 0)
+    name = name.substr(0, MemberRecord::max_name_bytes - id_digits - 1) + "-" +
+           hex(peer.value).substr(0, id_digits);
+  return {name, MemberRole::admin, machine_key(context, peer), host, peer, posix::wall_clock()};
+}
+
+Result<roster_change::Revoke> find_revocation(const ClientContext& context,
+                                              const ClusterState& state, const std::string& name) {
+  const Roster& roster = context.cluster.mesh().roster();
+  const Instant now = posix::wall_clock();
+  const roster_change::Revoke by_name{name, {}};
+  if (std::ranges::any_of(
+          roster.members,
+          [&](const MemberRecord& each) { return each.name == name && each.is_current(now); }) ||
+      std::ranges::any_of(roster.invitations, [&](const Invitation& each) {
+        return each.name == name && each.is_open(now);
+      }))
+    return by_name;
+  std::vector<MemberRecord> devices;
+  for (const MemberRecord& member : roster.members)
+    if (member.is_machine()
+            ? hex(member.peer.value) == name || (member.host == name && member.is_current(now))
+            : auth::name_of(auth::key_of_bytes(member.key)) == name)
+      devices.push_back(member);
+  for (const PeerId peer : state.peers())
+    if (roster.find_machine(peer) == nullptr &&
+        (state.find_peer(peer)->offer.name == name || hex(peer.value) == name))
+      devices.push_back(machine_record(context, peer, roster.members));
+  if (devices.size() == 1) return roster_change::Revoke{"", devices.front()};
+  if (devices.size() > 1)
+    return Error{Code::not_found, "several machines are named " + in_quotes(name) +
+                                      ". Select one by its ID from 'gpl members'"};
+  if (std::ranges::count(roster.members, name, &MemberRecord::name) > 0 ||
+      std::ranges::count(roster.invitations, name, &Invitation::name) > 0)
+    return by_name;
+  return Error{Code::not_found,
+               "there is no member " + in_quotes(name) + ". List them with 'gpl members'"};
+}
+
+}  // namespace
+
+void invite_member(ClientSession& session, const OpenQuestion& question,
+                   const wire::InviteMember& asked) {
+  change_roster(
+      session, question, asked.request, asked.invitation,
+      [](const ClientSession& inviter, const ClusterState&) {
+        const Mesh& mesh = inviter.context().cluster.mesh();
+        const MeshOptions& own = mesh.options();
+        return wire::Answer(wire::Invited{
+            own.key.derive(auth::Role::member).value_or(own.key).text(), own.identity.cluster,
+            auth::bytes_of(own.own.public_half), mesh.all_addresses()});
+      });
+}
+
+void redeem_ticket(ClientSession& session, const OpenQuestion& question,
+                   const wire::RedeemTicket& asked) {
+  const ClientContext& context = session.context();
+  roster_change::Redeem redeem{auth::hash_ticket_secret(asked.secret), requester_key(session),
+                               asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer};
+  // Checked here too, so that someone without a ticket cannot write to the log.
+  const Result<const Invitation*> ticket =
+      check_ticket(context.cluster.mesh().roster(), redeem.hash, redeem.key, posix::wall_clock());
+  if (!ticket.ok()) return session.refuse(question, ticket.error());
+  if (!machine_key(context, asked.peer).empty() && !context.cluster.mesh().is_worker(asked.peer))
+    return session.refuse(
+        question, {Code::busy,
+                   "this machine is running as a peer that may vote. Run 'gpl worker stop' first"});
+  change_roster(session, question, asked.request, std::move(redeem));
+}
+
+void enrol_machine(ClientSession& session, const OpenQuestion& question,
+                   const wire::EnrolMachine& asked) {
+  if (asked.peer == PeerId{}) return session.refuse(question, {Code::invalid, "invalid peer ID 0"});
+  change_roster(
+      session, question, asked.request,
+      roster_change::Enrol{{{*session.submitter().person, MemberRole::admin, asked.key,
+                             asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer}}});
+}
+
+void revoke_member(ClientSession& session, const OpenQuestion& question,
+                   const wire::RevokeMember& asked) {
+  ClientContext& context = session.context();
+  const ClusterState* known = session.state_for(question);
+  if (known == nullptr) return;
+  const Result<roster_change::Revoke> found = find_revocation(context, *known, asked.name);
+  if (!found.ok()) return session.refuse(question, found.error());
+  const roster_change::Revoke& revoke = found.value();
+  std::set<PeerId> machines;
+  if (revoke.device) machines.insert(revoke.device->peer);
+  for (const MemberRecord& member : context.cluster.mesh().roster().members)
+    if (member.name == revoke.name) machines.insert(member.peer);
+  if (!keeps_quorum(context, machines))
+    return session.refuse(
+        question,
+        {Code::busy,
+         "cannot revoke " + asked.name +
+             (keeps_quorum(context, {})
+                  ? ": the cluster needs that machine's vote. Add or start another machine with "
+                    "the role admin, "
+                    "and run 'gpl worker stop' on the one to revoke, which hands over its vote"
+                  : " while a majority of the voters is unreachable. Run 'gpl peers' to see "
+                    "which")});
+  change_roster(session, question, asked.request, revoke,
+                [name = revoke.name](const ClientSession& admin, const ClusterState& state) {
+                  wire::Members members = list_members(admin, state);
+                  if (!name.empty())
+                    state.for_each_job([&](const JobRecord& job) {
+                      if (!job.has_ended() && *job.submitter.person == name &&
+                          members.active_jobs.size() < wire::Members::max_jobs)
+                        members.active_jobs.push_back(job.id);
+                    });
+                  return wire::Answer(std::move(members));
+                });
+}
+
+void rotate_key(ClientSession& session, const OpenQuestion& question,
+                const wire::RotateKey& asked) {
+  ClientContext& context = session.context();
+  const Roster& roster = context.cluster.mesh().roster();
+  if (!keeps_quorum(context, {}))
+    return session.refuse(question, {Code::busy,
+                                     "cannot rotate the key while a majority of the voters is "
+                                     "unreachable. Run 'gpl peers' to see which"});
+  roster_change::Enrol enrol{{}, true};
+  std::vector<MemberRecord> taken = roster.members;
+  if (session.caller().remote && requester_key(session).empty()) {
+    const std::vector<std::string_view> user = split(session.user_name(), '@');
+    std::string name = to_member_name(user.front());
+    // A login name does not prove that this is the member of that name.
+    if (std::ranges::count(taken, name, &MemberRecord::name) > 0)
+      name = to_member_name(session.user_name());
+    enrol.members.push_back(taken.emplace_back(MemberRecord{
+        name, MemberRole::admin, session.caller().remote->key, std::string(user.back()), {}}));
+  }
+  std::vector<PeerId> peers = context.cluster.mesh().up();
+  peers.insert(peers.begin(), context.local.identity.peer);
+  for (const PeerId peer : peers)
+    if (roster.find(machine_key(context, peer)) == nullptr)
+      enrol.members.push_back(taken.emplace_back(machine_record(context, peer, taken)));
+  change_roster(session, question, asked.request, std::move(enrol));
+}
+
+}  // namespace gpl::peer

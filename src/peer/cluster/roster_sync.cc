@@ -1,0 +1,80 @@
+#include "peer/cluster/roster_sync.h"
+
+#include <utility>
+
+#include "gpl/peer/identity.h"
+#include "gpl/posix/clock.h"
+
+namespace gpl::peer {
+
+RosterSync::RosterSync(const LocalPeer& local, Mesh& mesh, ReplicatedState& replicated,
+                       ClusterEvents& events, std::function<void(const Error&)> excluded)
+    : local_(local),
+      mesh_(mesh),
+      replicated_(replicated),
+      events_(events),
+      excluded_(std::move(excluded)) {
+  events.state_changed.subscribe(ticket_, [this] {
+    if (const ClusterState* state = replicated_.known_state()) adopt(state->roster());
+  });
+  events.state_restored.subscribe(ticket_,
+                                  [this](const ClusterState& state) { adopt(state.roster()); });
+  events.link_up.subscribe(ticket_, [this](PeerId peer) { request_from(peer); });
+  events.tick.subscribe(ticket_, [this] { tick(); });
+}
+
+void RosterSync::request_from(PeerId peer) {
+  if (!mesh_.is_worker(peer)) mesh_.send(peer, wire::AskRoster{mesh_.roster().version});
+}
+
+bool RosterSync::take(PeerId from, const wire::LinkMessage& message) {
+  if (const auto* request = std::get_if<wire::AskRoster>(&message)) {
+    if (request->known < mesh_.roster().version) mesh_.send(from, wire::RosterIs{mesh_.roster()});
+    return true;
+  }
+  const auto* response = std::get_if<wire::RosterIs>(&message);
+  if (response != nullptr && !mesh_.is_worker(from) && validate(response->roster).ok())
+    adopt(response->roster);
+  return response != nullptr;
+}
+
+void RosterSync::adopt(const Roster& roster) {
+  if (roster.version <= mesh_.roster().version) return;
+  mesh_.set_roster(roster);
+  save();
+  // Closing a link calls back into the consensus, which may be applying an entry right now.
+  local_.loop.at_end_of_turn(ticket_.guard([this] { enforce(); }));
+}
+
+void RosterSync::save() {
+  const Status saved = write_roster(local_.state_folder, mesh_.roster());
+  if (std::exchange(is_saved_, saved.ok()) && !saved.ok())
+    local_.note("cannot save the list of members (will retry): " + saved.error().message);
+}
+
+Status RosterSync::check_own_access() const {
+  const MeshOptions& options = mesh_.options();
+  const Result<MemberRole> role =
+      admit_machine(mesh_.roster(), auth::bytes_of(options.own.public_half),
+                    options.key.role() == auth::Role::peer, posix::wall_clock());
+  return role.ok() ? success() : role.error();
+}
+
+void RosterSync::enforce() {
+  mesh_.enforce_roster();
+  events_.access_changed.publish();
+  // The delay lets the other peers and the requester learn that the change was committed.
+  if (const Status access = check_own_access(); !access.ok() && !exit_.pending())
+    exit_ = local_.loop.after(milliseconds(500), [this, access] { excluded_(access.error()); });
+}
+
+void RosterSync::tick() {
+  if (!is_saved_) save();
+  // The leader may be a machine that joined while this one was away.
+  if (replicated_.is_open() && !replicated_.consensus().led_since())
+    for (const PeerId peer : mesh_.up()) request_from(peer);
+  // Memberships expire without a log entry.
+  if (mesh_.roster().is_in_use()) enforce();
+}
+
+}  // namespace gpl::peer

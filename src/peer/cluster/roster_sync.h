@@ -1,0 +1,43 @@
+#pragma once
+
+#include <functional>
+
+#include "peer/base/local_peer.h"
+#include "peer/cluster/cluster_events.h"
+#include "peer/cluster/links/mesh.h"
+#include "peer/cluster/replicated_state.h"
+
+namespace gpl::peer {
+
+/// Keeps the mesh's roster current, and stores it. The log alone is not enough: a peer needs the
+/// roster to reach the leader, and must refuse former members before it has replayed its log.
+/// Used on the loop's thread. The arguments must outlive it.
+class RosterSync {
+ public:
+  /// `excluded` is called when the roster no longer admits this machine.
+  RosterSync(const LocalPeer& local, Mesh& mesh, ReplicatedState& replicated, ClusterEvents& events,
+             std::function<void(const Error&)> excluded);
+
+  /// Handles AskRoster and RosterIs. Returns false for other messages.
+  bool take(PeerId from, const wire::LinkMessage& message);
+  /// Fails if the roster does not admit this machine.
+  Status check_own_access() const;
+
+ private:
+  void request_from(PeerId peer);
+  void adopt(const Roster& roster);
+  void save();
+  void enforce();
+  void tick();
+
+  const LocalPeer& local_;
+  Mesh& mesh_;
+  ReplicatedState& replicated_;
+  ClusterEvents& events_;
+  std::function<void(const Error&)> excluded_;
+  bool is_saved_ = true;
+  posix::Timer exit_;
+  Ticket ticket_;
+};
+
+}  // namespace gpl::peer
