@@ -65,6 +65,10 @@ require the cluster key or ownership of the queried peer.
 
 Recovery can discard accepted jobs and can run jobs twice.
 
+- Revocations and a key rotation that the recovered peer had missed are undone, so check
+  *gpl members*. A returning peer repeats the revocations that it knows, except those of
+  machines with the role admin. Peers that have retired the key do not follow a peer that
+  the rotation excluded. A machine with the role worker cannot recover a cluster.
 - Peers that return, or that were only disconnected, follow the recovered peer. Changes
   that only they had accepted are discarded. Their old log is kept as
   _peer/log-before-..._ in their state directory.

@@ -1416,7 +1416,7 @@ failure?, replicas..., last lines...)
 
 *roster version* (epoch, changes)
 
-*member record* (name, role, key, host, peer, added at, expires at?, revoked at?)
+*member record* (name, role, key, host, peer, added at, expires at?, revoked at?, device)
 	Roles: observer, user, admin, worker. _Peer_ is 0 for a person's device.
 
 *invitation* (hash, name, role, invited by, expires at, access for?, used by, is cancelled)
@@ -1428,7 +1428,7 @@ failure?, replicas..., last lines...)
 
 *enrol* (members..., retires key)
 
-*revoke* (name, device?)
+*revoke* (name, device?, reachable voters..., quorum)
 
 *audit event* (kind, number, request, at, by, action, subject)
 	Kinds: membership, cluster, job.

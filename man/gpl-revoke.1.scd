@@ -14,6 +14,9 @@ gpl-revoke - end the access of a person, device or machine
 device or machine with that _ID_ in *gpl-members*(1). It also cancels the unused tickets that
 this member has issued. Only administrators can revoke. A new ticket restores access.
 
+An administrator's device and the machine that was enrolled from it are revoked together.
+The command lists what it has revoked, and warns of other members on the same hosts.
+
 Every peer closes the member's connections, including forwards, and refuses new ones. An
 unreachable peer learns of it when it reconnects; the command names such peers. Until *gpl
 key rotate* has been run, the shared key still admits anyone who has a copy.

@@ -114,7 +114,8 @@ the handling of signals.
 
 	The command has the job's input files and *--env* variables, but not its secrets, Python
 	environment or output files. It runs for at most 5 minutes, preferably on the job's
-	machine, and is not retried. It reserves nothing, so it waits for no CPU or quota; at most
+	machine, and is not retried. A machine with the role worker must match the job's *--on*
+	and *--label*. It reserves nothing, so it waits for no CPU or quota; at most
 	four of one owner run on a machine at once. *last* never means a notification.
 
 	At most 4,096 bytes. Default: *notify* in *gpl.toml*(5), which an empty _COMMAND_ turns

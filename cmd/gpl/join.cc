@@ -102,6 +102,12 @@ int do_join(Call& call) {
   line += member.is_machine() ? ". Next, run " + start : ". Next, run 'gpl status'";
   if (member.role == MemberRole::admin) line += ", or " + start + " to add this machine";
   call.voice.say(line);
+  if (const auto own = probe::read_membership(folders.value().state).value_or(std::nullopt);
+      own && own->is_worker && !own->person.empty())
+    complain(
+        "warning: this account also runs a worker, so other people's jobs here can read the key "
+        "of " +
+        own->person + ". A separate account for the worker prevents that");
   return 0;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "commands.h"
+#include "gpl/auth/join_ticket.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/text.h"
@@ -48,9 +49,7 @@ std::vector<MemberRow> member_rows(const wire::Members& members, bool with_forme
     const bool is_current = member.is_current(members.now);
     if (!is_current && !with_former) continue;
     rows.push_back({member.is_machine() ? "machine" : "person", member.name, member.role,
-                    member.host,
-                    member.is_machine() ? hex(member.peer.value)
-                                        : auth::name_of(auth::key_of_bytes(member.key)),
+                    member.host, auth::id_of(member),
                     is_current          ? "active"
                     : member.revoked_at ? "revoked"
                                         : "expired",

@@ -114,7 +114,8 @@ int do_peers(Call& call) {
     call.voice.say(
         "this machine is now the leader, using its own copy of the queue. If that copy was out of "
         "date, some jobs will run again. Other peers rejoin when they return. Remove those that "
-        "will not with 'gpl peers forget PEER'");
+        "will not with 'gpl peers forget PEER'. If you have recently revoked a member or rotated "
+        "the key, check 'gpl members'");
   return 0;
 }
 

@@ -1,4 +1,5 @@
 #include "commands.h"
+#include "gpl/auth/join_ticket.h"
 #include "gpl/client/submission.h"
 #include "gpl/core/text.h"
 
@@ -28,16 +29,50 @@ std::string revoke_fault(const ParsedOptions& options) {
   return options.rest.size() == 1 ? "" : "expected one name or ID from 'gpl members'";
 }
 
+/// Also warns of other keys on the same hosts, which whoever has such a host can use.
+void report_revoked(const std::string& name, const Roster& before, const wire::Members& after,
+                    const client::Voice& voice) {
+  std::vector<std::string> revoked;
+  std::set<std::string> hosts{name};
+  for (const MemberRecord& member : after.roster.members) {
+    if (!member.revoked_at || std::ranges::count(before.members, member) > 0) continue;
+    revoked.push_back((member.is_machine() ? "the machine " : member.name + " on ") +
+                      printable(member.host));
+    hosts.insert(member.host);
+  }
+  const auto count_open = [&](const Roster& roster) {
+    return std::ranges::count_if(
+        roster.invitations, [&](const Invitation& ticket) { return ticket.is_open(after.now); });
+  };
+  if (const auto tickets = count_open(before) - count_open(after.roster); tickets > 0)
+    revoked.push_back(counted(static_cast<std::uint64_t>(tickets), "unused ticket"));
+  voice.say(revoked.empty() ? printable(name) + " has no access to revoke"
+                            : "revoked " + in_words(revoked));
+  const auto warn = [&](const std::string& who, const std::string& host, const std::string& id) {
+    if (hosts.contains(host))
+      complain("warning: " + who + " on " + host +
+               " still has access. To end it, run: gpl revoke " + id);
+  };
+  for (const MemberRecord& member : after.roster.members)
+    if (member.is_current(after.now))
+      warn(member.is_machine() ? "the peer" : member.name, member.host, auth::id_of(member));
+  if (!after.roster.key_retired_at)
+    for (const wire::UnlistedPeer& peer : after.unlisted)
+      warn("the peer", peer.name, hex(peer.id.value));
+}
+
 int do_revoke(Call& call) {
   const std::string& name = call.options.rest.front();
   const Result<RequestId> request = client::draw_request_id();
   if (!request.ok()) return complain_of(request.error(), 1);
+  const auto before = call.session->ask_for<wire::Members>(wire::AskMembers{});
+  if (!before.ok()) return complain_of_answer(before.error(), *call.session);
   const client::NotTaken not_taken(*call.session, nullptr, call.voice);
   const auto result =
       call.session->ask_for<wire::Members>(wire::RevokeMember{request.value(), name});
   if (!result.ok()) return complain_of_answer(result.error(), *call.session);
   const wire::Members& members = result.value();
-  call.voice.say("revoked " + printable(name));
+  report_revoked(name, before.value().roster, members, call.voice);
   if (!members.active_jobs.empty()) {
     std::string list;
     for (const JobId job : members.active_jobs) list += " " + std::to_string(job.value);

@@ -285,7 +285,8 @@ Status Handshake::State::take_message_2(std::string_view bytes) {
     return Error{
         Code::denied,
         "that machine is not trusted to serve this connection: it has the role worker, was "
-        "revoked, or is not known here yet"};
+        "revoked, or is not known here yet. If no machine known here is left, ask for a new "
+        "ticket"};
   if (role != Role::member && !is_signed)
     return Error{Code::denied,
                  "the remote side did not prove that it is a peer of this cluster. It may have "

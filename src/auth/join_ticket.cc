@@ -52,6 +52,10 @@ Result<std::string> decode_ticket(std::string_view text) {
 
 }  // namespace
 
+std::string id_of(const MemberRecord& member) {
+  return member.is_machine() ? hex(member.peer.value) : name_of(key_of_bytes(member.key));
+}
+
 std::string hash_ticket_secret(std::string_view secret) {
   need_sodium();
   std::string hash(public_key_bytes, '\0');

@@ -48,7 +48,7 @@ struct FarSessions::State : std::enable_shared_from_this<FarSessions::State> {
   std::string greet(Far& far, const wire::Answer& answer);
   void deliver(PeerId peer, Number number, wire::Answer answer);
   void lose(PeerId peer, const std::string& why);
-  /// What was asked is over.
+  /// Removes a finished request.
   void close(std::map<Number, Asked>::iterator over);
 
   posix::Loop& loop;
@@ -114,7 +114,7 @@ void FarSessions::State::received(PeerId peer, Far& far, std::string_view payloa
   if (const std::string fault = greet(far, message.value().body); !fault.empty()) lose(peer, fault);
 }
 
-/// What is wrong, or "".
+/// Returns the error, or "".
 std::string FarSessions::State::greet(Far& far, const wire::Answer& answer) {
   if (const auto* refused = std::get_if<wire::Refused>(&answer)) return refused->message;
   const auto* hello = std::get_if<wire::Hello>(&answer);
@@ -137,7 +137,7 @@ void FarSessions::State::deliver(PeerId peer, Number number, wire::Answer answer
   if (entry == asked.end() || entry->second.peer != peer) return;
   const auto self = shared_from_this();
   const bool last = entry->second.course.is_last(answer);
-  // Taken out for the call: what is told may forget the question.
+  // The callback may cancel its own request.
   Told told = std::move(entry->second.told);
   if (last) close(entry);
   if (const auto* again = std::get_if<wire::Again>(&answer))
@@ -149,7 +149,7 @@ void FarSessions::State::deliver(PeerId peer, Number number, wire::Answer answer
     still->second.told = std::move(told);
 }
 
-/// Who is told may ask anew, or forget what is still to be told.
+/// A callback may send new requests, or cancel those that have not failed yet.
 void FarSessions::State::lose(PeerId peer, const std::string& why) {
   const auto self = shared_from_this();
   const Error error{Code::not_found, why};

@@ -153,4 +153,30 @@ TEST_CASE_FIXTURE(RosterScene,
   CHECK(state.apply(command::Submit{{9, 9}, {}, job, {}, now()}).refused.has_value());
 }
 
+TEST_CASE_FIXTURE(
+    RosterScene, "a notification keeps its time limit, and stays off a worker that --on excludes") {
+  join('w', "lab2", MemberRole::worker, PeerId{2});
+  JobDescription job = for_cpus(1);
+  job.notify = std::string("true");
+  job.requirement.on = "lab1";
+  apply(command::Cancel{submit(job), {}, now()});
+  std::optional<Instant> again;
+  CHECK(place_notifications(state, now(), {PeerId{1}}, again).empty());
+  const JobId id = *state.queued_notifications().begin();
+  CHECK(state.apply(command::Modify{id, {{}, seconds(9999), {}}, now()}).refused.has_value());
+}
+
+TEST_CASE_FIXTURE(RosterScene,
+                  "of two concurrent revocations among three voters, the second is refused") {
+  const auto revoke = [&](char key, PeerId peer) {
+    return change(
+        roster_change::Revoke{"",
+                              MemberRecord{"lab", MemberRole::admin, bytes_32(key), "lab", peer},
+                              {{1}, {2}, {3}},
+                              2});
+  };
+  CHECK(revoke('b', PeerId{2}) == "");
+  CHECK(revoke('c', PeerId{3}).starts_with("nothing was revoked"));
+}
+
 }  // TEST_SUITE("roster")

@@ -164,7 +164,8 @@ def test_a_revoked_machine_is_refused_until_it_is_invited_again(gpl, present):
     with lab(gpl, 1, "w1") as (one, worker):
         admit(one, worker, "w1", "worker")
         start(worker)
-        assert "needs that machine's vote" in refused(one, "revoke", "lab1")
+        assert "needs the vote of lab1" in refused(one, "revoke", "lab1")
+        assert "cannot take over" in refused(one, "leave", "--end-jobs")
         if not present:
             worker.stop()
         ok(one, "revoke", "w1")
@@ -229,6 +230,22 @@ def test_machines_that_join_after_a_rotation_take_over_from_a_revoked_leader(gpl
         assert ok(two, "run", "--on", "lab2", "--", "hostname") == "lab2"
         eventually(lambda: laptop.told("status")["can_lose"] == 1 and laptop.told("status")["voters"] == 3, 30)
         leader = next(machine for machine in (first, second) if part_of(laptop, machine.name) == "leader")
-        ok(laptop, "revoke", leader.name)
+        ok(laptop, "revoke", laptop.peers()[leader.name]["id"])
         assert leader.worker.wait(timeout=20) == 1
         assert ok(laptop, "run", "--", "hostname") != leader.name
+        assert "was revoked" in refused(leader, "status", "--peers", one.host.v4, code=125)
+
+
+def test_a_revocation_survives_a_recovery_by_a_peer_that_missed_it(gpl):
+    with lab(gpl, 2, "laptop") as (one, two, laptop):
+        admit(two, laptop, "bob")
+        two.stop()
+        assert "only when they reconnect: lab2" in refused(one, "revoke", "bob", code=0)
+        one.stop()
+        two.work_on(wait=False)
+        ok(two, "peers", "recover")
+        start(one)
+        eventually(lambda: b"was revoked" in laptop("status").stderr, 20, "that lab1 repeats the revocation")
+        # A ticket of the same name must not hide the machine.
+        ok(two, "invite", "lab1")
+        assert "the machine lab1 and 1 unused ticket" in refused(two, "revoke", "lab1", code=0)

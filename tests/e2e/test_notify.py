@@ -39,7 +39,16 @@ def test_a_notification_gets_the_json_without_a_client_or_a_free_cpu(gpl):
         ok(laptop, "cancel", array)
         assert (received(default)["job"], received(default)["cancelled"]) == (int(array), 50)
         assert "at most 4096 bytes" in refused(laptop, "submit", "--notify", "x" * 4097, "--", "true", code=2)
-        ok(laptop, "cancel", blocker)
+        ok(laptop, "submit", "--", "true")
+        ok(worker, "leave", "--end-jobs", timeout=20)
+
+
+def test_a_notification_moves_to_another_machine_if_its_own_is_draining(gpl):
+    with services.lab(gpl, 2) as (laptop, one, _):
+        ok(one, "peers", "drain")
+        job = ok(laptop, "submit", "--on", "lab1", "--notify", "hostname", "--", "true")
+        ok(laptop, "cancel", job)
+        assert ok(laptop, "logs", "-f", f"notify-{job}") == "lab2"
 
 
 def test_without_a_cluster_the_option_is_refused_and_the_default_is_ignored(run):

@@ -190,9 +190,9 @@ def test_a_member_controls_only_their_own_jobs(system):
 
 
 @pytest.mark.parametrize("command, code, message", [
-    ("gpl peers drain", 1, "the worker's own account to drain a peer"),
-    ("gpl peers recover", 1, "as the user who runs its worker"),
-    ("gpl leave --end-jobs", 1, "only the user who runs the worker"),
+    ("gpl peers drain", 1, "as the user who started its worker"),
+    ("gpl peers recover", 1, "as the user who started its worker"),
+    ("gpl leave --end-jobs", 1, "as the user who started its worker"),
     ("gpl worker stop", 1, "sudo systemctl stop gpl-worker"),
     ("gpl worker restart", 1, "sudo systemctl reload gpl-worker"),
     ("gpl key show", 1, "sudo -u gpl gpl key show"),

@@ -87,8 +87,7 @@ TEST_CASE("who has a client's key changes and reads only jobs that it submitted 
     for (const wire::Question& question : about(job))
       CHECK(scene.refusal_of(*client, question).message ==
             "permission denied: job " + std::to_string(job.value) +
-                " belongs to another user. Only that user, the worker's account or a holder of the "
-                "cluster key can do this");
+                " belongs to another user. Only that user or an administrator can do this");
 }
 
 TEST_CASE("a client's key has its jobs through whatever peer they were submitted") {
@@ -138,9 +137,8 @@ TEST_CASE("what peers ask each other is not for clients, not even for owners") {
   for (const auto& caller : {SessionScene::owner(), SessionScene::key_holder("mine")}) {
     const auto client = scene.connect(caller);
     for (const wire::Question& question : of_peers(job, fence))
-      CHECK(
-          scene.refusal_of(*client, question).message.find("this request needs the cluster key") !=
-          std::string::npos);
+      CHECK(scene.refusal_of(*client, question).message.find("permission denied: this request") !=
+            std::string::npos);
   }
 }
 

@@ -33,6 +33,9 @@ struct JoinTicket {
   friend bool operator==(const JoinTicket&, const JoinTicket&) = default;
 };
 
+/// The ID that `gpl members` shows: a machine's peer ID, or the fingerprint of a device's key.
+std::string id_of(const MemberRecord& member);
+
 /// The form in which the log stores a ticket's secret.
 std::string hash_ticket_secret(std::string_view secret);
 

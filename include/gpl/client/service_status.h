@@ -13,7 +13,7 @@ namespace gpl::client {
 
 /// For the STATE column: "serving 1/2". Returns "" if the state of an ordinary job applies.
 std::string format_service_state(const wire::JobSummary& job);
-/// What a table adds behind the name: updates and failures.
+/// The note after the name in a table: updates and failures.
 std::string format_service_note(const wire::JobSummary& job);
 /// The labelled lines of `gpl status JOB`.
 std::vector<std::pair<std::string, std::string>> format_service_details(const wire::JobSummary& job,

@@ -36,6 +36,8 @@ struct MemberRecord {
   Instant added_at = {};
   std::optional<Instant> expires_at = {};
   std::optional<Instant> revoked_at = {};
+  /// For an administrator's machine: that person's key on it. The two are revoked together.
+  PublicKey device = {};
 
   bool is_machine() const { return peer != PeerId{}; }
   bool is_current(Instant now) const { return !revoked_at && (!expires_at || now < *expires_at); }
@@ -139,10 +141,13 @@ struct Enrol {
   bool retires_key = false;
   friend bool operator==(const Enrol&, const Enrol&) = default;
 };
-/// Revokes all members and tickets of `name`, or else the single `device`, which may be unlisted.
+/// Revokes all members and tickets of `name`, and `device`, which may be unlisted.
 struct Revoke {
   std::string name;
   std::optional<MemberRecord> device;
+  /// It is refused unless `quorum` of these remain. The log orders concurrent revocations.
+  std::vector<PeerId> reachable_voters = {};
+  std::uint32_t quorum = 0;
   friend bool operator==(const Revoke&, const Revoke&) = default;
 };
 

@@ -64,7 +64,7 @@ struct TunnelData {
   std::uint32_t returned_credit = 0;  ///< the sender gives up this much of its own credit
 };
 
-/// What the worker of a replica knows and the log does not record.
+/// The details of a replica that only its worker has.
 struct ReplicaHealth {
   Fence attempt;
   std::uint16_t port = 0;

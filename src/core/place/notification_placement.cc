@@ -4,12 +4,13 @@
 
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
+#include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
 
-constexpr std::size_t max_notifications_per_pass = 256;
+constexpr std::size_t max_examined_per_submitter = 32;
 
 /// The owners of the notifications on each peer that accepts jobs.
 using NotificationOwners = std::map<PeerId, std::vector<const Submitter*>>;
@@ -29,6 +30,17 @@ NotificationOwners running_notifications(const ClusterState& state, const std::s
   return all;
 }
 
+/// The subject's --on or --label may be what keeps its files off an untrusted machine.
+bool may_see_files(const ClusterState& state, PeerId id, const Requirement& subject) {
+  const PeerOffer& offer = state.find_peer(id)->offer;
+  const auto has_label = [&](const Label& label) {
+    return std::ranges::count(offer.labels, label) > 0;
+  };
+  return !state.roster().is_worker(id) ||
+         ((subject.on.empty() || subject.on == offer.name || subject.on == hex(id.value)) &&
+          std::ranges::all_of(subject.labels, has_label));
+}
+
 /// The peers that ran or accepted the subject already have its files.
 std::optional<PeerId> peer_for_notification(const ClusterState& state, const JobRecord& job,
                                             const NotificationOwners& open, Instant now) {
@@ -39,6 +51,7 @@ std::optional<PeerId> peer_for_notification(const ClusterState& state, const Job
     const auto refusal = std::ranges::find(job.refused_by, id, &RefusedBy::peer);
     const bool has_refused = refusal != job.refused_by.end();
     if ((has_refused && refusal->until && !is_due(*refusal->until, now)) ||
+        !may_see_files(state, id, job.description->requirement) ||
         !keeper_supports(state.find_peer(id)->offer, *job.description))
       continue;
     const bool ran =
@@ -57,10 +70,10 @@ std::vector<command::Place> place_notifications(const ClusterState& state, Insta
   if (state.queued_notifications().empty()) return places;
   again_at = std::min(again_at.value_or(now + seconds(1)), now + seconds(1));
   NotificationOwners open = running_notifications(state, away);
-  std::size_t examined = 0;
+  std::map<Submitter, std::size_t> examined;
   for (const JobId id : state.queued_notifications()) {
-    if (++examined > max_notifications_per_pass) break;
     const JobRecord& job = *state.find_job(id);
+    if (++examined[job.submitter] > max_examined_per_submitter) continue;
     const std::optional<PeerId> peer = peer_for_notification(state, job, open, now);
     if (!peer) continue;
     std::vector<const Submitter*>& owners = open.at(*peer);

@@ -22,7 +22,8 @@ bool is_valid_member(const MemberRecord& member) {
                        (member.key.empty() && member.is_machine() && member.revoked_at);
   const bool fits_role = member.role == MemberRole::admin ||
                          member.is_machine() == (member.role == MemberRole::worker);
-  return has_key && fits_role && validate_member_name(member.name).ok() &&
+  return has_key && member.device.size() <= public_key_bytes && fits_role &&
+         validate_member_name(member.name).ok() &&
          member.host.size() <= MemberRecord::max_host_bytes;
 }
 

@@ -80,7 +80,15 @@ struct RosterEditor {
       if (enrol.retires_key && given.is_machine() &&
           (roster.find(given.key) != nullptr || roster.is_revoked(given.peer)))
         continue;
-      if (Status added = add({given.name, MemberRole::admin, given.key, given.host, given.peer});
+      if (Status added = add({given.name,
+                              MemberRole::admin,
+                              given.key,
+                              given.host,
+                              given.peer,
+                              {},
+                              {},
+                              {},
+                              given.device});
           !added.ok())
         return added;
       names.push_back(format_member(given));
@@ -92,25 +100,47 @@ struct RosterEditor {
   }
 
   Status operator()(const roster_change::Revoke& revoke) {
-    if (revoke.device) return revoke_device(*revoke.device);
+    if (revoke.device) revoke_device(*revoke.device);
     for (MemberRecord& member : roster.members)
       if (member.name == revoke.name && !member.revoked_at) member.revoked_at = event.at;
     for (Invitation& ticket : roster.invitations)
       if (ticket.name == revoke.name) ticket.is_cancelled = true;
-    cancel_tickets_from(revoke.name);
-    return roster == *state.roster ? success() : record("revoke", revoke.name);
+    if (!revoke.name.empty()) cancel_tickets_from(revoke.name);
+    if (roster == *state.roster) return success();
+    if (Status kept = check_quorum(revoke); !kept.ok()) return kept;
+    return record("revoke", revoke.name.empty() ? format_member(*revoke.device) : revoke.name);
   }
 
  private:
-  Status revoke_device(MemberRecord device) {
-    const MemberRecord* known =
-        device.key.empty() ? roster.find_machine(device.peer) : roster.find(device.key);
-    if (known != nullptr && known->revoked_at) return success();
-    if (known != nullptr) device = *known;
-    device.revoked_at = event.at;
-    insert(device);
-    cancel_tickets_from(device.name);
-    return record("revoke", format_member(device));
+  void revoke_device(MemberRecord target) {
+    if (const MemberRecord* known =
+            target.key.empty() ? roster.find_machine(target.peer) : roster.find(target.key))
+      target = *known;
+    if (target.revoked_at) return;
+    target.revoked_at = event.at;
+    insert(target);
+    cancel_tickets_from(target.name);
+    for (MemberRecord& other : roster.members)
+      if (!other.revoked_at && !target.key.empty() &&
+          (other.key == target.device || other.device == target.key))
+        other.revoked_at = event.at;
+  }
+
+  Status check_quorum(const roster_change::Revoke& revoke) const {
+    std::vector<std::string> needed;
+    std::uint32_t remaining = 0;
+    for (const PeerId voter : revoke.reachable_voters)
+      if (!roster.is_revoked(voter))
+        ++remaining;
+      else if (!state.roster->is_revoked(voter))
+        needed.push_back(roster.find_machine(voter)->host);
+    if (needed.empty() || remaining >= revoke.quorum) return success();
+    return Error{
+        Code::busy,
+        "nothing was revoked, because the cluster needs the vote of " + in_words(needed) +
+            ". Start another machine with the role admin, then run 'gpl worker stop' on " +
+            in_words(needed) +
+            " to hand over the vote. A person's other devices can be revoked now, by their IDs"};
   }
 
   /// Otherwise an administrator could return with a ticket that they issued earlier.
@@ -128,7 +158,8 @@ struct RosterEditor {
     const std::string has(enumerator_name(other->role));
     return Error{Code::denied, name + " is already a member with the role " + has +
                                    ". To add a device, run 'gpl invite " + name + " --role " + has +
-                                   "'. To change the role, run 'gpl revoke " + name + "' first"};
+                                   "'. To change the role, run 'gpl revoke " + name +
+                                   "' first, which also removes any machines of that name"};
   }
 
   /// A worker's ticket takes over an existing peer only if it was issued in that peer's name.

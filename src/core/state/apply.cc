@@ -366,6 +366,8 @@ Status apply(State& state, const command::Modify& modify, Effect& effect) {
   if (Status live = check_live(state, modify.job); !live.ok()) return live;
   const JobDescription& before = *state.jobs.find(modify.job)->description;
   const auto& [priority, limit, name, replicas] = modify.change;
+  if (limit && is_notification(before))
+    return Error{Code::invalid, "the time limit of a notification cannot be changed"};
   JobDescription job = before;
   if (priority) job.priority = *priority;
   if (limit) job.spec.time_limit = *limit == Duration{} ? std::nullopt : limit;

@@ -84,8 +84,9 @@ void Coordinator::pass(const LeaderView& view) {
       proposals_.push_back(command::PeerDown{peer, view.clocks.at});
     if (now >= lease_over_at(peer, shortest_lease)) count_leases(view, peer);
     // Tasks with a lease would be queued again at once, and may still be running.
-    if ((view.state.find_peer(peer)->is_given_up || view.state.roster().is_revoked(peer)) &&
-        !view.state.has_leases(peer))
+    const MemberRecord* listed = view.state.roster().find_machine(peer);
+    const bool is_excluded = listed != nullptr && !listed->is_current(view.clocks.at);
+    if ((view.state.find_peer(peer)->is_given_up || is_excluded) && !view.state.has_leases(peer))
       proposals_.push_back(command::PeerForgotten{peer, view.clocks.at});
   }
 }

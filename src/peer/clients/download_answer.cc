@@ -113,8 +113,15 @@ class FileAnswer : public Answering {
   }
 
   void ask_others(const Error& why_not_here) {
+    // A worker could forge the file of a job that it never ran.
+    const JobRecord* job = context().cluster.replicated().known_job(asked_.job);
+    std::vector<PeerId> peers = context().cluster.mesh().up();
+    std::erase_if(peers, [&](PeerId peer) {
+      return context().cluster.mesh().is_worker(peer) &&
+             (job == nullptr || std::ranges::count(*job->attempt_peers, peer, &JobWorker::id) == 0);
+    });
     context().cluster.far().ask_in_turn<wire::FilePiece>(
-        context().cluster.mesh().up(), asked_,
+        std::move(peers), asked_,
         guarded([this, why_not_here, may_come = may_be_with_an_unlinked_peer()](
                     PeerId peer, Result<wire::FilePiece> piece) {
           if (!piece.ok()) return may_come ? wait_or_refuse(why_not_here) : refuse(why_not_here);

@@ -157,6 +157,12 @@ class LeaveAnswer : public Answering {
 
   void leave_when_idle() {
     const ClusterState* state = context().cluster.replicated().state();
+    // A cancelled job queues its notification, which the last peer would wait for and never start.
+    if (state != nullptr && !state->queued_notifications().empty())
+      for (const JobId job : lost_with_this_peer(context(), *state))
+        if (state->queued_notifications().contains(job))
+          context().cluster.replicated().propose(
+              command::Cancel{job, std::nullopt, posix::wall_clock()}, [](const auto&) {});
     if (state == nullptr || !lost_with_this_peer(context(), *state).empty() || awaits_followers() ||
         awaits_copies(*state)) {
       again_ = context().local.loop.after(look_again, [this] { leave_when_idle(); });
@@ -308,6 +314,14 @@ void leave_cluster(ClientSession& session, const OpenQuestion& question,
         question,
         Error{Code::denied,
               "a peer cannot be made to leave remotely. Run 'gpl leave' on its own machine"});
+  std::vector<PeerId> others = state->peers();
+  std::erase(others, session.context().local.identity.peer);
+  if (!others.empty() &&
+      std::ranges::all_of(others, [&](PeerId peer) { return state->roster().is_worker(peer); }))
+    return session.refuse(
+        question, Error{Code::busy,
+                        "cannot leave the cluster: the other machines have the role worker and "
+                        "cannot take over. Add one with the role admin, or remove them first"});
   const std::vector<JobId> left = lost_with_this_peer(session.context(), *state);
   if (!left.empty() && !asked.end_jobs)
     return session.refuse(

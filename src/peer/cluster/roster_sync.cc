@@ -1,9 +1,11 @@
 #include "peer/cluster/roster_sync.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/random.h"
 
 namespace gpl::peer {
 
@@ -40,10 +42,33 @@ bool RosterSync::take(PeerId from, const wire::LinkMessage& message) {
 
 void RosterSync::adopt(const Roster& roster) {
   if (roster.version <= mesh_.roster().version) return;
+  if (roster.version.epoch != mesh_.roster().version.epoch) repeat_revocations(roster);
   mesh_.set_roster(roster);
   save();
   // Closing a link calls back into the consensus, which may be applying an entry right now.
   local_.loop.at_end_of_turn(ticket_.guard([this] { enforce(); }));
+}
+
+/// The peer that recovered the cluster may have missed revocations. Those that concern a possible
+/// voter are left to an administrator, because the cluster may now depend on it.
+void RosterSync::repeat_revocations(const Roster& recovered) {
+  const PublicKey own_key = auth::bytes_of(mesh_.options().own.public_half);
+  for (const MemberRecord& old : mesh_.roster().members) {
+    const MemberRecord* again = recovered.find(old.key);
+    if (!old.revoked_at || again == nullptr || again->revoked_at || again->added_at != old.added_at)
+      continue;
+    local_.note("'gpl peers recover' has undone the revocation of " + old.name +
+                ". Check 'gpl members'");
+    if (old.is_machine()
+            ? old.role == MemberRole::admin
+            : std::ranges::count(recovered.members, old.key, &MemberRecord::device) > 0)
+      continue;
+    lost_revocations_.push_back({{posix::some_number(), posix::some_number()},
+                                 local_.identity.name,
+                                 own_key,
+                                 roster_change::Revoke{"", *again},
+                                 *old.revoked_at});
+  }
 }
 
 void RosterSync::save() {
@@ -70,6 +95,9 @@ void RosterSync::enforce() {
 
 void RosterSync::tick() {
   if (!is_saved_) save();
+  if (replicated_.known_state() != nullptr && replicated_.consensus().led_since())
+    for (const command::ChangeRoster& revocation : std::exchange(lost_revocations_, {}))
+      replicated_.propose(revocation, [](const auto&) {});
   // The leader may be a machine that joined while this one was away.
   if (replicated_.is_open() && !replicated_.consensus().led_since())
     for (const PeerId peer : mesh_.up()) request_from(peer);

@@ -27,6 +27,7 @@ class RosterSync {
   void request_from(PeerId peer);
   void adopt(const Roster& roster);
   void save();
+  void repeat_revocations(const Roster& recovered);
   void enforce();
   void tick();
 
@@ -36,6 +37,7 @@ class RosterSync {
   ClusterEvents& events_;
   std::function<void(const Error&)> excluded_;
   bool is_saved_ = true;
+  std::vector<command::ChangeRoster> lost_revocations_;
   posix::Timer exit_;
   Ticket ticket_;
 };

@@ -68,6 +68,8 @@ auto Preparation::then(std::map<Fence, Entry>& all, const Fence& attempt, F&& ne
 void Preparation::begin(TasksOrder order) {
   const Fence first = order.first.fence;
   std::vector<Fence> attempts = order.attempts();
+  // The keeper has no use for it, and an older one would refuse the job.
+  order.first.description.notify->clear();
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{std::move(order.first), std::move(attempts), {}});
   if (is_new) find_inputs(first, entry->second);
@@ -193,7 +195,7 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
   if (job == nullptr) return put_off(attempt);
   Result<std::vector<wire::Secret>> here = deps_.secrets.find(job->request);
   const bool is_home = job->submitter.peer == deps_.local.identity.peer;
-  std::vector<PeerId> from = deps_.mesh.linked(job->submitter.peer);
+  std::vector<PeerId> from = deps_.mesh.trusted(job->submitter.peer);
   if (here.ok()) return start(attempt, std::move(here).value());
   const auto give_up = [this, attempt](const Error& why) {
     fail(attempt,

@@ -1,6 +1,5 @@
 // The requests that change the roster.
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "gpl/auth/join_ticket.h"
@@ -52,13 +51,17 @@ void change_roster(ClientSession& session, const OpenQuestion& question, const R
       }));
 }
 
-/// Whether a majority of the voters would be connected without `excluded`.
-bool keeps_quorum(ClientContext& context, const std::set<PeerId>& excluded) {
-  const std::vector<PeerId> voters = context.cluster.consensus().facts().voters;
-  const auto left = std::ranges::count_if(voters, [&](PeerId voter) {
-    return !excluded.contains(voter) && !machine_key(context, voter).empty();
-  });
-  return static_cast<std::size_t>(left) > voters.size() / 2;
+/// Refuses the request and returns nothing unless they are a majority.
+std::optional<std::vector<PeerId>> reachable_voters(ClientSession& session,
+                                                    const OpenQuestion& question) {
+  std::vector<PeerId> voters = session.context().cluster.consensus().facts().voters;
+  const std::size_t away = std::erase_if(
+      voters, [&](PeerId voter) { return machine_key(session.context(), voter).empty(); });
+  if (voters.size() > away) return voters;
+  session.refuse(question, {Code::busy,
+                            "nothing was changed, because a majority of the voters is unreachable. "
+                            "Run 'gpl peers' to see which"});
+  return std::nullopt;
 }
 
 /// The record for a peer that joined with the shared key. Its name differs from all in `others`.
@@ -77,31 +80,27 @@ Result<roster_change::Revoke> find_revocation(const ClientContext& context,
                                               const ClusterState& state, const std::string& name) {
   const Roster& roster = context.cluster.mesh().roster();
   const Instant now = posix::wall_clock();
-  const roster_change::Revoke by_name{name, {}};
-  if (std::ranges::any_of(
-          roster.members,
-          [&](const MemberRecord& each) { return each.name == name && each.is_current(now); }) ||
-      std::ranges::any_of(roster.invitations, [&](const Invitation& each) {
-        return each.name == name && each.is_open(now);
-      }))
-    return by_name;
+  const bool is_known = std::ranges::count(roster.members, name, &MemberRecord::name) > 0 ||
+                        std::ranges::count(roster.invitations, name, &Invitation::name) > 0;
+  roster_change::Revoke revoke{is_known ? name : "", {}};
   std::vector<MemberRecord> devices;
-  for (const MemberRecord& member : roster.members)
-    if (member.is_machine()
-            ? hex(member.peer.value) == name || (member.host == name && member.is_current(now))
-            : auth::name_of(auth::key_of_bytes(member.key)) == name)
+  for (const MemberRecord& member : roster.members) {
+    const bool is_current = member.is_current(now);
+    // A host of the same name is then a coincidence.
+    if (member.name == name && is_current && (member.is_machine() || member.host != name))
+      return revoke;
+    if (auth::id_of(member) == name || (member.is_machine() && member.host == name && is_current))
       devices.push_back(member);
+  }
   for (const PeerId peer : state.peers())
     if (roster.find_machine(peer) == nullptr &&
         (state.find_peer(peer)->offer.name == name || hex(peer.value) == name))
       devices.push_back(machine_record(context, peer, roster.members));
-  if (devices.size() == 1) return roster_change::Revoke{"", devices.front()};
+  if (devices.size() == 1) revoke.device = devices.front();
   if (devices.size() > 1)
     return Error{Code::not_found, "several machines are named " + in_quotes(name) +
                                       ". Select one by its ID from 'gpl members'"};
-  if (std::ranges::count(roster.members, name, &MemberRecord::name) > 0 ||
-      std::ranges::count(roster.invitations, name, &Invitation::name) > 0)
-    return by_name;
+  if (is_known || revoke.device) return revoke;
   return Error{Code::not_found,
                "there is no member " + in_quotes(name) + ". List them with 'gpl members'"};
 }
@@ -140,10 +139,16 @@ void redeem_ticket(ClientSession& session, const OpenQuestion& question,
 void enrol_machine(ClientSession& session, const OpenQuestion& question,
                    const wire::EnrolMachine& asked) {
   if (asked.peer == PeerId{}) return session.refuse(question, {Code::invalid, "invalid peer ID 0"});
-  change_roster(
-      session, question, asked.request,
-      roster_change::Enrol{{{*session.submitter().person, MemberRole::admin, asked.key,
-                             asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer}}});
+  change_roster(session, question, asked.request,
+                roster_change::Enrol{{{*session.submitter().person,
+                                       MemberRole::admin,
+                                       asked.key,
+                                       asked.host.substr(0, MemberRecord::max_host_bytes),
+                                       asked.peer,
+                                       {},
+                                       {},
+                                       {},
+                                       requester_key(session)}}});
 }
 
 void revoke_member(ClientSession& session, const OpenQuestion& question,
@@ -153,22 +158,12 @@ void revoke_member(ClientSession& session, const OpenQuestion& question,
   if (known == nullptr) return;
   const Result<roster_change::Revoke> found = find_revocation(context, *known, asked.name);
   if (!found.ok()) return session.refuse(question, found.error());
-  const roster_change::Revoke& revoke = found.value();
-  std::set<PeerId> machines;
-  if (revoke.device) machines.insert(revoke.device->peer);
-  for (const MemberRecord& member : context.cluster.mesh().roster().members)
-    if (member.name == revoke.name) machines.insert(member.peer);
-  if (!keeps_quorum(context, machines))
-    return session.refuse(
-        question,
-        {Code::busy,
-         "cannot revoke " + asked.name +
-             (keeps_quorum(context, {})
-                  ? ": the cluster needs that machine's vote. Add or start another machine with "
-                    "the role admin, "
-                    "and run 'gpl worker stop' on the one to revoke, which hands over its vote"
-                  : " while a majority of the voters is unreachable. Run 'gpl peers' to see "
-                    "which")});
+  const std::optional<std::vector<PeerId>> voters = reachable_voters(session, question);
+  if (!voters) return;
+  roster_change::Revoke revoke = found.value();
+  revoke.reachable_voters = *voters;
+  revoke.quorum =
+      static_cast<std::uint32_t>(context.cluster.consensus().facts().voters.size() / 2 + 1);
   change_roster(session, question, asked.request, revoke,
                 [name = revoke.name](const ClientSession& admin, const ClusterState& state) {
                   wire::Members members = list_members(admin, state);
@@ -186,10 +181,7 @@ void rotate_key(ClientSession& session, const OpenQuestion& question,
                 const wire::RotateKey& asked) {
   ClientContext& context = session.context();
   const Roster& roster = context.cluster.mesh().roster();
-  if (!keeps_quorum(context, {}))
-    return session.refuse(question, {Code::busy,
-                                     "cannot rotate the key while a majority of the voters is "
-                                     "unreachable. Run 'gpl peers' to see which"});
+  if (!reachable_voters(session, question)) return;
   roster_change::Enrol enrol{{}, true};
   std::vector<MemberRecord> taken = roster.members;
   if (session.caller().remote && requester_key(session).empty()) {

@@ -12,7 +12,7 @@
 
 namespace gpl::peer {
 
-/// What the keeper has reported about the servers of local attempts, and how many tunnels lead to
+/// The keeper's reports about the servers of local attempts, and how many tunnels lead to
 /// each. Used on the loop's thread.
 class JobPorts {
  public:
