@@ -237,6 +237,15 @@ Json outcome_json(const Outcome& outcome) {
   if (const auto* signalled = std::get_if<Signalled>(&outcome)) json["signal"] = signalled->signal;
   if (const auto* failed = std::get_if<FailedToStart>(&outcome)) json["message"] = failed->message;
   if (const auto* lost = std::get_if<Lost>(&outcome)) json["message"] = lost->why;
+  if (const auto* killed = std::get_if<Signalled>(&outcome);
+      killed != nullptr && *killed->exceeded) {
+    const LimitExceeded& exceeded = **killed->exceeded;
+    const std::string unit =
+        exceeded.resource == LimitExceeded::Resource::memory ? "memory_bytes" : "processes";
+    json["reason"] = format_cause(exceeded);
+    json["peak_" + unit] = exceeded.peak;
+    json["max_" + unit] = exceeded.limit != 0 ? Json(exceeded.limit) : Json(nullptr);
+  }
   return json;
 }
 

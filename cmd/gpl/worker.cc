@@ -21,6 +21,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/signals.h"
 #include "gpl/probe/set_up_check.h"
 #include "gpl/probe/system_worker.h"
@@ -37,6 +38,11 @@ constexpr OptionRow worker_rows[] = {
     {"cpus", Kind::value, "N", "Resources:", "offer at most N CPUs (default: all)"},
     {"memory", Kind::value, "SIZE",
      "Resources:", "offer at most this much memory, such as 24Gi (default: all)"},
+    {"limits", Kind::value, "MODE", "Resources:",
+     "'warn' or 'enforce' (kill the job) when a job exceeds its --memory or the process limit "
+     "(default: warn; the system worker enforces)"},
+    {"max-processes", Kind::value, "N",
+     "Resources:", "processes and threads allowed per task, or 0 for no limit (default: 16384)"},
     {"join", Kind::optional_value, "HOST:PORT,...", "Cluster:",
      "join a cluster instead of creating one. Searches the local network and any peers listed. "
      "Install the cluster key first, with 'gpl key set'"},
@@ -54,7 +60,7 @@ constexpr OptionRow worker_rows[] = {
 };
 
 /// All but what it lends.
-constexpr std::span<const OptionRow> coordinator_rows = std::span(worker_rows).subspan(3);
+constexpr std::span<const OptionRow> coordinator_rows = std::span(worker_rows).subspan(5);
 
 constexpr const char* worker_help =
     R"(Start a worker on this machine, creating a cluster or joining one.
@@ -313,6 +319,27 @@ Status set_meeting(const ParsedOptions& options, Service& service) {
   return success();
 }
 
+/// Settles the limits and the isolation of jobs in the service's configuration.
+Status set_confinement(const ParsedOptions& options, Service& service) {
+  probe::Configuration& settings = service.options.configuration;
+  if (options.has("limits")) {
+    const Result<bool> enforces = probe::parse_limit_mode(options.last("limits"));
+    if (!enforces.ok()) return Error{Code::invalid, "--limits: " + enforces.error().message};
+    settings.enforce_limits = enforces.value();
+  }
+  if (options.has("max-processes")) {
+    const Result<std::uint32_t> count = probe::parse_process_limit(options.last("max-processes"));
+    if (!count.ok()) return Error{Code::invalid, "--max-processes: " + count.error().message};
+    settings.max_processes = count.value();
+  }
+  const bool is_system = probe::is_system_state(service.folders.state);
+  settings.enforce_limits = settings.enforce_limits.value_or(is_system);
+  settings.isolate_jobs = settings.isolate_jobs.value_or(is_system);
+  if (*settings.isolate_jobs && !is_system)
+    return Error{Code::invalid, "gpl.toml: isolate_jobs = true needs the system worker"};
+  return success();
+}
+
 Result<Service> make_service(const ParsedOptions& options, bool lends) {
   Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return std::move(folders).error();
@@ -327,6 +354,7 @@ Result<Service> make_service(const ParsedOptions& options, bool lends) {
     return std::move(meeting).error();
   service.options.lending = peer::lend_nothing();
   if (lends) {
+    if (Status set = set_confinement(options, service); !set.ok()) return set.error();
     peer::LendingOptions asked;
     if (options.has("offer")) asked.offer = options.last("offer");
     if (options.has("cpus")) asked.cpus = options.last("cpus");
@@ -364,12 +392,16 @@ Result<Service> make_service_with_key(const ParsedOptions& options, bool lends) 
 }
 
 int start(const ParsedOptions& options, bool lends) {
+  // The system unit's capabilities are meant for the keeper. The peer enables them only briefly.
+  const posix::PrivilegeScope unprivileged(posix::PrivilegeScope::Use::none);
   Result<Service> service = make_service_with_key(options, lends);
   if (!service.ok()) {
     complain(service.error().message);
     return service.error().code == Code::invalid ? exit_usage : exit_no_service;
   }
   const std::string& state = service.value().folders.state;
+  if (posix::is_privileged() && service.value().options.configuration.isolate_jobs != true)
+    posix::drop_privileges();
   const Result<bool> is_known = posix::exists_at(AT_FDCWD, state);
   if (is_known.ok() && !is_known.value())
     if (const std::string words = probe::words_on_other_peers(state); !words.empty())

@@ -78,7 +78,8 @@ AttemptExec::AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t 
     : site_(site), runner_(site.family), attempt_(attempt), number_(number) {}
 
 void AttemptExec::start(posix::Command command, const std::optional<wire::ExecReading>& reading,
-                        int lock, std::optional<std::uint32_t> umask) {
+                        int lock, std::optional<std::uint32_t> umask,
+                        const ResourceLimits& limits) {
   program_ = command.argv.front();
   if (reading && reading->terminal) {
     has_terminal_ = true;
@@ -90,6 +91,8 @@ void AttemptExec::start(posix::Command command, const std::optional<wire::ExecRe
   launch.command = std::move(command);
   launch.locks = {lock};
   launch.umask = umask;
+  launch.limits = limits;
+  enforces_limits_ = limits.is_enforced;
   const Result<posix::Fd> input = open_input(reading.has_value());
   if (!input.ok()) return settle(FailedToStart{0, 125, input.error().message});
   std::array<posix::Fd, 2> write_ends;
@@ -190,8 +193,11 @@ void AttemptExec::take_events() {
                             outcome_ = outcome_of(ended.wait_status);
                           },
                           [&](const AllGone& gone) {
-                            kill_notice_ = gone.kill_notice;
+                            if (kill_notice_.empty()) kill_notice_ = gone.kill_notice;
                             gone_ = true;
+                          },
+                          [&](const LimitExceeded& exceeded) {
+                            kill_notice_ = format_limit_notice(exceeded, enforces_limits_);
                           },
                           [&](const GuardLost&) { gone_ = true; }},
                event);

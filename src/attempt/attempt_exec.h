@@ -59,9 +59,9 @@ class AttemptExec {
   AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t number);
   AttemptExec(const AttemptExec&) = delete;
 
-  /// `lock` is held open as long as it has a process. `umask` is the job's.
+  /// `lock` is held open as long as it has a process. `umask` and `limits` are the job's.
   void start(posix::Command command, const std::optional<wire::ExecReading>& reading, int lock,
-             std::optional<std::uint32_t> umask);
+             std::optional<std::uint32_t> umask, const ResourceLimits& limits);
   /// As AttemptInput::put.
   bool put_input(const wire::to_keeper::Input& input);
   void signal(int number);
@@ -94,6 +94,7 @@ class AttemptExec {
   std::uint64_t number_;
   pid_t pid_ = 0;
   std::string program_;
+  bool enforces_limits_ = false;
   std::string kill_notice_;  ///< see AllGone
   AttemptInput input_;
   posix::Watch input_room_;

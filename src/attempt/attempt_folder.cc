@@ -20,6 +20,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/record.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
@@ -257,7 +258,8 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {
   Result<artifact::MadeFiles> made = artifact::made_files(work_path(), mark);
   if (!made.ok()) return made.error();
   const auto is_as_staged = [&] {
-    if (!made.value().rest_is_as_staged) return false;
+    // The copy of an isolated job is not reused, and the paths in it cannot be trusted.
+    if (!made.value().rest_is_as_staged || posix::is_privileged()) return false;
     const auto& folders = made.value().folders;
     return std::all_of(folders.rbegin(), folders.rend(), [&](const std::string& folder) {
       const std::string path = work_path() + "/" + folder;

@@ -24,6 +24,8 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/probe/configuration.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -133,8 +135,10 @@ std::vector<EnvironmentVariable> variables_of_travelled(const std::string& root,
   return variables;
 }
 
-void add_function_variables(const std::string& calls, std::vector<EnvironmentVariable>& variables) {
+void add_function_variables(const std::string& calls, bool is_isolated,
+                            std::vector<EnvironmentVariable>& variables) {
   variables.push_back({"GPL_CALLS", hex_of_bytes(calls)});
+  if (is_isolated) return;  // it finds the system worker like any user
   // By which a call within the call finds this machine's peer.
   const char* home = std::getenv("HOME");
   for (const auto& [name, usual] :
@@ -147,10 +151,15 @@ void add_function_variables(const std::string& calls, std::vector<EnvironmentVar
 /// `work` is the job's copy, as this process reaches it.
 Result<std::vector<std::string>> whole_command(const JobSpec& spec, const std::string& work) {
   if (!*spec.has_long_command) return spec.command;
-  const Result<std::string> bytes =
-      posix::read_file_at(AT_FDCWD, work + "/" + std::string(command_path), max_command_bytes);
-  if (!bytes.ok()) return bytes.error();
-  if (!bytes.value().ends_with('\0')) return Error{Code::invalid, "the job's command is damaged"};
+  const Result<posix::Fd> copy = posix::open_folder(work);
+  if (!copy.ok()) return copy.error();
+  const posix::Fd file = posix::open_job_path(copy.value().get(), std::string(command_path),
+                                              O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  const auto bytes =
+      file.valid() ? posix::read_bytes(file.get(), max_command_bytes + 1) : std::nullopt;
+  if (!bytes) return posix::io_error("cannot read the job's command");
+  if (bytes->size() > max_command_bytes || !bytes.value().ends_with('\0'))
+    return Error{Code::invalid, "the job's command is damaged"};
   const std::vector<std::string_view> words = split(bytes.value(), '\0');
   return std::vector<std::string>(words.begin(), words.end() - 1);
 }
@@ -161,9 +170,11 @@ std::vector<DeviceChoice> choices_of(const Allocation& allocation) {
   return choices;
 }
 
-Status check_folder(const std::string& folder) {
+Status check_folder(const std::string& folder, const std::optional<JobAccount>& account) {
+  std::optional<posix::AccountScope> as_job;
+  if (account) as_job.emplace(*account);
   struct stat status;
-  if (::stat(folder.c_str(), &status) != 0) {
+  if (::stat((account ? folder + "/." : folder).c_str(), &status) != 0) {
     return Error{
         Code::not_found,
         "cannot use directory " + folder + " on " + probe::host_name() + ": " +
@@ -274,13 +285,17 @@ const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
 Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
-                                  pid_t view, OtherCards other_cards, std::uint16_t port) {
+                                  pid_t view, OtherCards other_cards, std::uint16_t port,
+                                  const std::optional<JobAccount>& account) {
   const std::string work_folder = attempt.work_path();
   const PeerOffer& offer = site.offer;
   const JobSpec& spec = order.description.spec;
   if (spec.command.empty()) return Error{Code::invalid, "the job has no command"};
   const std::string& folder = spec.staging == StagingMode::none ? spec.folder : work_folder;
-  if (Status usable = check_folder(folder); !usable.ok()) return usable.error();
+  if (Status usable =
+          check_folder(folder, spec.staging == StagingMode::none ? account : std::nullopt);
+      !usable.ok())
+    return usable.error();
   Result<DeviceEnvironment> devices =
       device_environment(choices_of(order.allocation), offer.accelerators, other_cards);
   if (!devices.ok()) return std::move(devices).error();
@@ -301,7 +316,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   }
   for (const wire::Secret& secret : secrets) source.asked.push_back({secret.name, secret.value});
   static const probe::User user = probe::current_user();
-  source.user = user;
+  source.user = account ? probe::User{account->uid, account->name, account->home, "/bin/sh"} : user;
   source.temp_folder = temp_folder;
   source.devices = std::move(devices).value();
   source.cpus = order.description.requirement.cpus;
@@ -330,20 +345,22 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     const Result<std::string> package = python::package_site(site.options.state_folder);
     if (!package.ok()) return package.error();
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
-    add_function_variables(*spec.calls, source.asked);
+    add_function_variables(*spec.calls, account.has_value(), source.asked);
   }
   if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
   if (spec.terminal) give_terminal(*spec.terminal, words);
   if (is_gang(job)) words.insert(words.begin(), {"/proc/self/exe", "__node"});
   if (job.has_lines) {
-    Result<std::string> line = read_line(
-        posix::seen_in(view, work_folder) + "/" + std::string(lines_path), source.task.value);
+    const Result<posix::Fd> copy = posix::open_folder(posix::seen_in(view, work_folder));
+    if (!copy.ok()) return copy.error();
+    Result<std::string> line =
+        read_line(std::string(lines_path), source.task.value, copy.value().get());
     if (!line.ok()) return std::move(line).error();
     words.push_back(line.value());
     if (line.value().empty() && *spec.skips_empty_lines) words = {"/bin/sh", "-c", ":"};
     source.line = std::move(line).value();
   }
-  return posix::Command{std::move(words), job_environment(source), folder, view};
+  return posix::Command{std::move(words), job_environment(source), folder, view, account};
 }
 
 std::vector<std::string> job_environment(const EnvironmentSource& source) {

@@ -22,7 +22,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
                                   pid_t view, OtherCards other_cards = OtherCards::accessible,
-                                  std::uint16_t port = 0);
+                                  std::uint16_t port = 0,
+                                  const std::optional<JobAccount>& account = {});
 /// Valid until the next call.
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site);
 

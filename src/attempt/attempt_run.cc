@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <utility>
 
+#include <csignal>
 #include "attempt/attempt_launch.h"
+#include "attempt/isolated_files.h"
 #include "attempt/mount_view.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/core/one_of.h"
@@ -53,7 +55,7 @@ AttemptRun::~AttemptRun() {
 }
 
 std::string AttemptRun::take_temp_folder() {
-  if (!has_temp_folder_ || !folder_.is_untouched_temp_folder(temp_folder_)) return {};
+  if (!has_temp_folder_ || isolation_ || !folder_.is_untouched_temp_folder(temp_folder_)) return {};
   has_temp_folder_ = false;
   temp_folder_lock_.reset();
   return std::move(temp_folder_);
@@ -70,17 +72,43 @@ std::optional<probe::DeviceNodes> AttemptRun::nodes_to_hide() const {
   return probe::nodes_of_other_cards(given);
 }
 
+void AttemptRun::confine(const ResourceLimits& limits, Boxed<Isolation> isolation) {
+  limits_ = limits;
+  isolation_ = std::move(isolation);
+}
+
+std::string AttemptRun::copy_key() const {
+  return order_.description.tree + (isolation_ ? std::to_string(isolation_->account.uid) : "");
+}
+
+Status AttemptRun::isolate(const std::string& lower) {
+  const auto mounts = prepare_isolated_files(order_, site_, folder_, *isolation_, lower);
+  if (!mounts.ok()) return mounts.error();
+  const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
+  auto view = MountView::make_isolated(site_.family, folder_, mounts.value(),
+                                       nodes.value_or(probe::DeviceNodes()));
+  if (!view.ok())
+    return Error{view.error().code, "cannot isolate the job on " + site_.offer.name + ": " +
+                                        view.error().message + ". See ISOLATION in gpl-worker(1)"};
+  view_ = std::move(view).value();
+  return success();
+}
+
 /// An environment that has travelled is all jobs'. Its modes keep others from writing, but not
 /// root.
 bool AttemptRun::mount(const std::string& lower) {
   const bool guards_python = groundwork_of(order_, site_).has_travelled && ::geteuid() == 0;
   const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
   const bool hides = nodes && !nodes->empty();
-  const bool needs_view = !lower.empty() || guards_python || hides;
-  if (needs_view)
+  const bool needs_view = isolation_ || !lower.empty() || guards_python || hides;
+  if (isolation_) {
+    isolated_ = isolate(lower);
+    if (!isolated_.ok()) return false;
+  } else if (needs_view) {
     view_ = MountView::make(site_.family, folder_,
                             {lower, guards_python ? order_.allocation.environment : "",
                              nodes.value_or(probe::DeviceNodes())});
+  }
   if (view_ && hides) other_cards_ = OtherCards::hidden;
   // After a failed overlay, the job gets a plain copy and another attempt to mount.
   const bool stay_visible = !nodes || (hides && !view_ && lower.empty());
@@ -259,9 +287,14 @@ Status AttemptRun::prepare_command() {
   temp_folder_lock_ = protect_from_cleaning(temp_folder_);
   if (Status chosen = choose_port(); !chosen.ok()) return chosen;
   if (!view_) mount("");
-  Result<posix::Command> command = command_of(order_, site_, secrets_, temp_folder_, folder_,
-                                              view_ ? view_->holder().pid : 0, other_cards_, port_);
+  if (!isolated_.ok()) return isolated_;
+  Result<posix::Command> command = command_of(
+      order_, site_, secrets_, temp_folder_, folder_, view_ ? view_->holder().pid : 0, other_cards_,
+      port_, isolation_ ? std::optional(isolation_->account) : std::nullopt);
   if (!command.ok()) return command.error();
+  if (isolation_)
+    if (Status given = hand_over_temp_folder(temp_folder_, isolation_->account); !given.ok())
+      return given;
   secrets_.clear();
   command_ = std::move(command).value();
   has_command_ = true;
@@ -299,6 +332,7 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   if (!in.ok()) return in.error();
   Launch launch;
   launch.command = command_;
+  launch.limits = limits_;
   launch.umask = *order_.description.spec.umask;
   launch.stdio = {in.value().get(), ready_->out.write.get(), ready_->err.write.get()};
   launch.locks = {folder_.descriptor()};
@@ -326,31 +360,36 @@ void AttemptRun::leave_link() {
 }
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
-  std::visit(Overloaded{[&](const Started& started) {
-                          pid_ = started.pid;
-                          started_ = now;
-                          limit_to(order_.description.spec.time_limit);
-                        },
-                        [&](const SpawnFailed& failed) {
-                          outcome_ = failure_of(command_.argv.front(), failed.failure);
-                          phase_ = Phase::closing;
-                        },
-                        [&](const FirstProcessEnded& ended) {
-                          usage_ = ended;
-                          outcome_ = settled(outcome_of(ended.wait_status));
-                        },
-                        [&](const AllGone& gone) {
-                          kill_notice_ = gone.kill_notice;
-                          none_is_left(gone.survivors,
-                                       "its main process disappeared without an exit status");
-                        },
-                        [&](const GuardLost& lost) {
-                          // It ended, or was ended, before it came to the next one.
-                          if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
-                            return begin_anew();
-                          none_is_left(lost.survivors, "its guard process was killed");
-                        }},
-             event);
+  std::visit(
+      Overloaded{[&](const Started& started) {
+                   pid_ = started.pid;
+                   started_ = now;
+                   limit_to(order_.description.spec.time_limit);
+                 },
+                 [&](const SpawnFailed& failed) {
+                   outcome_ = failure_of(command_.argv.front(), failed.failure);
+                   phase_ = Phase::closing;
+                 },
+                 [&](const FirstProcessEnded& ended) {
+                   usage_ = ended;
+                   outcome_ = settled(outcome_of(ended.wait_status));
+                 },
+                 [&](const LimitExceeded& exceeded) {
+                   limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
+                   if (limits_.is_enforced) exceeded_ = exceeded;
+                 },
+                 [&](const AllGone& gone) {
+                   kill_notice_ = gone.kill_notice;
+                   none_is_left(gone.survivors,
+                                "its main process disappeared without an exit status");
+                 },
+                 [&](const GuardLost& lost) {
+                   // It ended, or was ended, before it came to the next one.
+                   if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
+                     return begin_anew();
+                   none_is_left(lost.survivors, "its guard process was killed");
+                 }},
+      event);
 }
 
 void AttemptRun::none_is_left(int survivors, const char* why) {
@@ -366,6 +405,8 @@ void AttemptRun::none_is_left(int survivors, const char* why) {
 
 /// What was decided says by which signal it then ended.
 Outcome AttemptRun::settled(const Outcome& how) const {
+  if (!decided_ && exceeded_ && cancelled_by(how).signal == SIGKILL)
+    return Signalled{SIGKILL, false, exceeded_};
   if (!decided_) return how;
   if (timed_out()) return TimedOut{cancelled_by(how).signal};
   return std::holds_alternative<Cancelled>(*decided_) ? cancelled_by(how) : *decided_;

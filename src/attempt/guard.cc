@@ -18,11 +18,14 @@
 #include <optional>
 #include <utility>
 
+#include "attempt/limit_watch.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/leftover_processes.h"
+#include "gpl/posix/privileges.h"
+#include "gpl/posix/process_usage.h"
 #include "gpl/posix/spawn.h"
 
 namespace gpl::attempt {
@@ -44,7 +47,7 @@ std::int64_t guard_now_ms() { return posix::awake_clock().since_epoch_ms; }
 std::int64_t boot_now_ms() { return posix::boot_clock().since_epoch_ms; }
 
 /// Words that end with a NUL byte: how many there are of each kind, the words of the command, its
-/// environment, its folder and its view.
+/// environment, its folder, its view, and the IDs of its account if it has one.
 std::string pack(const posix::Command& command) {
   std::string packed;
   const auto add = [&](std::string_view word) { packed.append(word).push_back('\0'); };
@@ -54,6 +57,11 @@ std::string pack(const posix::Command& command) {
   for (const std::string& entry : command.environment) add(entry);
   add(command.working_folder);
   add(std::to_string(command.view));
+  if (command.account) {
+    add(std::to_string(command.account->uid));
+    add(std::to_string(command.account->gid));
+    for (const std::uint32_t group : command.account->groups) add(std::to_string(group));
+  }
   return packed;
 }
 
@@ -70,7 +78,19 @@ posix::Command unpack(std::string_view packed) {
   for (std::string& entry : command.environment) entry = next();
   command.working_folder = next();
   command.view = number_in<pid_t>(next()).value_or(0);
+  if (packed.empty()) return command;
+  const auto next_id = [&] { return number_in<std::uint32_t>(next()).value_or(UINT32_MAX); };
+  command.account = JobAccount{next_id(), next_id()};
+  while (!packed.empty()) command.account->groups.push_back(next_id());
   return command;
+}
+
+/// An NFS server ignores capabilities, so the search also needs the job's IDs. The exec is checked
+/// with the job's rights alone.
+posix::Program find_job_program(const posix::Command& command) {
+  std::optional<posix::AccountScope> as_job;
+  if (command.account) as_job.emplace(*command.account, posix::PrivilegeScope::Use::all);
+  return posix::find_program(command);
 }
 
 constexpr std::size_t most_packet_bytes = std::size_t{64} * 1024;
@@ -134,15 +154,20 @@ class GuardProcess {
     ::sigemptyset(&child);
     ::sigaddset(&child, SIGCHLD);
     children_.reset(::signalfd(-1, &child, SFD_NONBLOCK | SFD_CLOEXEC));
+    oom_score_.emplace();
   }
 
   void start() {
     GuardReport report;
-    posix::Program program = posix::find_program(launch_.command);
+    posix::Program program = find_job_program(launch_.command);
     report.failure = program.failure;
     if (report.failure.errno_value == 0 && write_mark(report.failure)) {
       ::umask(launch_.umask.value_or(own_umask_));
+      limits_ = LimitWatch(launch_.limits);
+      launch_.command.cgroup = limits_.cgroup();
+      oom_score_->raise();
       first_ = posix::spawn(program.path, launch_.command, launch_.stdio, report.failure, {});
+      oom_score_->restore();
     }
     close_ends(launch_);
     report.kind = first_ > 0 ? GuardReport::Kind::started : GuardReport::Kind::failed_to_start;
@@ -174,7 +199,8 @@ class GuardProcess {
     if (deadline_ms_) wait_ms = *deadline_ms_ - guard_now_ms();
     if (!reports_.empty()) wait_ms = std::min(wait_ms, tell_at_ms_ - guard_now_ms());
     if (next_) wait_ms = std::min(wait_ms, next_->order.until_ms - boot_now_ms());
-    const bool waits = deadline_ms_ || !reports_.empty() || next_;
+    if (limits_.due_at_ms()) wait_ms = std::min(wait_ms, *limits_.due_at_ms() - guard_now_ms());
+    const bool waits = deadline_ms_ || limits_.due_at_ms() || !reports_.empty() || next_;
     (void)::poll(events, 2, waits ? static_cast<int>(std::max<std::int64_t>(wait_ms, 0)) : -1);
     signalfd_siginfo info;
     if (events[1].revents != 0) (void)!::read(children_.get(), &info, sizeof info);
@@ -231,8 +257,20 @@ class GuardProcess {
     if (pid < 0 && errno == ECHILD) be_over();
   }
 
+  void on_limit_exceeded(const LimitExceeded& exceeded) {
+    GuardReport report;
+    report.kind = GuardReport::Kind::limit_exceeded;
+    report.exceeded = exceeded;
+    reports_.push_back(report);
+    if (!launch_.limits.is_enforced) return;
+    // The first process goes first, so that it cannot exit normally when its children die.
+    if (!first_ended_) ::kill(first_, SIGKILL);
+    terminate(0);
+  }
+
   void on_first_process_ended(int status, const rusage& usage) {
     first_ended_ = true;
+    if (const auto exceeded = limits_.poll_cgroup()) on_limit_exceeded(*exceeded);
     GuardReport report;
     report.kind = GuardReport::Kind::first_process_ended;
     const auto micros = [](const timeval& time) {
@@ -276,6 +314,7 @@ class GuardProcess {
       return_next();
       tell();
     }
+    if (const auto exceeded = limits_.poll()) on_limit_exceeded(*exceeded);
     if (first_ended_ || guard_now_ms() >= tell_at_ms_) tell();
     if (!deadline_ms_ || guard_now_ms() < *deadline_ms_) return;
     switch (phase_) {
@@ -346,6 +385,7 @@ class GuardProcess {
     const bool ends = !stays_ || parent_gone_ || phase_ == Phase::killing;
     phase_ = Phase::over;
     deadline_ms_.reset();
+    limits_ = {};
     for (const int lock : launch_.locks) ::close(lock);
     if (next_ && (ends || boot_now_ms() >= next_->order.until_ms)) return_next();
     GuardReport report = all_gone_report();
@@ -357,6 +397,7 @@ class GuardProcess {
 
   /// The one that failed to start was the last: whoever waits behind it begins elsewhere.
   [[noreturn]] void leave() {
+    limits_ = {};
     while (receive(MSG_DONTWAIT) == Received::order)
       if (order_.kind == GuardOrder::Kind::start) next_ = take_launch();
     return_next();
@@ -433,6 +474,7 @@ class GuardProcess {
     launch.mark = packed.substr(0, static_cast<std::size_t>(order_.mark_bytes));
     packed.remove_prefix(launch.mark.size());
     launch.command = unpack(packed);
+    launch.limits = order_.limits;
     if (order_.umask >= 0) launch.umask = static_cast<std::uint32_t>(order_.umask);
     launch.stdio = {descriptors_[0], descriptors_[1], descriptors_[2]};
     auto locks = descriptors_.begin() + 3;
@@ -456,6 +498,8 @@ class GuardProcess {
   const bool stays_;
   const mode_t own_umask_ = ::umask(0);  ///< each start sets the umask; the guard creates no files
   posix::Fd children_;
+  std::optional<posix::OomScore> oom_score_;
+  LimitWatch limits_;
   std::uint32_t number_ = 1;  ///< of the attempt
   std::optional<Next> next_;  ///< begins when this one is over
   GuardOrder order_;
@@ -486,6 +530,7 @@ bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment un
   GuardOrder order;
   order.kind = GuardOrder::Kind::start;
   order.attempt = number;
+  order.limits = launch.limits;
   order.mark_bytes = static_cast<std::int32_t>(launch.mark.size());
   order.until_ms = until.since_boot_ms;
   if (launch.umask) order.umask = *launch.umask;

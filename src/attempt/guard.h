@@ -26,8 +26,9 @@ struct GuardOrder {
   std::int32_t signal_number = 0;
   std::int32_t mark_bytes = 0;  ///< of a start: the mark comes first, then the command
   std::int64_t grace_ms = 0;
-  std::int64_t until_ms = 0;  ///< of a start, by posix::boot_clock: later it is given back
-  std::int64_t umask = -1;    ///< of a start; -1 keeps the guard's own
+  std::int64_t until_ms = 0;   ///< of a start, by posix::boot_clock: later it is given back
+  std::int64_t umask = -1;     ///< of a start; -1 keeps the guard's own
+  ResourceLimits limits = {};  ///< of a start
 };
 
 /// What the guard tells, some in one packet; the fields of the other kinds are zero.
@@ -38,6 +39,7 @@ struct GuardReport {
     first_process_ended,
     all_gone,
     returned,  ///< the next attempt: it has not begun
+    limit_exceeded,
   };
   Kind kind = Kind::started;
   std::uint32_t attempt = 0;  ///< its number
@@ -46,9 +48,10 @@ struct GuardReport {
   std::int32_t survivors = 0;
   bool ends = false;  ///< with this: it takes no other command
   FirstProcessEnded ended;
+  LimitExceeded exceeded;
   std::array<char, 512> kill_notice = {};  ///< see AllGone; ends with a NUL byte
 };
-constexpr std::size_t most_reports_together = 5;
+constexpr std::size_t most_reports_together = 6;
 static_assert(std::is_trivially_copyable_v<GuardOrder>);
 static_assert(std::is_trivially_copyable_v<GuardReport>);
 

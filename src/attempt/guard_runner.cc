@@ -219,6 +219,9 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
     case GuardReport::Kind::first_process_ended:
       events.push_back(report.ended);
       break;
+    case GuardReport::Kind::limit_exceeded:
+      events.push_back(report.exceeded);
+      break;
     case GuardReport::Kind::all_gone:
       if (report.survivors > 0) family_.let_stay(link_->guard);  // it goes on trying
       settle(report.survivors == 0 && !report.ends);

@@ -11,6 +11,7 @@
 #include <csignal>
 
 #include "attempt/device_hiding.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/spawn.h"
@@ -62,12 +63,18 @@ bool has_own_proc() {
   return ::readlink("/proc/self", pid, sizeof pid - 1) > 0 && pid == std::to_string(::getpid());
 }
 
-[[noreturn]] void hold_view(int link, const std::string& folder, const MountView::Mounts& mounts) {
+/// Sends a NUL byte once the mounts exist, or else the reason.
+[[noreturn]] void hold_view(int link, const std::function<Status()>& mount) {
   ::signal(SIGTERM, SIG_IGN);
   posix::close_descriptors_but({link});
   posix::set_process_title("gpl-view");
+  const Status mounted =
+      has_own_proc() ? mount()
+                     : Error{Code::unsupported, "/proc does not show the worker's processes"};
   char byte = 0;
-  if (has_own_proc() && mount_all(folder, mounts) && ::write(link, &byte, 1) == 1)
+  if (!mounted.ok())
+    (void)posix::write_all(link, mounted.error().message);
+  else if (::write(link, &byte, 1) == 1)
     while (::read(link, &byte, 1) < 0 && errno == EINTR) {
     }
   ::_exit(0);
@@ -77,18 +84,42 @@ bool has_own_proc() {
 
 std::unique_ptr<MountView> MountView::make(GuardFamily& family, const AttemptFolder& folder,
                                            const Mounts& mounts) {
+  const auto mount = [&] {
+    return mount_all(folder.path(), mounts) ? success() : posix::io_error("cannot mount");
+  };
+  return start(family, folder, mount).value_or(nullptr);
+}
+
+Result<std::unique_ptr<MountView>> MountView::make_isolated(GuardFamily& family,
+                                                            const AttemptFolder& folder,
+                                                            const posix::JobMounts& mounts,
+                                                            const probe::DeviceNodes& hidden) {
+  return start(family, folder, [&]() -> Status {
+    if (Status entered = posix::enter_job_mounts(mounts); !entered.ok()) return entered;
+    return hide_device_nodes(hidden) ? success() : posix::io_error("cannot hide the other GPUs");
+  });
+}
+
+Result<std::unique_ptr<MountView>> MountView::start(GuardFamily& family,
+                                                    const AttemptFolder& folder,
+                                                    const std::function<Status()>& mount) {
+  constexpr std::size_t max_reason_bytes = 1024;
   int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return nullptr;
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+    return posix::io_error("cannot create a socket");
   posix::Fd link(ends[0]);
   const pid_t pid = ::fork();
-  if (pid == 0) hold_view(ends[1], folder.path(), mounts);
+  if (pid == 0) hold_view(ends[1], mount);
   ::close(ends[1]);
-  if (pid < 0) return nullptr;
+  if (pid < 0) return posix::io_error("cannot fork");
   const GuardFamily::Child holder = family.add(pid);
-  if (posix::read_bytes(link.get(), 1).value_or("").size() == 1)
+  std::string reply = posix::read_bytes(link.get(), 1).value_or("");
+  if (reply.starts_with('\0'))
     return std::unique_ptr<MountView>(new MountView(holder, std::move(link)));
+  reply += posix::read_bytes(link.get(), max_reason_bytes).value_or("");
   (void)posix::remove_tree_at(folder.descriptor(), AttemptFolder::overlay_name);
-  return nullptr;
+  return Error{Code::unsupported,
+               reply.empty() ? "the process that mounts its files was killed" : reply};
 }
 
 }  // namespace gpl::attempt

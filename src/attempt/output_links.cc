@@ -16,6 +16,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::attempt {
 namespace {
@@ -55,7 +56,7 @@ Status replace_link(const AttemptFolder& attempt, const artifact::Entry& link) {
   const int folder = attempt.descriptor();
   ::unlinkat(folder, temporary, 0);
   if (::symlinkat(link.link_target.c_str(), folder, temporary) == 0 &&
-      ::renameat(folder, temporary, work.value().get(), link.path.c_str()) == 0)
+      posix::rename_job_path(folder, temporary, work.value().get(), link.path))
     return success();
   const int error = errno;
   ::unlinkat(folder, temporary, 0);

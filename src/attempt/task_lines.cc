@@ -9,6 +9,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::attempt {
 namespace {
@@ -26,11 +27,11 @@ std::string encode_lines(const std::vector<std::string_view>& lines) {
   return bytes;
 }
 
-Result<std::string> read_line(const std::string& path, std::uint64_t number) {
-  const posix::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
+Result<std::string> read_line(const std::string& path, std::uint64_t number, int at) {
+  const posix::Fd file = posix::open_job_path(at, path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
   if (!file.valid()) return posix::io_error("cannot open the job's --each-line data");
-  const auto read_at = [&](std::uint64_t at, std::size_t bytes) -> std::optional<std::string> {
-    if (::lseek(file.get(), static_cast<off_t>(at), SEEK_SET) < 0) return std::nullopt;
+  const auto read_at = [&](std::uint64_t offset, std::size_t bytes) -> std::optional<std::string> {
+    if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0) return std::nullopt;
     return posix::read_bytes(file.get(), bytes);
   };
   const auto ends = read_at(number * offset_bytes, 2 * offset_bytes);

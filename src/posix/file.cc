@@ -15,6 +15,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/job_files.h"
 #include "gpl/posix/random.h"
 
 namespace gpl::posix {
@@ -64,7 +65,7 @@ bool unlink_opening_up(int at, const std::string& name, int flags) {
 Fd open_for_removal(int at, const std::string& name) {
   constexpr int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
   Fd fd(::openat(at, name.c_str(), flags));
-  if (!fd.valid() && errno == EACCES && ::fchmodat(at, name.c_str(), 0700, 0) == 0) {
+  if (!fd.valid() && errno == EACCES && chmod_job_path(at, name, 0700)) {
     fd.reset(::openat(at, name.c_str(), flags));
   }
   return fd;
@@ -104,7 +105,7 @@ class Removal {
   Status move_up(int at, const std::string& name) {
     ::fchmod(top_, 0700);
     ::fchmod(at, 0700);
-    ::fchmodat(at, name.c_str(), 0700, 0);  // its ".." changes: rename(2), EACCES
+    chmod_job_path(at, name, 0700);  // its ".." changes: rename(2), EACCES
     for (;;) {
       const std::string moved = ".deep" + std::to_string(++moves_);
       if (::renameat(at, name.c_str(), top_, moved.c_str()) == 0) return success();

@@ -24,6 +24,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 
 namespace gpl::posix {
 namespace {
@@ -89,6 +90,9 @@ struct Prepared {
   const std::vector<int>* signals;  // that this process ignores or handles
   int users;                        // namespaces to enter; -1: none
   int mounts;
+  int cgroup;
+  const JobAccount* account;
+  bool is_privileged;
 };
 
 bool is_by_default(int signal_number) {
@@ -117,9 +121,13 @@ bool place_stdio(const Stdio& stdio) {
 
 // Runs in the child. Returns only on failure, with errno set.
 void become(const Prepared& prepared) {
+  if (prepared.cgroup >= 0 && ::write(prepared.cgroup, "0", 1) != 1) return;
   // EINVAL: it is this process's own.
   if (prepared.users >= 0 && ::setns(prepared.users, CLONE_NEWUSER) != 0 && errno != EINVAL) return;
   if (prepared.mounts >= 0 && ::setns(prepared.mounts, CLONE_NEWNS) != 0) return;
+  // This comes before PR_SET_PDEATHSIG, which a change of IDs clears.
+  if (prepared.account != nullptr && !become_account(*prepared.account)) return;
+  if (prepared.is_privileged && !withhold_privileges()) return;
   ::setsid();
   // If whoever watches over this process dies, so does it; the parent may be gone already.
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -257,7 +265,12 @@ pid_t spawn(const std::string& program, const Command& command, const Stdio& std
                           ::getpid(),
                           &signals,
                           users.get(),
-                          mounts.get()};
+                          mounts.get(),
+                          command.cgroup,
+                          command.account ? &*command.account : nullptr,
+                          is_privileged()};
+  if (command.account)
+    for (const int end : {stdio.in, stdio.out, stdio.err}) share_pipe(end);
   volatile int child_errno = 0;
   // Until the child has reset its handlers.
   sigset_t all;

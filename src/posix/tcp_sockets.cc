@@ -19,6 +19,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 
 namespace gpl::posix {
 namespace {
@@ -185,6 +186,7 @@ std::map<std::uint64_t, std::string> sockets_of(const std::vector<pid_t>& proces
 }
 
 bool is_socket_at(const std::string& path, std::uint64_t inode) {
+  const PrivilegeScope privileges(PrivilegeScope::Use::all);  // the job may have another account
   return socket_inode_at(path) == inode;
 }
 

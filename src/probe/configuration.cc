@@ -100,6 +100,19 @@ void read_max_feature_level(TomlTable& table, FeatureLevel& level) {
   if (level == 2) level = first_feature_level;
 }
 
+void read_job_limits(TomlTable& table, Configuration& configuration) {
+  const auto take = [&](const std::string& key, const auto& parsed, auto& setting) {
+    if (parsed.ok())
+      setting = parsed.value();
+    else
+      table.refuse(key, Code::invalid, "'" + key + "': " + parsed.error().message);
+  };
+  if (const auto mode = table.string("limits", "\"warn\" or \"enforce\""))
+    take("limits", parse_limit_mode(*mode), configuration.enforce_limits);
+  if (const auto count = table.integer("max_processes", "for example, 4096"))
+    take("max_processes", parse_process_limit(std::to_string(*count)), configuration.max_processes);
+}
+
 void read_meeting(TomlTable& table, Meeting& meeting) {
   if (auto peers = table.strings("peers", "for example, [\"lab1\", \"10.0.0.7:7457\"]"))
     meeting.peers = std::move(*peers);
@@ -158,6 +171,8 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
     configuration.environments = std::move(*roots);
   configuration.overlay = table.boolean("overlay").value_or(true);
   configuration.hide_other_gpus = table.boolean("hide_other_gpus");
+  configuration.isolate_jobs = table.boolean("isolate_jobs");
+  read_job_limits(table, configuration);
   read_devices(table, configuration.lending);
   read_amounts(table, configuration.lending);
   read_hours(table, configuration.lending);
@@ -166,6 +181,19 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   read_max_feature_level(table, configuration.max_feature_level);
   if (Status status = table.finish(); !status.ok()) return status.error();
   return configuration;
+}
+
+Result<bool> parse_limit_mode(std::string_view text) {
+  if (text == "warn" || text == "enforce") return text == "enforce";
+  return Error{Code::invalid, "expected warn or enforce, but found " + in_quotes(text)};
+}
+
+Result<std::uint32_t> parse_process_limit(std::string_view text) {
+  const auto count = number_in<std::uint32_t>(text);
+  if (count && *count <= highest_process_limit) return *count;
+  return Error{Code::invalid, "expected a number from 0 (no limit) to " +
+                                  std::to_string(highest_process_limit) + ", but found " +
+                                  in_quotes(text)};
 }
 
 bool matches(std::string_view glob, std::string_view name) {

@@ -17,7 +17,9 @@
 #include "gpl/auth/key.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/probe/configuration.h"
+#include "gpl/probe/job_accounts.h"
 #include "gpl/probe/system_worker.h"
 #include "probe/devices/system_root.h"
 
@@ -71,6 +73,17 @@ std::string date_of(Instant at) {
   char text[64];
   if (::gmtime_r(&seconds, &parts) == nullptr) return "an invalid time";
   return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M UTC", &parts));
+}
+
+Finding judge_isolation() {
+  const Result<Configuration> configuration = read_configuration("/etc/gpl/gpl.toml");
+  if (!posix::is_privileged() && configuration.ok() && configuration.value().isolate_jobs == false)
+    return {Level::warn, "isolation",
+            "off, so every job can read the cluster key and other users' jobs. Remove isolate_jobs "
+            "from /etc/gpl/gpl.toml and restart the worker"};
+  if (const Status usable = check_isolation(); !usable.ok())
+    return {Level::fail, "isolation", "jobs cannot start: " + usable.error().message};
+  return {Level::ok, "isolation", "each user's new jobs run under a separate account"};
 }
 
 }  // namespace
@@ -219,8 +232,10 @@ std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
 }
 
 std::vector<Finding> check_process(const User& user, Instant now, const std::string& root) {
-  return {judge_clock(now), judge_open_files(open_file_limit()), judge_user(user),
-          check_lingering(user, root)};
+  std::vector<Finding> findings = {judge_clock(now), judge_open_files(open_file_limit()),
+                                   judge_user(user), check_lingering(user, root)};
+  if (user.home == system_home) findings.push_back(judge_isolation());
+  return findings;
 }
 
 }  // namespace gpl::probe

@@ -84,6 +84,10 @@ class AttemptRun {
   AttemptRun& operator=(const AttemptRun&) = delete;
   virtual ~AttemptRun();
 
+  /// Must be called before `mount` and `begin`.
+  void confine(const ResourceLimits& limits, Boxed<Isolation> isolation);
+  /// Equal for attempts that may use the same private copy, one after the other.
+  std::string copy_key() const;
   /// Its files are those of the folder `lower`, under an overlay; "": they are in `work`. False
   /// where the system has no such thing for this process.
   bool mount(const std::string& lower);
@@ -155,6 +159,9 @@ class AttemptRun {
   bool ending() const { return ending_; }
   /// Returns AllGone::kill_notice, once. The job's user should see it.
   std::string take_kill_notice() { return std::exchange(kill_notice_, {}); }
+  const ResourceLimits& limits() const { return limits_; }
+  /// Returns the messages about exceeded limits since the last call, for the job's user.
+  std::vector<std::string> take_limit_notices() { return std::exchange(limit_notices_, {}); }
   void note(std::string text) { notes_.push_back(std::move(text)); }
   /// The port that the command gets; 0 if it has none, or none yet.
   std::uint16_t port() const { return port_; }
@@ -172,6 +179,7 @@ class AttemptRun {
   void place(Moment now);
   /// Nothing if the worker does not hide them, or cannot.
   std::optional<probe::DeviceNodes> nodes_to_hide() const;
+  Status isolate(const std::string& lower);
   Status prepare();
   Status prepare_command();
   Status choose_port();
@@ -225,6 +233,11 @@ class AttemptRun {
   FirstProcessEnded usage_;
   std::vector<std::string> notes_;
   std::string kill_notice_;
+  ResourceLimits limits_;
+  Boxed<Isolation> isolation_;
+  Status isolated_ = success();            ///< the result of the last `isolate`
+  std::optional<LimitExceeded> exceeded_;  ///< only if it is enforced
+  std::vector<std::string> limit_notices_;
 };
 
 }  // namespace gpl::attempt

@@ -29,6 +29,7 @@ struct Launch {
   std::string mark = {};
   int mark_to = -1;
   std::optional<std::uint32_t> umask = {};  ///< of the command; by default that of this process
+  ResourceLimits limits = {};
 };
 
 struct Started {
@@ -56,7 +57,8 @@ struct GuardLost {
   int survivors = 0;
 };
 
-using RunnerEvent = std::variant<Started, SpawnFailed, FirstProcessEnded, AllGone, GuardLost>;
+using RunnerEvent =
+    std::variant<Started, SpawnFailed, FirstProcessEnded, AllGone, GuardLost, LimitExceeded>;
 
 /// Runs one attempt: start, signal, end, events. Each call returns at once.
 ///

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include <fcntl.h>
 #include "gpl/core/result.h"
 
 /// The lines that `--each-line` gives the tasks of an array: task N gets line N, from 0 on. They
@@ -21,6 +22,6 @@ inline constexpr std::size_t most_line_bytes = std::size_t{128} * 1024 - sizeof 
 
 std::string encode_lines(const std::vector<std::string_view>& lines);
 /// Code::not_found when there is no such line, Code::io.
-Result<std::string> read_line(const std::string& path, std::uint64_t number);
+Result<std::string> read_line(const std::string& path, std::uint64_t number, int at = AT_FDCWD);
 
 }  // namespace gpl::attempt

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/core/confinement.h"
 #include "gpl/core/device_visibility.h"
 #include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
@@ -25,6 +26,7 @@ struct Exited {
 struct Signalled {
   int signal = 0;
   bool core_dumped = false;
+  Hint<3, std::optional<LimitExceeded>> exceeded = {};  ///< the reason for a SIGKILL
   friend bool operator==(const Signalled&, const Signalled&) = default;
 };
 /// Its time limit ended it.

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include <sys/types.h>
+#include <set>
 #include "gpl/core/result.h"
 #include "gpl/net/address.h"
 #include "gpl/net/listener.h"
@@ -27,6 +29,8 @@ class ForwardListener {
 
   /// Takes a result of parse_forward_address. Errors as in Listener::listen_tcp.
   Status listen(const PeerAddress& address);
+  /// Also admits this user from now on.
+  void allow(uid_t user) { other_users_.insert(user); }
   /// Requires a successful `listen`.
   const PeerAddress& address() const { return listeners_.front().address(); }
   /// Whether the program that made an accepted connection has given up on it.
@@ -41,6 +45,7 @@ class ForwardListener {
   posix::Loop& loop_;
   Accepted accepted_;
   Warn warn_;
+  std::set<uid_t> other_users_;
   std::map<std::string, Moment> warned_at_;
   std::vector<Listener> listeners_;
 };

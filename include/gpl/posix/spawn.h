@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/confinement.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
@@ -31,6 +32,8 @@ struct Command {
   std::vector<std::string> environment;  ///< "NAME=VALUE"
   std::string working_folder;            ///< absolute
   pid_t view = 0;  ///< a process whose mounts it has, and its user namespace; 0: the caller's
+  std::optional<JobAccount> account = {};  ///< requires is_privileged(); unset: the caller's
+  int cgroup = -1;                         ///< an open cgroup.procs file that the process joins
 };
 
 /// With this process's variables and folder.

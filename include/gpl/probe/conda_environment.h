@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include <optional>
+#include "gpl/core/confinement.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
 
@@ -18,9 +20,11 @@ struct Activation {
 /// Applies the variables that conda stores for the environment at `root`, and then runs its
 /// etc/conda/activate.d scripts and `extra_script` in bash. Blocks for up to 30 seconds. Starts no
 /// process if there is nothing to run, or if `root` is not a conda environment. The scripts see
-/// this process's variables that match the globs in `forward_env`, as the job does.
+/// this process's variables that match the globs in `forward_env`, as the job does. They run as
+/// `account` if it is set.
 Activation activate_conda(const std::string& root, const std::string& extra_script,
-                          const std::vector<std::string>& forward_env = {});
+                          const std::vector<std::string>& forward_env = {},
+                          const std::optional<JobAccount>& account = {});
 
 /// Changes when one of the files changes that activate_conda reads directly.
 std::string activation_stamp(const std::string& root);

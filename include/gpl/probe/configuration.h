@@ -38,6 +38,9 @@ struct Meeting {
   friend bool operator==(const Meeting&, const Meeting&) = default;
 };
 
+/// The kernel's PID_MAX_LIMIT.
+inline constexpr std::uint32_t highest_process_limit = 4'194'304;
+
 /// What gpl.toml(5) sets. A default-made one is that of a machine without the file.
 struct Configuration {
   /// Globs of the caller's environment variables that every job gets, see `matches`.
@@ -52,6 +55,11 @@ struct Configuration {
   std::optional<bool> hide_other_gpus;
   /// The cluster's level does not rise above this while the peer is a member.
   FeatureLevel max_feature_level = newest_feature_level;
+  /// Jobs that exceed a limit are killed. If unset, only the system worker kills them.
+  std::optional<bool> enforce_limits;
+  std::uint32_t max_processes = 16'384;  ///< of one attempt, including threads; 0: no limit
+  /// Each owner's jobs run under a separate account. If unset, the system worker isolates them.
+  std::optional<bool> isolate_jobs;
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 
@@ -63,6 +71,11 @@ Result<Configuration> read_configuration(const std::filesystem::path& path);
 /// What follows --offer, and the configuration's `devices`: `all`, `none`, or ids and kinds of
 /// devices with commas between, as in Lending. Code::invalid for what can be no device's name.
 Result<std::optional<std::vector<std::string>>> parse_lent_devices(std::string_view text);
+
+/// Parses "warn" or "enforce", and returns true for the latter. Code::invalid otherwise.
+Result<bool> parse_limit_mode(std::string_view text);
+/// Parses a number from 0 to `highest_process_limit`. Code::invalid otherwise.
+Result<std::uint32_t> parse_process_limit(std::string_view text);
 
 /// Whether a glob matches the whole name: `*` is any run of characters, `?` any one byte, all else
 /// itself.

@@ -58,6 +58,8 @@ struct Start {
   std::string remark = {};  ///< for its submitter: what its stderr begins with
   Submitter submitter = {};
   std::vector<TaskId> others = {};  ///< tasks of its placing that are started in the same way
+  Hint<3, ResourceLimits> limits = {};
+  Since<3, Boxed<Isolation>> isolation = {};  ///< unset: it runs as the keeper's account
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.

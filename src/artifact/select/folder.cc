@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "gpl/posix/error.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::artifact {
 namespace {
@@ -24,8 +25,8 @@ Error folder_failure(int error) {
 
 Result<Folder> Folder::read(int at, const std::string& name) {
   Folder folder;
-  folder.fd.reset(
-      ::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK));
+  folder.fd =
+      posix::open_job_path(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
   if (!folder.fd.valid() || ::fstat(folder.fd.get(), &folder.status) != 0)
     return folder_failure(errno);
   Result<std::vector<posix::FolderName>> names = posix::list_folder(folder.fd.get());

@@ -18,6 +18,7 @@
 #include "artifact/select/walk.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/privileges.h"
 
 namespace gpl::artifact {
 namespace {
@@ -284,6 +285,9 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
   }
   if (at.empty()) at = "/";
   const std::optional<std::string> inside = path_below(root, at);
+  // A worker that isolates jobs selects their checkpoints, and can read more than they can.
+  if (!inside && posix::is_privileged())
+    return Error{Code::denied, path + " leads outside the job's directory through a symbolic link"};
   if (!inside && ends_in_link) {
     targets.resize(links_before_last + 1);
     targets.back().source = at;

@@ -14,6 +14,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::artifact {
 namespace {
@@ -97,7 +98,7 @@ class Delivery {
     if (!parent.valid()) return refuse_parent();
     const std::string name = last_name(entry.path) + suffix;
     if (handover_ == Handover::move) {
-      if (::renameat(from_.get(), entry.path.c_str(), parent.get(), name.c_str()) == 0) {
+      if (posix::rename_job_path(from_.get(), entry.path, parent.get(), name)) {
         return success();
       }
       // Another file system, or a folder that the command made read-only.
@@ -122,7 +123,7 @@ class Delivery {
   /// Completes the moves that had to copy.
   void remove_copied() const {
     if (handover_ != Handover::move) return;
-    for (const auto& [source, target] : copied_) ::unlinkat(from_.get(), source.c_str(), 0);
+    for (const auto& [source, target] : copied_) posix::unlink_job_path(from_.get(), source);
   }
 
  private:
@@ -156,8 +157,8 @@ class Delivery {
   }
 
   Status put_file(const Entry& entry, int parent, const std::string& name) {
-    const posix::Fd from(
-        ::openat(from_.get(), entry.path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    const posix::Fd from(posix::open_job_path(from_.get(), entry.path,
+                                              O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
     struct stat status;
     if (!from.valid() || ::fstat(from.get(), &status) != 0)
       return posix::io_error("cannot be read");

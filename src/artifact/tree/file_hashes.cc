@@ -16,6 +16,7 @@
 #include "gpl/artifact/folder.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::artifact {
 namespace {
@@ -65,17 +66,17 @@ std::uint64_t chunk_size_at(std::uint64_t file_bytes, std::uint64_t index) {
 
 posix::Fd open_own_file(int directory, const std::string& path) {
   constexpr int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-  posix::Fd file(::openat(directory, path.c_str(), flags));
+  posix::Fd file = posix::open_job_path(directory, path, flags);
   if (file.valid() || errno != EACCES) return file;
   // Another thread must not take the temporary mode for the file's own.
   static std::mutex changing_mode;
   const std::lock_guard lock(changing_mode);
   struct stat status = {};
   if (::fstatat(directory, path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
-      ::fchmodat(directory, path.c_str(), (status.st_mode & 0777U) | 0400U, 0) != 0)
+      !posix::chmod_job_path(directory, path, (status.st_mode & 0777U) | 0400U))
     return file;
-  file.reset(::openat(directory, path.c_str(), flags));
-  ::fchmodat(directory, path.c_str(), status.st_mode & 0777U, 0);
+  file = posix::open_job_path(directory, path, flags);
+  posix::chmod_job_path(directory, path, status.st_mode & 0777U);
   return file;
 }
 

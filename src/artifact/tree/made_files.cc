@@ -13,6 +13,7 @@
 #include "gpl/artifact/manifest.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::artifact {
 namespace {
@@ -24,7 +25,7 @@ constexpr std::uint64_t most_compared_bytes = std::uint64_t{256} << 10U;
 Result<Folder> read_opening_up(int at, const std::string& name) {
   Result<Folder> folder = Folder::read(at, name);
   const bool denied = !folder.ok() && folder.error().code == Code::denied;
-  if (!denied || ::fchmodat(at, name.c_str(), 0700, 0) != 0) return folder;
+  if (!denied || !posix::chmod_job_path(at, name, 0700)) return folder;
   return Folder::read(at, name);
 }
 

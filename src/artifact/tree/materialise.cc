@@ -25,6 +25,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::artifact {
 namespace {
@@ -317,8 +318,8 @@ Result<std::optional<SourceFile>> open_source(int root, const Entry& entry,
                                               std::vector<Note>& notes) {
   const std::string& path = entry.source.empty() ? entry.path : entry.source;
   SourceFile source;
-  source.file.reset(
-      ::openat(root, path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
+  source.file =
+      posix::open_job_path(root, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
   if (!source.file.valid() || ::fstat(source.file.get(), &source.before) != 0)
     return left_out(entry, notes);
   if (!S_ISREG(source.before.st_mode)) {

@@ -10,9 +10,11 @@
 #include <cstring>
 
 #include "attempt/guard.h"
+#include "attempt/isolated_files.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/wire/codec.h"
 
 namespace gpl::attempt {
@@ -30,7 +32,7 @@ bool is_of_task(std::string_view variable) {
 }
 
 /// Equal for the calls that one interpreter may serve.
-std::string interpreter_key(const AttemptOrder& order, const Submitter& submitter) {
+std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::Start& start) {
   AttemptOrder same;
   same.allocation = order.allocation;
   same.description.tree = order.description.tree;
@@ -39,8 +41,11 @@ std::string interpreter_key(const AttemptOrder& order, const Submitter& submitte
   same.description.requirement.python = order.description.requirement.python;
   for (const EnvironmentVariable& variable : order.description.spec.env)
     if (!is_of_task(variable.name)) same.description.spec.env.push_back(variable);
-  return wire::encode(same) +
-         joined({submitter.client, hex(submitter.peer.value), hex(submitter.uid)}, " ");
+  wire::to_keeper::Start key{std::move(same), {}};
+  key.submitter = start.submitter;
+  key.limits = start.limits;
+  if (*start.isolation) *key.isolation = Isolation{(*start.isolation)->account};
+  return wire::encode(wire::PeerToKeeper(std::move(key)));
 }
 
 /// The task's variables; its stdout, its stderr and the lock of its folder.
@@ -48,6 +53,7 @@ bool send_task(int socket, const Launch& launch) {
   std::vector<std::string> variables;
   std::copy_if(launch.command.environment.begin(), launch.command.environment.end(),
                std::back_inserter(variables), is_of_task);
+  if (launch.command.account) posix::share_pipe(launch.stdio.err);
   return send_packet(socket, joined(variables, std::string_view("\0", 1)),
                      {launch.stdio.out, launch.stdio.err, launch.locks.front()});
 }
@@ -81,6 +87,8 @@ struct Interpreters::Interpreter {
       temp_folder = made.value().release();
     }
     temp_folder_lock = protect_from_cleaning(temp_folder);
+    if (const auto& account = launch.command.account)
+      if (Status given = hand_over_temp_folder(temp_folder, *account); !given.ok()) return given;
     int ends[2];
     if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
       return posix::io_error("cannot create a socket for a Python interpreter");
@@ -101,6 +109,16 @@ struct Interpreters::Interpreter {
     return guard.start(launch);
   }
 
+  /// An isolated interpreter stays in the mount namespace of its first call. This mounts the files
+  /// of the current call there.
+  Status show_files(const Isolation& isolation, pid_t view) {
+    if (!mount_namespace.valid()) mount_namespace = posix::mount_namespace_of(view);
+    std::vector<posix::JobMounts::Directory> wanted = {{folder.work_path(), true}};
+    for (const std::string& path : isolation.readable) wanted.push_back({path});
+    return posix::replace_job_mounts(mount_namespace.get(), isolation.account,
+                                     std::exchange(mounted, wanted), wanted);
+  }
+
   AttemptSite& site;
   int parent;            ///< of its folder
   AttemptFolder folder;  ///< a spare one
@@ -109,6 +127,8 @@ struct Interpreters::Interpreter {
   std::string temp_folder;
   posix::Fd temp_folder_lock;
   posix::Fd socket;
+  posix::Fd mount_namespace;
+  std::vector<posix::JobMounts::Directory> mounted;
   bool has_devices = false;
   posix::Timer end;
 };
@@ -117,7 +137,8 @@ struct Interpreters::Interpreter {
 /// and is told by its guard.
 class Interpreters::CallRunner : public Runner {
  public:
-  CallRunner(Interpreters& all, std::string key) : all_(all), key_(std::move(key)) {}
+  CallRunner(Interpreters& all, std::string key, std::optional<Isolation> isolation)
+      : all_(all), key_(std::move(key)), isolation_(std::move(isolation)) {}
 
   bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
 
@@ -134,7 +155,10 @@ class Interpreters::CallRunner : public Runner {
     work_ = launch.command.working_folder;
     if (!swap_work())
       return posix::io_error("cannot hand over " + work_ + " to a Python interpreter");
-    if (Status started = is_new ? interpreter_->start(launch) : success(); !started.ok()) {
+    Status started =
+        isolation_ ? interpreter_->show_files(*isolation_, launch.command.view) : success();
+    if (started.ok() && is_new) started = interpreter_->start(launch);
+    if (!started.ok()) {
       swap_work();
       return started;
     }
@@ -164,9 +188,10 @@ class Interpreters::CallRunner : public Runner {
       if (said.take("began ")) {
         events.emplace_back(Started{number_in<pid_t>(said.rest()).value_or(1)});
       } else if (said.take("ended ")) {
+        const bool is_alive = take_limit_events(events);
         events.emplace_back(FirstProcessEnded{W_EXITCODE(said.rest() == "0" ? 0 : 1, 0)});
         events.emplace_back(AllGone{});
-        if (swap_work()) all_.keep(std::move(interpreter_));
+        if (swap_work() && is_alive) all_.keep(std::move(interpreter_));
         return events;
       } else {
         ends_ = true;
@@ -176,16 +201,31 @@ class Interpreters::CallRunner : public Runner {
          interpreter_ ? interpreter_->guard.take_events() : std::vector<RunnerEvent>()) {
       if (std::holds_alternative<Started>(event)) continue;
       events.push_back(event);
-      if (!std::holds_alternative<FirstProcessEnded>(event)) swap_work();
+      if (!std::holds_alternative<FirstProcessEnded>(event) &&
+          !std::holds_alternative<LimitExceeded>(event))
+        swap_work();
     }
     return events;
   }
 
  private:
+  /// Returns false if the guard also reports that the interpreter has ended.
+  bool take_limit_events(std::vector<RunnerEvent>& events) {
+    bool is_alive = true;
+    for (const RunnerEvent& event : interpreter_->guard.take_events()) {
+      if (std::holds_alternative<LimitExceeded>(event))
+        events.push_back(event);
+      else if (!std::holds_alternative<Started>(event))
+        is_alive = false;
+    }
+    return is_alive;
+  }
+
   bool swap_work() const { return swap_folders(work_, interpreter_->folder.work_path()); }
 
   Interpreters& all_;
   std::string key_;
+  std::optional<Isolation> isolation_;
   std::unique_ptr<Interpreter> interpreter_;
   std::string work_;   ///< the attempt's
   bool ends_ = false;  ///< the interpreter
@@ -196,15 +236,20 @@ Interpreters::Interpreters(AttemptSite& site, AttemptFolders& folders)
 Interpreters::~Interpreters() = default;
 
 std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
-                                                 const Submitter& submitter) {
+                                                 const wire::to_keeper::Start& start) {
   const JobSpec& spec = order.description.spec;
   const bool stays =
       spec.calls && spec.secrets.empty() && spec.staging == StagingMode::copy && can_swap();
-  const std::string key = stays ? interpreter_key(order, submitter) : "";
+  const std::string key = stays ? interpreter_key(order, start) : "";
   // What they hold of memory is nowhere accounted for.
   if (order.allocation.memory_bytes > 0)
     std::erase_if(idle_, [&](const auto& each) { return each->key != key; });
-  return stays ? std::make_unique<CallRunner>(*this, key) : nullptr;
+  if (!stays) return nullptr;
+  std::optional<Isolation> isolation;
+  if (*start.isolation) isolation = **start.isolation;
+  // The environment is the same for all calls, and stays mounted.
+  if (isolation) std::erase(isolation->readable, order.allocation.environment);
+  return std::make_unique<CallRunner>(*this, key, std::move(isolation));
 }
 
 /// NFS cannot.

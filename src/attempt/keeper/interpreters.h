@@ -20,7 +20,8 @@ class Interpreters {
   ~Interpreters();
 
   /// Nothing for an attempt that is no call, or of which nothing may stay.
-  std::unique_ptr<Runner> runner_for(const AttemptOrder& order, const Submitter& submitter);
+  std::unique_ptr<Runner> runner_for(const AttemptOrder& order,
+                                     const wire::to_keeper::Start& start);
   /// Those that have nothing to do, and hold some, end.
   void free_devices();
   void end_idle();

@@ -20,6 +20,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/loop_state.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/random.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/folders.h"
@@ -331,7 +332,7 @@ Moment Keeper::wake_at() const {
 }
 
 Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(AttemptOrder order,
-                                                      const Submitter& submitter) {
+                                                      const wire::to_keeper::Start& start) {
   if (Status room = beginning_.journal.reserve(attempts_.size() + 1); !room.ok())
     return std::move(room).error();
   Result<AttemptFolder> folder = beginning_.folders.make(order.fence);
@@ -342,7 +343,7 @@ Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(AttemptOrder order,
                                                   : removal_.remove_temp_folder(temp);
   KeptOutput output =
       KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
-  std::unique_ptr<Runner> runner = interpreters_.runner_for(order, submitter);
+  std::unique_ptr<Runner> runner = interpreters_.runner_for(order, start);
   std::string temp = folder.value().has_temp_folder() ? "" : TempFolder::plan();
   return std::make_unique<KeptAttempt>(site_, std::move(order), std::move(folder).value(),
                                        std::move(output), std::move(temp), std::move(runner));
@@ -513,12 +514,13 @@ void Keeper::admit(Queued::iterator queued) {
   held_.add(fence, start.order.description);
   AttemptOrder order = start.order;
   order.fence = fence;
-  Result<std::unique_ptr<KeptAttempt>> run = make_run(std::move(order), start.submitter);
+  Result<std::unique_ptr<KeptAttempt>> run = make_run(std::move(order), start);
   if (!run.ok()) {
     tell(wire::from_keeper::KeeperNote{run.error().message});
     return ends_.has_ended(start.order.job, fence, failure_of(run.error()), false);
   }
   KeptAttempt& begun = *(attempts_[fence] = std::move(run).value());
+  begun.confine(*start.limits, *start.isolation);
   begun.follow(entry.mapped().followed, 0, 0);
   begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
   if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
@@ -558,8 +560,9 @@ void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
 void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
   if (!ends_.output_of(taken.attempt)) return;
   const Result<AttemptFolder> folder = beginning_.folders.open_existing(taken.attempt);
-  if (folder.ok() &&
-      !(ends_.is_own(taken.attempt) && copies_.take_back(loop_.now(), folder.value(), taken.tree)))
+  // The owner of an isolated attempt is no longer known here, and no other may get its copy.
+  const bool is_reusable = ends_.is_own(taken.attempt) && !posix::is_privileged();
+  if (folder.ok() && !(is_reusable && copies_.take_back(loop_.now(), folder.value(), taken.tree)))
     removal_.remove_tree(beginning_.folders.descriptor(), folder.value().work_path());
 }
 

@@ -67,7 +67,8 @@ class Keeper {
   bool is_over() const;
   void leave();
 
-  Result<std::unique_ptr<KeptAttempt>> make_run(AttemptOrder order, const Submitter& submitter);
+  Result<std::unique_ptr<KeptAttempt>> make_run(AttemptOrder order,
+                                                const wire::to_keeper::Start& start);
   void give_up_all();
   void give_up(KeptAttempt& run);
 

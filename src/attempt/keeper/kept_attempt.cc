@@ -52,8 +52,10 @@ void KeptAttempt::exec(const wire::to_keeper::Exec& asked) {
   if (!running() || pid() == 0 || ending() || ended()) return refuse("the attempt is not running");
   if (asked.command.empty()) return refuse("no command to run");
   auto made = std::make_unique<AttemptExec>(site(), asked.attempt, asked.exec);
-  made->start({asked.command, command().environment, command().working_folder, command().view},
-              asked.reading, folder().descriptor(), *order().description.spec.umask);
+  posix::Command beside = command();
+  beside.argv = asked.command;
+  made->start(std::move(beside), asked.reading, folder().descriptor(),
+              *order().description.spec.umask, limits());
   execs_.insert_or_assign(asked.exec, std::move(made));
 }
 
@@ -150,6 +152,9 @@ void KeptAttempt::carry(Moment now) {
     input_.close();
     output_watches_ = {};
   }
+  // The reason for a kill comes last, after the output of the job.
+  if (!limits().is_enforced)
+    for (const std::string& notice : take_limit_notices()) tell_user(notice);
   carry_output(now);
   carry_input(now);
   carry_execs();
@@ -253,6 +258,7 @@ bool KeptAttempt::take_rest(Moment now) {
     if (!output_.finish(now, give_up)) return false;
   }
   if (const std::string notice = take_kill_notice(); !notice.empty()) tell_user(notice);
+  for (const std::string& notice : take_limit_notices()) tell_user(notice);
   return execs_.empty();
 }
 

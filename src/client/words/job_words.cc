@@ -177,6 +177,8 @@ std::string outcome_words(const Outcome& outcome) {
       Overloaded{
           [](const Exited& exited) { return "exited with code " + std::to_string(exited.code); },
           [](const Signalled& ended) {
+            if (const auto& exceeded = *ended.exceeded)
+              return format_cause(*exceeded) + " (" + format_amounts(*exceeded) + ")";
             return "killed by " + signal_words(ended.signal) +
                    (ended.core_dumped ? ", core dumped" : "");
           },
@@ -196,6 +198,8 @@ std::string outcome_in_short(const Outcome& outcome) {
                                             : "failed (" + std::to_string(exited.code) + ")";
                                },
                                [](const Signalled& ended) {
+                                 if (const auto& exceeded = *ended.exceeded)
+                                   return "failed (" + format_cause(*exceeded) + ")";
                                  const char* name = ::sigabbrev_np(ended.signal);
                                  return "failed (" +
                                         (name == nullptr ? "signal " + std::to_string(ended.signal)

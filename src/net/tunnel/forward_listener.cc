@@ -34,7 +34,8 @@ void ForwardListener::admit(posix::Fd socket) {
   reset_on_close(socket.get());
   if (!is_loopback_host(address().host)) return accepted_(std::move(socket));
   const std::optional<uid_t> user = posix::user_at_other_end(socket.get());
-  if (user == ::geteuid()) return accepted_(std::move(socket));
+  if (user == ::geteuid() || (user && other_users_.contains(*user)))
+    return accepted_(std::move(socket));
   if (user)
     warn("refused a connection from user ID " + std::to_string(*user) + ": port " +
          std::to_string(address().port) + " is only for the user who forwards it");

@@ -1,6 +1,9 @@
 // What lies on the peers for jobs to use: data sets and Python environments.
 #include <unistd.h>
 
+#include <sys/stat.h>
+#include <filesystem>
+#include "gpl/posix/privileges.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
@@ -58,6 +61,7 @@ class EnvironmentAnswer : public Answering {
     context().execution.pythons().read(
         asked_.folder, guarded([this](std::optional<PythonEnvironment> here) {
           const bool takes_any = asked_.packages.empty();
+          if (here && takes_any && !may_offer(here->root)) here.reset();
           PythonEnvironment wanted;
           wanted.packages = asked_.packages;
           wanted.contents = asked_.contents;
@@ -77,10 +81,22 @@ class EnvironmentAnswer : public Answering {
   }
 
  private:
+  /// Other owners' jobs may be placed in an offered environment. Where jobs are isolated, a user
+  /// can therefore add only one that root installed.
+  bool may_offer(const std::string& root) const {
+    if (!posix::is_privileged() || context().execution.pythons().is_offered(root)) return true;
+    for (std::filesystem::path path = root; path.has_relative_path(); path = path.parent_path())
+      if (struct stat status{}; ::lstat(path.c_str(), &status) != 0 || status.st_uid != 0 ||
+                                (status.st_mode & S_IWOTH) != 0)
+        return false;
+    return true;
+  }
+
   /// Another user's editable sources may be unreadable here even if the environment is readable.
   bool shares_callers_files() const {
     const uid_t own = ::geteuid();
-    return session().came_from_here() && (own == 0 || own == session().submitter().uid);
+    return !posix::is_privileged() && session().came_from_here() &&
+           (own == 0 || own == session().submitter().uid);
   }
 
   wire::FindEnvironment asked_;

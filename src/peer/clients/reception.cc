@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "gpl/probe/folders.h"
+#include "gpl/probe/job_accounts.h"
 #include "gpl/probe/system_worker.h"
 
 namespace gpl::peer {
@@ -61,6 +62,13 @@ void Reception::accept(posix::Fd socket) {
   const Result<net::Credentials> who = net::peer_credentials(socket.get());
   if (!who.ok()) return context_.local.note(who.error().message);
   const uid_t uid = who.value().uid;
+  if (probe::is_reserved_id(uid) && probe::is_system_state(context_.local.state_folder)) {
+    // A job acts for its owner, but never as an administrator.
+    if (const auto owner = probe::owner_of_account(uid, context_.local.identity.peer))
+      begin_session({*owner, Caller::Rights::own, false},
+                    [&](ClientSession& session) { return session.adopt(std::move(socket)); });
+    return;
+  }
   const bool is_owner = uid == 0 || uid == ::geteuid();
   begin_session({{"", context_.local.identity.peer, uid},
                  is_owner ? Caller::Rights::all : Caller::Rights::own,

@@ -101,7 +101,10 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                     .failed =
                         [this](const Fence& attempt, Outcome outcome, bool everywhere) {
                           assignments_.failed(attempt, std::move(outcome), everywhere);
-                        }},
+                        },
+                    .limits = {0, options.configuration.max_processes,
+                               options.configuration.enforce_limits.value_or(false)},
+                    .isolates_jobs = options.configuration.isolate_jobs.value_or(false)},
                    options.configuration.overlay),
       ended_({.local = local,
               .replicated = cluster.replicated(),

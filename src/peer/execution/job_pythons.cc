@@ -7,10 +7,13 @@
 #include <filesystem>
 #include <set>
 
+#include <algorithm>
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/probe/conda_environment.h"
+#include "gpl/probe/job_accounts.h"
 #include "gpl/probe/python_env.h"
 
 namespace gpl::peer {
@@ -97,7 +100,27 @@ artifact::UnpackedTrees::Form python_form(const JobPython& python, const std::st
           is_intact};
 }
 
+/// The scripts are the submitter's code, so they run with the job's account and mounts.
+probe::Activation activate_as_job(const std::string& root, const std::string& script,
+                                  const std::vector<std::string>& forward_env,
+                                  const std::optional<Isolation>& isolation) {
+  if (!isolation) return probe::activate_conda(root, script, forward_env);
+  probe::Activation activation;
+  const Status ran = posix::run_with_job_mounts(probe::mounts_for(*isolation), [&] {
+    const posix::AccountScope as_job(isolation->account, posix::PrivilegeScope::Use::signals);
+    activation = probe::activate_conda(root, script, forward_env, isolation->account);
+  });
+  if (!ran.ok())
+    activation.warning = "warning: cannot activate " + root + ": " + ran.error().message;
+  return activation;
+}
+
 }  // namespace
+
+bool JobPythons::is_offered(const std::string& root) const {
+  const std::optional<PeerOffer>& machine = deps_.lender.probed();
+  return machine && std::ranges::count(machine->environments, root, &PythonEnvironment::root) > 0;
+}
 
 /// A job asks twice, when it is submitted and when it begins, and a shell's loop all the time.
 void JobPythons::read(std::string folder,
@@ -105,9 +128,14 @@ void JobPythons::read(std::string folder,
   constexpr Duration holds_for = seconds(2);
   const Moment now = deps_.local.loop.now();
   const bool is_fresh = last_read_.folder == folder && now - last_read_.at < holds_for;
+  // A submitter chose the path, which may lead into the worker's files or another owner's.
+  const bool is_untrusted = posix::is_privileged() && !is_offered(folder);
   deps_.pool.ask(
       ticket_,
-      [read = is_fresh ? last_read_ : Reading{std::move(folder), now}, now]() mutable {
+      [read = is_fresh ? last_read_ : Reading{std::move(folder), now}, now,
+       is_untrusted]() mutable {
+        std::optional<posix::AccountScope> as_job;
+        if (is_untrusted) as_job.emplace(probe::anonymous_account());
         if (read.found && probe::stamp_of({*read.found}) == read.stamp) return read;
         // From before the reading, so that what is installed meanwhile is noticed. The first
         // reading has none: it tells where to look.
@@ -184,7 +212,7 @@ void JobPythons::unpack(JobId job, const JobPython& python, const ContentId& tre
                                python_form(python, interpreter), [&] { return ends->load(); });
       },
       [this, job, remark](const Result<std::string>& root) {
-        tell(job, root.ok() ? Result<Found>(Found{root.value(), remark}) : root.error());
+        tell(job, root.ok() ? Result<Found>(Found{root.value(), remark, true}) : root.error());
       },
       Pool::Length::lengthy);
 }
@@ -195,18 +223,24 @@ void JobPythons::tell(JobId job, const Result<Found>& found) {
 }
 
 /// The tasks of an array arrive in quick succession, and share one activation.
-void JobPythons::activate(std::string root, std::string extra_script, Activated activated) {
+void JobPythons::activate(std::string root, std::string extra_script,
+                          const std::optional<Isolation>& isolation, Activated activated) {
   static constexpr Duration holds_for = seconds(2);
   if (::access((root + "/conda-meta").c_str(), F_OK) != 0) return activated({});
   if (!activating_) activating_.emplace(deps_.pool);
   activating_->ask(
       [last = last_activation_, root = std::move(root), script = std::move(extra_script),
-       globs = deps_.forward_env] {
+       globs = deps_.forward_env, isolation] {
+        const auto account = isolation ? std::optional(isolation->account) : std::nullopt;
         const std::string stamp = probe::activation_stamp(root);
         if (last->root != root || last->script != script || last->stamp != stamp ||
-            posix::boot_clock() - last->at >= holds_for)
-          *last = {root, script, stamp, probe::activate_conda(root, script, globs),
-                   posix::boot_clock()};
+            last->account != account || posix::boot_clock() - last->at >= holds_for)
+          *last = {root,
+                   script,
+                   stamp,
+                   activate_as_job(root, script, globs, isolation),
+                   posix::boot_clock(),
+                   account};
         return last->activation;
       },
       std::move(activated), Pool::Length::lengthy);

@@ -36,7 +36,8 @@ class JobPythons {
 
   struct Found {
     std::string root;
-    std::string remark = {};  ///< a line that its submitter must see; "": none
+    std::string remark = {};   ///< a line that its submitter must see; "": none
+    bool is_unpacked = false;  ///< from the job's own tree
   };
   using Told = std::function<void(const Result<Found>&)>;
 
@@ -49,7 +50,10 @@ class JobPythons {
   using Activated = std::function<void(const probe::Activation&)>;
   /// Runs probe::activate_conda off the loop, in the order of the calls. For an environment that is
   /// not conda's, calls `activated` at once.
-  void activate(std::string root, std::string extra_script, Activated activated);
+  void activate(std::string root, std::string extra_script,
+                const std::optional<Isolation>& isolation, Activated activated);
+  /// Whether this machine offers the environment to all jobs.
+  bool is_offered(const std::string& root) const;
   /// Nobody waits for that job's any more.
   void give_up(JobId job);
   /// Tells the environment in that folder, if there is one.
@@ -73,6 +77,7 @@ class JobPythons {
     std::string stamp;  ///< probe::activation_stamp
     probe::Activation activation;
     Instant at;
+    std::optional<JobAccount> account;
   };
   void bring(JobId job, bool again);
   void unpack(JobId job, const JobPython& python, const ContentId& tree);

@@ -11,8 +11,10 @@
 #include <utility>
 
 #include "gpl/core/one_of.h"
+#include "gpl/net/listener.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/probe/folders.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
@@ -179,6 +181,9 @@ void KeeperLink::try_again() {
 }
 
 void KeeperLink::adopt(posix::Fd socket) {
+  const Result<net::Credentials> keeper = net::peer_credentials(socket.get());
+  is_privileged_ = keeper.ok() && keeper.value().uid != 0 && keeper.value().pid > 0 &&
+                   posix::has_privileges(keeper.value().pid);
   net::ConnectionOptions options;
   options.frame_limit_bytes = wire::frame_limit_bytes;
   auto connection =
@@ -220,7 +225,8 @@ void KeeperLink::take_hello(const wire::KeeperHello& hello) {
   hello_ = hello;
   level_ = *level;
   // Replacing a keeper that this peer has just started would only start the same one again.
-  replacing_ = !started_at_ && (hello.version != GPL_VERSION || level_ < newest_feature_level);
+  replacing_ = !started_at_ && (hello.version != GPL_VERSION || level_ < newest_feature_level ||
+                                is_privileged_ != posix::is_privileged());
   activity_ = {};
   failures_ = 0;
   started_at_.reset();

@@ -93,6 +93,8 @@ class KeeperLink {
   FeatureLevel level() const { return level_; }
   /// The connected keeper, if it is of another release and will be replaced.
   std::optional<RetiringKeeper> outdated() const;
+  /// Whether the keeper that was connected last can run jobs under other accounts.
+  bool can_isolate() const { return is_privileged_ && level_ >= 3; }
   /// Starts no other one when it is gone.
   void retire();
 
@@ -114,7 +116,8 @@ class KeeperLink {
   std::optional<net::Connection> connection_;
   std::optional<wire::KeeperHello> hello_;
   FeatureLevel level_ = first_feature_level;
-  bool replacing_ = false;  ///< the keeper is of another release
+  bool is_privileged_ = false;
+  bool replacing_ = false;  ///< the keeper is of another release, or has other privileges
   /// While `replacing_`:
   struct Activity {
     std::set<Fence> running;

@@ -7,6 +7,8 @@
 
 #include "gpl/core/build_support.h"
 #include "gpl/core/upgrade.h"
+#include "gpl/probe/job_accounts.h"
+#include "gpl/probe/system_worker.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/gang_message.h"
 
@@ -55,6 +57,12 @@ std::string unused_gpu_warning(const Preparation::Dependencies& deps, const Atte
   return used != machine->environments.end() ? cpu_only_warning(*used) : "";
 }
 
+void let_read(std::optional<Isolation>& isolation, const std::string& directory) {
+  if (isolation && directory.starts_with(std::string(probe::system_home) + "/") &&
+      std::ranges::count(isolation->readable, directory) == 0)
+    isolation->readable.push_back(directory);
+}
+
 }  // namespace
 
 template <class Entry, class F>
@@ -70,7 +78,7 @@ void Preparation::begin(TasksOrder order) {
   std::vector<Fence> attempts = order.attempts();
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{std::move(order.first), std::move(attempts), {}});
-  if (is_new) find_inputs(first, entry->second);
+  if (is_new) find_account(first, entry->second);
 }
 
 void Preparation::keeper_lost() {
@@ -91,6 +99,16 @@ std::map<Fence, Preparation::Starting>::iterator Preparation::starting_with(cons
 void Preparation::fail(const Fence& attempt, const FailedToStart& failed, bool everywhere) {
   const auto starting = starting_.extract(attempt);
   for (const Fence& each : starting.mapped().attempts) deps_.failed(each, failed, everywhere);
+}
+
+void Preparation::find_account(const Fence& attempt, Starting& starting) {
+  if (!deps_.isolates_jobs || starting.isolation) return find_inputs(attempt, starting);
+  const JobRecord* job = deps_.replicated.known_job(starting.order.job);
+  if (job == nullptr) return put_off(attempt);
+  Result<JobAccount> account = probe::account_for(job->submitter, deps_.local.identity.peer);
+  if (!account.ok()) return fail_to_start(attempt, starting, "account", account.error());
+  starting.isolation = Isolation{std::move(account).value()};
+  find_inputs(attempt, starting);
 }
 
 /// The keeper sees only the composed tree, so it reuses a private copy only for the same inputs.
@@ -128,6 +146,7 @@ void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
       then(starting_, attempt, [this, attempt](Starting& asked, const Result<std::string>& folder) {
         if (!folder.ok()) return fail_to_start(attempt, asked, "arguments", folder.error());
         asked.order.description.spec.env.push_back({"GPL_INPUT", folder.value()});
+        let_read(asked.isolation, folder.value());
         asked.has_arguments = true;
         find_python(attempt, asked);
       });
@@ -161,6 +180,8 @@ void Preparation::find_python(const Fence& attempt, Starting& starting) {
                             if (found.ok()) {
                               asked.order.allocation.environment = found.value().root;
                               asked.remark = found.value().remark;
+                              if (found.value().is_unpacked)
+                                let_read(asked.isolation, found.value().root);
                               return activate_python(attempt, asked);
                             }
                             fail_to_start(attempt, asked, "Python", found.error());
@@ -170,6 +191,7 @@ void Preparation::find_python(const Fence& attempt, Starting& starting) {
 void Preparation::activate_python(const Fence& attempt, Starting& starting) {
   const std::string& root = starting.order.allocation.environment;
   if (root.empty() || starting.is_activated) return find_secrets(attempt, starting);
+  if (deps_.pythons.is_offered(root)) let_read(starting.isolation, root);
   const Requirement& requirement = starting.order.description.requirement;
   const auto activated = [this, attempt](Starting& asked, const probe::Activation& activation) {
     // An attempt that was stopped and assigned again may wait twice.
@@ -180,7 +202,7 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
     find_secrets(attempt, asked);
   };
   deps_.pythons.activate(root, requirement.python ? *requirement.python->activation : "",
-                         then(starting_, attempt, activated));
+                         starting.isolation, then(starting_, attempt, activated));
 }
 
 /// Here, or with the peer that took the submit, or its second holder: one of them may be without a
@@ -216,6 +238,11 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
   const FeatureLevel keeper_level = deps_.keeper.level();
   if (required_level(starting_.at(attempt).order.description) > keeper_level)
     return put_off(attempt);
+  if (deps_.isolates_jobs && !deps_.keeper.can_isolate())
+    return fail(attempt,
+                {EBUSY, 125,
+                 "the keeper on " + deps_.local.identity.name +
+                     " cannot isolate jobs. It is replaced when its running jobs have ended"});
   const std::optional<PeerOffer>& machine = deps_.lender.probed();
   if (!deps_.neighbours.claim(starting_.at(attempt).order, machine ? machine->host : HostFacts(),
                               deps_.local.loop.now()))
@@ -228,8 +255,8 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
     if (!encoded.ok()) return put_off(attempt);
     secrets.push_back({wire::gang_plan_variable, hex_of_bytes(encoded.value())});
   }
-  const auto addresses =
-      deps_.service_addresses.variables_for(starting_.at(attempt).order.description);
+  const auto addresses = deps_.service_addresses.variables_for(
+      starting_.at(attempt).order.description, starting_.at(attempt).isolation);
   if (!addresses.ok())
     return fail(attempt, {EBUSY, 125, "--service: " + addresses.error().message});
   Starting starting = std::move(starting_.extract(attempt).mapped());
@@ -244,6 +271,9 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
                       ")\n" + starting.remark.value_or("");
   wire::to_keeper::Start start{std::move(starting.order), std::move(secrets), followed,
                                starting.remark.value_or(""), starting.submitter};
+  start.limits = deps_.limits;
+  start.limits->memory_bytes = start.order.allocation.memory_bytes;
+  if (starting.isolation) *start.isolation = std::move(*starting.isolation);
   start.order.fence = starting.attempts.front();
   for (const Fence& each : std::span(starting.attempts).subspan(1))
     start.others.push_back(each.task);
@@ -354,7 +384,7 @@ void Preparation::put_off(const Fence& attempt, bool briefly) {
   if (again_.pending()) return;
   again_ = deps_.local.loop.after(briefly ? milliseconds(200) : prepare_again_after, [this] {
     for (const Fence& each : std::exchange(put_off_, {})) {
-      then(starting_, each, [&](Starting& starting) { find_inputs(each, starting); })();
+      then(starting_, each, [&](Starting& starting) { find_account(each, starting); })();
       then(bringing_, each, [&](Bringing& bringing) { bring(each, bringing); })();
     }
   });

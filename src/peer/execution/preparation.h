@@ -62,6 +62,8 @@ class Preparation {
     /// Called for an attempt that fails before it reaches the keeper. `everywhere`: no other peer
     /// could start it either.
     std::function<void(const Fence&, Outcome, bool everywhere)> failed;
+    ResourceLimits limits = {};  ///< the memory limit comes from each job
+    bool isolates_jobs = false;
   };
 
   /// `overlays`: the owner allows them.
@@ -86,6 +88,7 @@ class Preparation {
     std::uint64_t pin = 0;     ///< that they come under
     Submitter submitter = {};  ///< of a function
     bool failed_once = false;
+    std::optional<Isolation> isolation = {};
   };
   struct Bringing {
     JobId job;
@@ -102,6 +105,7 @@ class Preparation {
 
   std::map<Fence, Starting>::iterator starting_with(const Fence& attempt);
   void fail(const Fence& attempt, const FailedToStart& failed, bool everywhere = false);
+  void find_account(const Fence& attempt, Starting& starting);
   void find_inputs(const Fence& attempt, Starting& starting);
   void find_arguments(const Fence& attempt, Starting& starting);
   void fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,

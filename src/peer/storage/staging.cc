@@ -20,6 +20,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::peer {
 namespace {
@@ -165,7 +166,8 @@ Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::Unpack
 }
 
 bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
-  const posix::Fd file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+  const posix::Fd file =
+      posix::open_job_path(AT_FDCWD, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   return std::all_of(entry.chunks.begin(), entry.chunks.end(), [&](const artifact::Digest& id) {
     return artifact::digest_of(
                posix::read_bytes(file.get(), artifact::chunk_size_bytes).value_or("")) == id;
@@ -185,7 +187,7 @@ void drop_unchanged(const AttemptFolder& attempt, const std::optional<artifact::
     };
     const std::string path = attempt.work_path() + "/" + file.path;
     if (was != nullptr && facts(*was) == facts(file) && has_content(path, *was))
-      ::unlink(path.c_str());
+      posix::unlink_job_path(AT_FDCWD, path);
   }
 }
 

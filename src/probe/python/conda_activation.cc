@@ -76,9 +76,11 @@ ShellVariables base_variables(const std::string& root,
 }
 
 Result<ShellVariables> run_scripts(const std::vector<std::string>& scripts,
-                                   const std::string& extra_script, const ShellVariables& before) {
+                                   const std::string& extra_script, const ShellVariables& before,
+                                   const std::optional<JobAccount>& account) {
   posix::Command command{
       {"bash", "--norc", "-c", activation_program, "bash", extra_script}, {}, "/"};
+  command.account = account;
   command.argv.insert(command.argv.end(), scripts.begin(), scripts.end());
   for (const auto& [name, value] : before)
     command.environment.push_back(joined({name, value}, "="));
@@ -105,10 +107,15 @@ Result<ShellVariables> run_scripts(const std::vector<std::string>& scripts,
 }  // namespace
 
 Activation activate_conda(const std::string& root, const std::string& extra_script,
-                          const std::vector<std::string>& forward_env) {
+                          const std::vector<std::string>& forward_env,
+                          const std::optional<JobAccount>& account) {
   const SystemRoot files;
   if (root.empty() || !files.is_folder(root + "/conda-meta")) return {};
-  const ShellVariables base = base_variables(root, forward_env);
+  ShellVariables base = base_variables(root, forward_env);
+  if (account) {
+    base["HOME"] = account->home;
+    base["USER"] = account->name;
+  }
   ShellVariables variables = stored_variables(files, root);
   variables.insert(base.begin(), base.end());
   variables["CONDA_PREFIX"] = root;
@@ -119,7 +126,7 @@ Activation activate_conda(const std::string& root, const std::string& extra_scri
     if (name.ends_with(".sh")) scripts.push_back(folder + name);
   Activation activation;
   if (!scripts.empty() || !extra_script.empty()) {
-    Result<ShellVariables> after = run_scripts(scripts, extra_script, variables);
+    Result<ShellVariables> after = run_scripts(scripts, extra_script, variables, account);
     if (after.ok())
       variables = std::move(after).value();
     else

@@ -4,13 +4,16 @@
 
 #include <utility>
 
+#include <algorithm>
 #include "gpl/attempt/job_port.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/record.h"
 #include "gpl/probe/folders.h"
+#include "gpl/probe/job_accounts.h"
 #include "peer/execution/services/routes.h"
 
 namespace gpl::peer {
@@ -44,10 +47,12 @@ ServiceAddresses::ServiceAddresses(const LocalPeer& local, Cluster& cluster)
 }
 
 Result<std::vector<EnvironmentVariable>> ServiceAddresses::variables_for(
-    const JobDescription& job) {
+    const JobDescription& job, const std::optional<Isolation>& isolation) {
   std::vector<EnvironmentVariable> variables;
   for (const ServiceUse& service : *job.services) {
     if (Status opened = open(service); !opened.ok()) return opened.error();
+    if (isolation)
+      forwards_.at(forward_key(service)).forwarder->listener().allow(isolation->account.uid);
     variables.push_back({service_variable(service.name),
                          net::to_text({"127.0.0.1", ports_.at(forward_key(service))})});
   }
@@ -108,6 +113,16 @@ void ServiceAddresses::update_routes() {
   }
 }
 
+void ServiceAddresses::admit_assigned_jobs(const ClusterState& state, const std::string& key) {
+  for (const AttemptId id : state.placed_on(local_.identity.peer)) {
+    const JobRecord& job = *state.find_job(state.find_placed(id)->job);
+    if (std::ranges::count(*job.description->services, key, forward_key) == 0) continue;
+    if (!forwards_.at(key).admitted.insert(job.submitter).second) continue;
+    if (const auto account = probe::account_for(job.submitter, local_.identity.peer); account.ok())
+      forwards_.at(key).forwarder->listener().allow(account.value().uid);
+  }
+}
+
 void ServiceAddresses::reconcile() {
   const ClusterState* state = cluster_.replicated().known_state();
   if (state == nullptr || ports_.empty()) return;
@@ -116,9 +131,12 @@ void ServiceAddresses::reconcile() {
     for (const ServiceUse& service :
          *state->find_job(state->find_placed(id)->job)->description->services)
       used.emplace(forward_key(service), service);
-  for (const auto& [key, service] : used)
+  for (const auto& [key, service] : used) {
     if (Status opened = open(service); !opened.ok())
       local_.note("--service " + service.name + ": " + opened.error().message);
+    else if (posix::is_privileged())
+      admit_assigned_jobs(*state, key);
+  }
   update_routes();
   if (!cluster_.consensus().has_caught_up()) return;
   std::erase_if(forwards_, [&](const auto& each) { return !used.contains(each.first); });

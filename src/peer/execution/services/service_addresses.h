@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include <set>
 #include "gpl/core/job.h"
 #include "gpl/net/dialer.h"
 #include "gpl/net/forwarder.h"
@@ -22,18 +23,23 @@ class ServiceAddresses {
  public:
   ServiceAddresses(const LocalPeer& local, Cluster& cluster);
 
-  /// Returns the GPL_SERVICE_* variables of a job that is assigned here.
-  Result<std::vector<EnvironmentVariable>> variables_for(const JobDescription& job);
+  /// Returns the GPL_SERVICE_* variables of a job that is assigned here. The addresses admit its
+  /// account.
+  Result<std::vector<EnvironmentVariable>> variables_for(const JobDescription& job,
+                                                         const std::optional<Isolation>& isolation);
 
  private:
   struct Forward {
     ServiceUse service;
     std::optional<net::Dialer> own_peer;
     std::optional<net::Forwarder> forwarder;
+    std::set<Submitter> admitted;  ///< by `admit_assigned_jobs`
   };
 
   Status open(const ServiceUse& service);
   net::Forwarder::Callbacks callbacks_for(Forward& forward);
+  /// Admits the accounts of the assigned jobs to a forward that was reopened.
+  void admit_assigned_jobs(const ClusterState& state, const std::string& key);
   void update_routes();
   /// Closes the forwards that no assigned job uses, and opens those that were lost in a restart.
   void reconcile();

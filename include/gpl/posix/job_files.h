@@ -1,0 +1,19 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+
+#include "gpl/posix/fd.h"
+
+/// Access to paths that a job controls. An isolated job could replace any directory in such a path
+/// with a link to the worker's files, so a privileged process follows no symbolic link in it. For
+/// other processes these are the plain system calls. All of them set errno on failure.
+namespace gpl::posix {
+
+Fd open_job_path(int at, const std::string& path, int flags);
+bool chmod_job_path(int at, const std::string& path, mode_t mode);
+bool unlink_job_path(int at, const std::string& path, int flags = 0);
+bool rename_job_path(int from_at, const std::string& from, int to_at, const std::string& to);
+
+}  // namespace gpl::posix

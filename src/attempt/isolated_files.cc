@@ -1,0 +1,76 @@
+#include "attempt/isolated_files.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "attempt/attempt_launch.h"
+#include "gpl/artifact/unpacked_trees.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/probe/job_accounts.h"
+
+namespace gpl::attempt {
+namespace {
+
+/// Each __pycache__ of a transferred environment links to a directory in `shared`. An account gets
+/// its own set of these, because shared bytecode would run one owner's code in another's jobs.
+Result<std::string> private_bytecode_cache(const std::string& shared, const JobAccount& account) {
+  std::string path = shared + "/user-" + std::to_string(account.uid);
+  if (::mkdir(path.c_str(), 0700) != 0) {
+    if (errno == EEXIST) return path;
+    return posix::io_error("cannot create " + path);
+  }
+  const Result<posix::Fd> from = posix::open_folder(shared);
+  const Result<posix::Fd> to = posix::open_folder(path);
+  // Python also runs without the directories.
+  if (from.ok() && to.ok())
+    for (const std::string& name : posix::names_in(from.value().get()).value_or({}))
+      if (!name.starts_with("user-")) ::mkdirat(to.value().get(), name.c_str(), 0700);
+  return path;
+}
+
+}  // namespace
+
+Result<posix::JobMounts> prepare_isolated_files(const AttemptOrder& order, AttemptSite& site,
+                                                const AttemptFolder& folder,
+                                                const Isolation& isolation,
+                                                const std::string& lower) {
+  // Empty directories are reused, and a process of the previous owner may still have this one open.
+  if ((order.description.tree.empty() || !lower.empty()) &&
+      (!folder.remove_work().ok() || ::mkdirat(folder.descriptor(), "work", 0700) != 0))
+    return posix::io_error("cannot create directory " + folder.work_path());
+  posix::JobMounts mounts = probe::mounts_for(isolation);
+  if (lower.empty())
+    mounts.directories.push_back({folder.work_path(), true});
+  else
+    mounts.overlay = {lower, folder.path(), "work", AttemptFolder::overlay_name};
+
+  const Groundwork& python = groundwork_of(order, site);
+  std::vector<std::string> helpers;  // command_of fills them
+  if (order.description.spec.calls || !python.uv_folder.empty())
+    helpers.push_back(site.options.state_folder + "/python");
+  if (python.is_python3_alone) helpers.push_back(folder.path() + "/bin");
+  for (const std::string& path : helpers) {
+    if (Status made = posix::make_folders(path, 0700); !made.ok()) return made.error();
+    mounts.directories.push_back({path});
+  }
+  const std::string& environment = order.allocation.environment;
+  if (python.has_travelled && std::ranges::count(isolation.readable, environment) > 0) {
+    const std::string shared = environment + artifact::UnpackedTrees::beside;
+    const Result<std::string> cache = private_bytecode_cache(shared, isolation.account);
+    if (!cache.ok()) return cache.error();
+    mounts.directories.push_back({shared, true, cache.value()});
+  }
+  return mounts;
+}
+
+Status hand_over_temp_folder(const std::string& path, const JobAccount& account) {
+  if (::lchown(path.c_str(), account.uid, account.gid) == 0) return success();
+  return posix::io_error("cannot give " + path + " to the job's account");
+}
+
+}  // namespace gpl::attempt
