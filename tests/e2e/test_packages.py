@@ -2,7 +2,6 @@
 
 Nothing here compiles or needs systemd: tests/install has the tests that do.
 """
-import pathlib
 import shutil
 import subprocess
 import sys
@@ -10,9 +9,9 @@ import tarfile
 import types
 
 import pytest
-from capabilities import require
 from conftest import PATH, ROOT
-from container import Container, first_child, poll
+from container import poll
+from system_worker import private_system
 
 BUILD = ROOT / "build"
 UPPERCASE_JOB = "echo hello > in.txt; gpl run --out out.txt -- sh -c 'tr a-z A-Z < in.txt > out.txt'; cat out.txt"
@@ -105,52 +104,11 @@ def test_the_deb_has_the_binary_the_units_and_the_documentation(deb):
     assert subprocess.check_output([BUILD / "gpl", "--version"], text=True) == f"gpl {version}"
 
 
-# Makes every directory that the installation changes private. $1 is an empty directory, $2 the package.
-PRIVATE_SYSTEM = """
-mount -t tmpfs none "$1"
-cp "$2" "$1/gpl.deb"
-for directory in /etc /usr /var/lib; do
-    mkdir -p "$1/upper$directory" "$1/work$directory"
-    mount -t overlay -o "lowerdir=$directory,upperdir=$1/upper$directory,workdir=$1/work$directory" none $directory
-done
-for directory in /home /root /run /var/log; do mount -t tmpfs -o mode=755 none $directory; done
-mv "$1/gpl.deb" /root
-mount -t tmpfs none /tmp
-mkdir -m 1777 /run/lock
-ip link set lo up
-echo ready
-# The shell reaps orphans until its standard input closes.
-cat
-"""
-
-
-class System(Container):
-    """Starts the installed system unit as systemd would, as far as its user, directories and commands go."""
-
-    def start_worker(self):
-        text = self.output("cat /usr/lib/systemd/system/gpl-worker.service")
-        unit = dict(line.split("=", 1) for line in text.splitlines() if "=" in line and not line.startswith("#"))
-        owner = f"-o {unit['User']} -g {unit['Group']}"
-        self.output(f"install -d {owner} -m {unit['RuntimeDirectoryMode']} /run/{unit['RuntimeDirectory']}\n"
-                    f"install -d {owner} -m {unit['StateDirectoryMode']} /var/lib/{unit['StateDirectory']}\n"
-                    f"install -d -o root -g root /etc/{unit['ConfigurationDirectory']}\n"
-                    + unit["ExecStartPre"].removeprefix("+"))
-        self.output(f"env {unit['Environment']} {unit['ExecStart']} --detach", unit["User"])
-
-
 @pytest.fixture(scope="module")
 def system(deb, tmp_path_factory):
     """The package is installed and its worker runs. The users member1 and member2 are in its group; outsider is not."""
-    require("other_users", "overlay", "pid_namespace", "network_namespace")
-    if pathlib.Path("/var/lib/gpl").exists():
-        pytest.skip("this machine has a system worker")
-    with subprocess.Popen(["unshare", "--mount", "--net", "--pid", "--mount-proc", "--kill-child", "sh", "-ec",
-                           PRIVATE_SYSTEM, "sh", tmp_path_factory.mktemp("system"), deb], cwd="/", env={"PATH": PATH},
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as init:
-        if init.stdout.readline() != "ready\n":
-            pytest.skip(f"cannot mount overlays on the system directories ({init.stderr.readline().strip()})")
-        system = System(first_child(init.pid))
-        system.output("dpkg --no-triggers --install gpl.deb")
+    with private_system(tmp_path_factory.mktemp("system"), deb) as system:
+        system.output("dpkg --no-triggers --install payload")
         system.configure_worker()
         for name in ("member1", "member2", "outsider"):
             system.add_user(name, member=name != "outsider")
@@ -166,7 +124,7 @@ def test_the_deb_enables_the_system_unit(system):
 
 def test_a_member_runs_a_job_with_private_files(system):
     script = f"umask 077; cd project; {UPPERCASE_JOB}; stat -c %U out.txt; gpl run -- id -un"
-    assert system.output(script, "member1") == "HELLO\nmember1\ngpl\n"
+    assert system.output(script, "member1").startswith("HELLO\nmember1\ngpl-")
     assert system.job("last", "member1")["by"] == "member1"
 
 
@@ -269,6 +227,6 @@ def test_a_member_waits_for_a_stopped_worker_and_its_jobs_keep_running(system):
     finally:
         system.start_worker()
         system.output("touch /run/restarted")
-    assert client.communicate(timeout=60)[0] == "gpl\n"
+    assert client.communicate(timeout=60)[0].startswith("gpl-")
     poll(lambda: system.job(job)["state"] == "ended", "the job's end")
     assert system.output(f"gpl wait {job}; gpl logs {job}", "member1") == "before\nafter\n"

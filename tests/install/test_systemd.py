@@ -1,6 +1,7 @@
 """The Debian package and both units under a real systemd, in a Debian 13 container without a network."""
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -41,10 +42,13 @@ def booted(debian13, packages, tmp_path):
     if shutil.which("systemd-nspawn") is None:
         pytest.skip("systemd-nspawn is not installed")
     log = tmp_path / "console"
+    state = tmp_path / "state"  # an overlay cannot be the source of an ID-mapped mount
+    state.mkdir()
     # nspawn needs /run to be a tmpfs. systemd 257 does not boot with version 1 control groups.
     command = ["unshare", "--mount", "sh", "-ec", 'mount -t tmpfs none /run; exec "$@"', "sh",
                "systemd-nspawn", "--directory", debian13, "--volatile=overlay", "--private-network", "--register=no",
-               "--keep-unit", "--link-journal=no", "--console=read-only", f"--bind-ro={packages}:/mnt", "--boot"]
+               "--keep-unit", "--link-journal=no", "--console=read-only", f"--bind-ro={packages}:/mnt",
+               f"--bind={state}:/var/lib/gpl", "--boot"]
     with log.open("w") as console:
         nspawn = subprocess.Popen(command, env={**os.environ, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"},
                                   stdin=subprocess.DEVNULL, stdout=console, stderr=console)
@@ -83,7 +87,7 @@ def finish(system, job):
 def test_a_member_runs_a_job_right_after_the_installation(system):
     script = """mkdir project; cd project; echo hello > in.txt
                 gpl run --out out.txt -- sh -c 'id -un; tr a-z A-Z < in.txt > out.txt'; cat out.txt"""
-    assert system.output(script, "member") == "gpl\nHELLO\n"
+    assert re.fullmatch(r"gpl-\d+\nHELLO\n", system.output(script, "member"))
     assert "not needed by the system worker" in system.output("gpl doctor", "member")
     assert system.output("systemd-analyze verify --man=no gpl-worker.service 2>&1") == ""
 
@@ -138,14 +142,14 @@ def test_the_system_worker_joins_another_cluster(system):
     system.output("""runuser -u other -- gpl key show | runuser -u gpl -- gpl key set
                      echo GPL_WORKER_OPTIONS=--join=127.0.0.1:7500 > /etc/default/gpl
                      systemctl restart gpl-worker""")
-    assert system.output("mkdir project; cd project; gpl run --allow-pending -- id -un", "other") == "gpl\n"
+    assert system.output("mkdir project; cd project; gpl run --allow-pending -- id -un", "other").startswith("gpl-")
 
 
 def test_the_units_run_from_the_tarball(booted):
     booted.output("""tar -C /usr/local --strip-components=1 -xf /mnt/gpl-*.tar.gz
                      systemd-sysusers; systemctl enable --now gpl-worker""")
     booted.add_user("member")
-    assert booted.output("mkdir project; cd project; gpl run -- id -un", "member") == "gpl\n"
+    assert booted.output("mkdir project; cd project; gpl run -- id -un", "member").startswith("gpl-")
     # Without libpam-systemd, nothing else tells the user's service manager where its runtime directory is.
     booted.output("""mkdir -p /etc/systemd/system/user@.service.d
                      printf '[Service]\\nEnvironment=XDG_RUNTIME_DIR=/run/user/%%i\\n' \\

@@ -1,0 +1,179 @@
+"""Under the system worker, each owner's jobs run under an account of their own."""
+import shlex
+
+import pytest
+from conftest import ROOT
+from container import poll
+from system_worker import private_system
+
+
+@pytest.fixture(scope="module")
+def system(gpl, tmp_path_factory):
+    unit = (ROOT / "share/systemd/system/gpl-worker.service.in").read_text().replace("@GPL_PROGRAM@", "/usr/bin/gpl")
+    with private_system(tmp_path_factory.mktemp("system"), gpl) as system:
+        system.output(f"""install payload /usr/bin/gpl; mkdir -p /usr/lib/systemd/system
+                          printf %s {shlex.quote(unit)} > /usr/lib/systemd/system/gpl-worker.service
+                          useradd --system --user-group --groups video --home-dir /var/lib/gpl gpl""")
+        system.configure_worker()
+        system.add_user("ana")
+        system.add_user("bob")
+        system.start_worker()
+        yield system
+
+
+@pytest.fixture(autouse=True)
+def clean(system):
+    yield
+    system.run("rm -f /etc/gpl-accounts; gpl cancel --wait 1-1000")
+
+
+def in_project(script):
+    return f"cd $(mktemp -d -p ~); {script}"
+
+
+def job(script, options="", verb="run"):
+    return f"gpl {verb} {options} -- sh -c {shlex.quote(script)}"
+
+
+def output(system, script, user="ana"):
+    return system.output(in_project(script), user)
+
+
+def start(system, script, options=""):
+    """Submits a job of ana that keeps running. Returns its number and what `script` printed."""
+    number = output(system, "TOKEN=s3cret " + job(script + "; exec sleep 600", options, "submit")).strip()
+    return number, poll(lambda: system.run(f"gpl logs {number}", "ana")[1], "the job's output")
+
+
+def restart(system, **options):
+    system.output("gpl worker stop", "gpl")
+    system.start_worker(**options)
+
+
+def test_a_job_has_a_name_a_home_and_device_groups_but_no_capabilities(system):
+    script = """id -un; ls ~; touch ~/kept $TMPDIR/file; id -Gn > /dev/stdout
+                grep -E '^(Cap[IPEA]|NoNewPrivs)' /proc/$$/status"""
+    name, groups, *status = output(system, job(script)).splitlines()
+    assert name.startswith("gpl-") and "video" in groups.split()
+    assert [int(line.split()[1], 16) for line in status] == [0, 0, 0, 0, 1]
+    assert output(system, job("id -un; ls ~")).split() == [name, "kept"]
+    [other] = output(system, job("id -un; ls ~"), "bob").split()
+    assert other != name
+    poll(lambda: system.output("find /tmp -name file") == "", "the removal of TMPDIR")
+
+
+def test_a_job_cannot_read_the_key_the_state_or_another_owners_job(system):
+    number, paths = start(system, "touch made ~/.made $TMPDIR/made; "
+                          "echo $PWD/made ~/.made $TMPDIR/made /proc/$$/environ /proc/$$/cwd/made", "--secret TOKEN")
+    state = system.output("ls -d /etc/gpl/cluster.key /var/lib/gpl/*/peer/* /var/lib/gpl/*/*.sock "
+                          "/var/lib/gpl/*/attempts/*/stdout")
+    readable = f"for path in {shlex.join((paths + state).split())}; do [ ! -r $path ] || echo $path; done"
+    assert output(system, job(readable), "bob") == ""
+    assert output(system, job(readable, number, "exec")).split() == paths.split()
+
+
+def test_a_job_has_only_its_owners_rights_at_the_socket(system):
+    number, _ = start(system, "echo private")
+    script = f"gpl logs {number}; echo $?; gpl peers drain; echo $?; gpl cancel {number} >&2; echo $?"
+    assert output(system, job(script), "bob").split() == ["125", "1", "1"]
+    assert output(system, job(script)).split() == ["private", "0", "1", "0"]
+
+
+def test_the_worker_does_not_follow_links_in_results(system):
+    script = job("ln -s /etc/gpl/cluster.key soft; ln /etc/gpl/cluster.key hard; ln -s /etc/gpl dir", "--out '*'")
+    assert output(system, script + " || true; find . -type f") == ""
+
+
+def test_a_checkpoint_is_restored_unless_it_links_outside_the_job(system):
+    options = "--checkpoint saved --retries 1"
+    script = "[ $GPL_ATTEMPT = 2 ] || {{ {}; exit 1; }}; cat saved/cluster.key; true"
+    assert output(system, job(script.format("mkdir -p saved; echo own > saved/cluster.key"), options)) == "own\n"
+    assert output(system, job(script.format("rm -rf saved; ln -s /etc/gpl saved"), options)) == ""
+
+
+@pytest.mark.parametrize("files", [3, 300], ids=["copy", "overlay"])
+def test_a_change_to_a_staged_file_reaches_only_its_owner(system, files):
+    system.output(f"mkdir /tmp/{files}; cd /tmp/{files}; for i in $(seq {files}); do echo old > $i; done")
+    for user in ("ana", "bob"):
+        script = f"cp -p /tmp/{files}/* .; " + job(f"echo {user} >> 1 && rm 2 && cp 1 out", "--out out") + "; cat out"
+        assert output(system, script, user) == f"old\n{user}\n"
+
+
+def test_terminals_gangs_arrays_and_batch_scripts_run_under_the_account(system):
+    script = r"""gpl run -- id -un; gpl run --tty -- id -un; gpl run --nodes 1 -- id -un
+                 echo -un > lines; gpl run --each-line lines -- id
+                 printf '#!/bin/sh\n#SBATCH --output=log\nsrun id -un\n' > batch.sh
+                 gpl submit batch.sh >&2; gpl wait last; gpl get -q last; cat log"""
+    names = output(system, script)
+    assert names.count(names.split()[0]) == 5, names
+
+
+def test_an_interpreter_stays_warm_for_one_owner_only(system):
+    program = """import gpulayer, os
+call = gpulayer.function(eval).remote
+for size in (0, 100000, 200000):
+    print(call("open('made', 'w').close() or __import__('os').getpid()" + " " * size))"""
+    script = f"gpl python --install >&2; python3 -c {shlex.quote(program)}"
+    ana, bob = (set(output(system, script, user).split()) for user in ("ana", "bob"))
+    assert len(ana) == len(bob) == 1 and ana != bob
+
+
+def test_conda_activation_runs_under_the_jobs_account(system):
+    script = """python3 -m venv --without-pip /tmp/conda; mkdir -p /tmp/conda/conda-meta /tmp/conda/etc/conda/activate.d
+                echo 'export WHO=$(id -un; cat /etc/gpl/cluster.key)' > /tmp/conda/etc/conda/activate.d/who.sh
+                . /tmp/conda/bin/activate; gpl run -- python -c 'import os; os.system("echo $WHO; id -un")'"""
+    activated, ran = output(system, script).split()
+    assert activated == ran
+
+
+def test_only_the_owners_jobs_reach_a_service_address_also_after_a_restart(system):
+    output(system, "echo hello > page; gpl serve --name web -- python3 -m http.server --bind 127.0.0.1 {port}")
+    number, address = start(system, "echo $GPL_SERVICE_WEB", "--service web")
+    fetch = f"""python3 -c 'import urllib.request as r; print(r.urlopen("http://{address.strip()}/page").read())'"""
+    assert "hello" in output(system, f"gpl exec {number} -- {fetch}")
+    assert system.run(fetch, "bob")[0] == 1
+    restart(system)
+    poll(lambda: "hello" in system.run(f"gpl exec {number} -- {fetch}", "ana")[1], "the service address")
+
+
+def test_the_table_runs_jobs_as_the_submitter(system):
+    system.output("echo local:ana ana > /etc/gpl-accounts")
+    assert output(system, job("id -un > who; echo ~", "--no-stage") + "; cat who") == "/home/ana\nana\n"
+    assert output(system, job("id -un > who", "--out who") + "; cat who") == "ana\n"
+
+
+@pytest.mark.parametrize("account, owner, message", [
+    ("root", "root", "cannot run jobs"), ("gpl", "root", "cannot run jobs"), ("bob", "gpl", "only root can write"),
+])
+def test_an_unsafe_table_fails_the_job(system, account, owner, message):
+    system.output(f"echo local:ana {account} > /etc/gpl-accounts; chown {owner} /etc/gpl-accounts")
+    code, out, err = system.run(in_project(job("id")), "ana")
+    assert (code, out) == (125, "") and message in err
+
+
+def test_memory_is_enforced_by_default(system):
+    script = "gpl run --memory 20Mi -- python3 -c 'import time; data = b\"x\" * (80 << 20); time.sleep(60)'"
+    code, _, err = system.run(in_project(script), "ana")
+    assert code == 137 and "out of memory" in err
+
+
+def test_a_worker_without_capabilities_runs_no_job(system):
+    assert "separate account" in system.output("gpl doctor", "ana")
+    restart(system, privileged=False)
+    code, out, err = system.run(in_project(job("id")), "ana")
+    doctor = system.run("gpl doctor", "ana")
+    restart(system)
+    assert (code, out) == (125, "") and "systemctl restart" in err
+    assert doctor[0] == 1 and "lacks the capabilities" in doctor[1]
+
+
+def test_new_jobs_wait_for_a_keeper_that_can_isolate_them(system):
+    system.output("gpl worker stop; echo 'isolate_jobs = false' | cat /etc/gpl/gpl.toml - > ~/new; "
+                  "mv -f ~/new /etc/gpl/gpl.toml; flock ~/*/keeper.lock true", "gpl")
+    system.start_worker()
+    old, account = start(system, "id -un")
+    system.configure_worker()
+    restart(system)
+    new = output(system, job("id -un", verb="submit")).strip()
+    assert account == "gpl\n" and system.job(old)["state"] == "running"
+    assert output(system, f"gpl cancel --wait {old} >&2; gpl wait {new}; gpl logs {new}").startswith("gpl-")
