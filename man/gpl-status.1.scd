@@ -215,6 +215,11 @@ has the list *jobs*. Otherwise it has these keys:
 	An object with *kind*, *exit_code*, *signal* and *message*, as in *gpl-run*(1). For a
 	job that timed out or was cancelled, *signal* is the signal that ended it.
 
+	A job that was killed for exceeding a limit has the kind *signalled*, signal 9 and three
+	more keys. *reason* is *out of memory*, with *peak_memory_bytes* and *max_memory_bytes*,
+	or *too many processes*, with *peak_processes* and *max_processes*. *max_memory_bytes*
+	is null if the job had no limit. See LIMITS in *gpl-worker*(1).
+
 *exit_status*
 	The exit code of *gpl run* for this job.
 

@@ -18,7 +18,7 @@ the state directory.
 
 By default the whole machine is offered. *gpl.toml*(5) can restrict this, and options
 override that file. Jobs run as the user who started the worker. The worker prints a
-warning if that user is root.
+warning if that user is root. The system worker uses other accounts; see ISOLATION.
 
 Jobs and their outcomes are written to disk before they are acknowledged. A crash or power
 loss does not lose an acknowledged job or run it twice. If the disk is full, new jobs are
@@ -105,6 +105,36 @@ resources held by another user's jobs, and *gpl explain* names that user. The qu
 separate, so one user's long queue can keep another user waiting until it is empty. Local
 runs, and jobs whose worker is stopped, reserve only their devices.
 
+# ISOLATION
+
+The system worker runs each owner's jobs under a separate account without capabilities.
+This needs the capabilities of its unit, Linux 5.12, and _/var/lib/gpl_ on a file system
+with ID-mapped mounts, such as ext4 or XFS. Otherwise jobs fail to start, unless
+*isolate_jobs* is false in *gpl.toml*(5). See _docs/isolation.md_.
+
+An owner gets a generated account unless _/etc/gpl-accounts_ has a line for them:
+
+	_OWNER_ _ACCOUNT_ [_UID_ _GID_,... _HOME_]
+
+_OWNER_ is *member:*_NAME_, *client:*_KEY_, or *local:*_USER_ with the name or ID of a user
+who submits on this machine. The file _/var/lib/gpl/accounts/UID/owner_ shows the key of a
+client that has run a job. Without the last three fields, the account must be in
+_/etc/passwd_. The accounts root and gpl are refused. *#* starts a comment.
+
+The table must be a regular file that the worker can read and only root can write to. Its
+limits are 1 MiB, and 4096 bytes per line. Changes apply to jobs that start afterwards. No
+job starts while the table is invalid.
+
+# LIMITS
+
+A task's processes may together use the memory that its job requested with *--memory*.
+Their number is limited by *--max-processes*. A task that exceeds a limit gets a warning on
+its standard error, or SIGKILL with *--limits enforce*.
+
+The worker enforces limits with cgroup v2 if its unit delegates one, which needs systemd
+254. Otherwise it samples the processes every 0.1 to 5 seconds, and counts shared pages
+once. If the machine runs out of memory, the kernel kills jobs before the worker.
+
 # SIGNALS
 
 SIGTERM, SIGINT, SIGHUP
@@ -125,6 +155,14 @@ SIGUSR1
 
 *--memory* _SIZE_
 	Offer at most this much memory, such as 24Gi. Default: all.
+
+*--limits* *warn*|*enforce*
+	Warn about or kill a job that exceeds a limit. Default: *warn*, but *enforce* for the
+	system worker.
+
+*--max-processes* _N_
+	Allow each task this many processes and threads, at most 4194304. 0 means no limit.
+	Default: 16384.
 
 *--join*[=_HOST_[:_PORT_],...]
 	Join the cluster on the local network, or that of the listed peers. Install the

@@ -43,6 +43,20 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	keeper next starts. See _docs/gpu-devices.md_. Default: true for the system worker,
 	and otherwise false.
 
+*limits* = *"warn"*|*"enforce"*
+	Whether a job that exceeds its *--memory* or *max_processes* gets a warning or is
+	killed. See LIMITS in *gpl-worker*(1). Default: "enforce" for the system worker, and
+	otherwise "warn".
+
+*max_processes* = _N_
+	The number of processes and threads that one task may have, at most 4194304. 0 means no
+	limit. Default: 16384.
+
+*isolate_jobs* = *true*|*false*
+	Whether each owner's jobs run under a separate account. Only the system worker can do
+	this, and does so by default. See ISOLATION in *gpl-worker*(1). A change needs
+	*systemctl restart gpl-worker*.
+
 *max_feature_level* = _N_
 	Keeps the cluster's feature level at or below _N_ (1 or more) while this peer is a
 	member, so that an upgrade can be undone and older releases can join. It cannot lower
