@@ -218,6 +218,7 @@ TEST_CASE("the guard keeps none of the caller's descriptors but the locks") {
     for (const auto& entry :
          std::filesystem::directory_iterator("/proc/" + std::to_string(guard) + "/fd")) {
       std::string target = std::filesystem::read_symlink(entry.path()).string();
+      if (target == "/proc/" + std::to_string(guard) + "/oom_score_adj") continue;  // its own
       open.push_back(target.substr(0, target.find(":[")));
     }
     return open.size() == 6;
