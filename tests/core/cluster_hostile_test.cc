@@ -42,6 +42,7 @@ class Vandal {
   void operator()(WaitingPart& part) { run(one_of(part.tasks)); }
   void operator()(EndedPart& part) { run(one_of(part.tasks)); }
   void operator()(RetriedPart& part) { run(one_of(part.tasks)); }
+  void operator()(AccountsPart& part) { part.clock.elapsed_ms = 0; }
   void operator()(StoredPart& part) {
     StoredTasks& row = one_of(part.tasks);
     if (prng_.one_in(2)) return run(row);

@@ -23,35 +23,25 @@ const std::vector<Command> all =
 }  // namespace
 
 TEST_CASE("every command keeps its number in the log") {
-  const std::vector<std::string> names = {"submit",
-                                          "place",
-                                          "place gang",
-                                          "start",
-                                          "report",
-                                          "cancel",
-                                          "hold",
-                                          "release",
-                                          "peer up",
-                                          "peer down",
-                                          "peer forgotten",
-                                          "leases over",
-                                          "prune",
-                                          "set feature level",
-                                          "set epoch",
-                                          "modify",
-                                          "withdraw",
-                                          "checkpoint",
-                                          "give up peer",
-                                          "copied",
-                                          "set readiness",
-                                          "replace replicas",
-                                          "wake"};
+  const std::vector<std::string> names = {"submit",         "place",
+                                          "place gang",     "start",
+                                          "report",         "cancel",
+                                          "hold",           "release",
+                                          "peer up",        "peer down",
+                                          "peer forgotten", "leases over",
+                                          "prune",          "set feature level",
+                                          "set epoch",      "modify",
+                                          "withdraw",       "checkpoint",
+                                          "give up peer",   "copied",
+                                          "set readiness",  "replace replicas",
+                                          "wake",           "set quota",
+                                          "usage tick",     "preempt"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);
 }
 
-TEST_CASE("only services and copy records are above feature level 1") {
+TEST_CASE("the commands from copy records on need feature level 3") {
   for (const Command& command : all) {
     CAPTURE(name_of(command));
     CHECK(feature_level_of(command) ==

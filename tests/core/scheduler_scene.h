@@ -97,6 +97,7 @@ struct Scene {
   Scheduler::Pass pass(std::size_t checks = plenty) {
     Scheduler::Pass pass = scheduler.pass(state, now(), checks);
     for (const command::ReplaceReplicas& replace : pass.replacements) apply(replace);
+    for (const command::Preempt& preempt : pass.preemptions) apply(preempt);
     for (const command::Place& place : pass.places) apply(place);
     for (const command::PlaceGang& gang : pass.gangs) apply(gang);
     return pass;

@@ -45,6 +45,7 @@ struct Records {
   void take(FencedPart& part) { append(fenced, part.attempts); }
   void take(PeersPart& part) { append(peers, part.peers); }
   void take(StoredPart& part) { append(stored, part.tasks); }
+  void take(AccountsPart&) {}
   void take(DescriptionsPart&) { FAIL("no part of a state"); }
 };
 
@@ -179,6 +180,10 @@ inline void check_index(const ClusterState& state) {
   REQUIRE(state.digest() == other.digest());
   REQUIRE(state.placeable() == other.placeable());
   REQUIRE(state.off_the_queue(SIZE_MAX) == other.off_the_queue(SIZE_MAX));
+  REQUIRE(state.queues() == other.queues());
+  REQUIRE(state.accounts().freeze() == other.accounts().freeze());
+  for (const std::string& person : state.accounts().people())
+    REQUIRE(state.accounts().use_of(person) == other.accounts().use_of(person));
   REQUIRE(state.ends() == other.ends());
   REQUIRE(state.services() == other.services());
   REQUIRE(state.peers() == other.peers());

@@ -146,6 +146,9 @@ inline std::vector<Command> sample_commands() {
       command::SetReadiness{fence, Readiness::unused, at},
       command::ReplaceReplicas{JobId{12}, placing, {fence.placing()}, at},
       command::Wake{JobId{12}, at},
+      command::SetQuota{{"ana", {2, 4, std::nullopt, no_cap}, true}, at},
+      command::UsageTick{seconds(60), at},
+      command::Preempt{fence.placing(), at},
   };
 }
 

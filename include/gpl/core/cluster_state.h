@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/accounts.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/command.h"
 #include "gpl/core/id.h"
@@ -182,6 +183,7 @@ struct PlacedTasks {
   };
   std::optional<Begun> begun;
   Hint<3, ReplicaState> replica = {};  ///< only for a service
+  Hint<3, bool> is_preempted = {};     ///< the peer must stop all tasks: command::Preempt
 
   Fence attempt_at(TaskId task) const { return {name.epoch, name.attempt, task}; }
   friend bool operator==(const PlacedTasks&, const PlacedTasks&) = default;
@@ -252,9 +254,9 @@ struct StoredPart {
   std::vector<StoredTasks> tasks;  ///< by job and task
   friend bool operator==(const StoredPart&, const StoredPart&) = default;
 };
-struct StateParts : Alternatives<StateCounters, JobsPart, WaitingPart, EndedPart, RetriedPart,
-                                 PlacedPart, FencedPart, PeersPart, DescriptionsPart, StoredPart> {
-};
+struct StateParts
+    : Alternatives<StateCounters, JobsPart, WaitingPart, EndedPart, RetriedPart, PlacedPart,
+                   FencedPart, PeersPart, DescriptionsPart, StoredPart, AccountsPart> {};
 using StatePart = OneOf<StateParts>;
 
 struct FrozenTables;
@@ -340,8 +342,8 @@ class ClusterState {
   const Ends& ends() const;
   std::optional<JobId> find_request(const RequestId& request) const;
   std::size_t job_count() const;
-  /// Jobs with tasks to place that are neither held nor blocked by a dependency, in the order in
-  /// which their turn comes: the first so many.
+  /// Jobs with tasks to place that are neither held nor blocked by a dependency, by priority and
+  /// age: the first so many. `queue_order` (fair_share.h) also considers their owners.
   std::vector<JobId> placeable(std::size_t at_most = std::numeric_limits<std::size_t>::max()) const;
   /// The first of them behind this place; without one: of all. Nothing when there is none.
   std::optional<QueuePlace> placeable_after(const std::optional<QueuePlace>& place) const;
@@ -366,6 +368,11 @@ class ClusterState {
   std::optional<Instant> ready_at(JobId id) const;
   /// The services that have not ended, by name. During an update, a name has several versions.
   const std::set<std::pair<std::string, JobId>>& services() const;
+
+  // Fair share.
+  const Accounts& accounts() const;
+  const PersonalQueues& queues() const;
+  const std::set<AttemptId>& preemptible_assignments() const;
 
   // The tasks of a job, ascending; nothing of an unknown job.
   /// Those that may be placed now, what is tried again first: so many ranges at most.

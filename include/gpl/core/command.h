@@ -11,6 +11,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
+#include "gpl/core/quota.h"
 #include "gpl/core/time.h"
 
 /// What the replicated log holds. Every command carries its time: the state machine has no clock.
@@ -260,6 +261,32 @@ struct Wake {
   friend bool operator==(const Wake&, const Wake&) = default;
 };
 
+/// Changes a share or caps. Running jobs are not stopped.
+struct SetQuota {
+  static constexpr FeatureLevel added_in = 3;
+  QuotaChange change;
+  Instant at;
+  friend bool operator==(const SetQuota&, const SetQuota&) = default;
+};
+
+/// Keeps the usage clock moving while the log is quiet, and decays usage. The leader proposes it.
+struct UsageTick {
+  static constexpr FeatureLevel added_in = 3;
+  static constexpr Duration max_elapsed = seconds(std::int64_t{7} * 86400);
+  Duration elapsed;  ///< since this leader's previous tick, on its steady clock
+  Instant at;
+  friend bool operator==(const UsageTick&, const UsageTick&) = default;
+};
+
+/// Stops an assignment of a preemptible job, or all nodes of its gang. The tasks are queued again
+/// without using a retry. Has no effect if the assignment has ended.
+struct Preempt {
+  static constexpr FeatureLevel added_in = 3;
+  PlacingName placing;
+  Instant at;
+  friend bool operator==(const Preempt&, const Preempt&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -271,7 +298,8 @@ struct Commands
                    command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
                    command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
                    command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
-                   command::SetReadiness, command::ReplaceReplicas, command::Wake> {};
+                   command::SetReadiness, command::ReplaceReplicas, command::Wake,
+                   command::SetQuota, command::UsageTick, command::Preempt> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

@@ -38,6 +38,7 @@ struct Placements {
   Duration pause = milliseconds(10);  ///< before the next look, whatever changes
   std::vector<command::PlaceGang> gangs = {};
   std::vector<command::ReplaceReplicas> replacements = {};
+  std::vector<command::Preempt> preemptions = {};
 };
 /// Where waiting tasks are to start. Must not place on a peer that is down.
 using PlacementRule = std::function<Placements(const ClusterState&, Instant)>;
@@ -83,6 +84,7 @@ class Coordinator {
   bool answers(PeerId peer, Moment now) const;
   void pass(const LeaderView& view);
   void count_leases(const LeaderView& view, PeerId peer);
+  void tick_usage(const LeaderView& view);
   void raise_level(const LeaderView& view);
   void place(const LeaderView& view);
 
@@ -92,6 +94,7 @@ class Coordinator {
   Moment began_;
   std::map<PeerId, Moment> heard_;         ///< when a peer was last answered
   std::map<PeerId, FeatureLevel> levels_;  ///< from each peer's last renewal
+  Moment usage_ticked_;
   Moment next_raise_;
   Moment next_pass_;
   Moment next_place_;

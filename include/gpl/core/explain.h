@@ -57,6 +57,7 @@ struct Explanation {
   std::vector<PeerAnswer> peers;
   std::string nearest;  ///< "lab2 could run it if jax >=0.4.30 (it has 0.4.26)"; "" none
   Hint<3, std::uint64_t> started_tasks = {};  ///< tasks of a waiting array that are assigned
+  Hint<3, JobReason> reason = {};             ///< why a submitted job waits
 };
 
 /// Returns the headline without its leading "VERDICT: ", for use as an error message.

@@ -22,6 +22,8 @@ class ImpossibleJobs {
   void add(const ClusterState& state, const QueuePlace& job);
   /// Returns `job` if it is not known to be impossible, or else the next placeable job that is not.
   std::optional<QueuePlace> skip(const ClusterState& state, std::optional<QueuePlace> job) const;
+  /// Returns the last place of the stretch that contains `job`, if there is one.
+  std::optional<QueuePlace> end_of_stretch(const QueuePlace& job) const;
 
  private:
   using Stretches = std::map<QueuePlace, QueuePlace>;  ///< from the first place to the last

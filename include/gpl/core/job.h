@@ -260,6 +260,8 @@ struct JobDescription {
   /// The submitter's name, for listings. The peer that admits the job sets it.
   Hint<3, std::string> submitted_by = {};
   Since<3, std::vector<ServiceUse>> services = {};
+  /// It uses only idle capacity, ignores caps, and is requeued when a regular job needs the room.
+  Since<3, bool> preemptible = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

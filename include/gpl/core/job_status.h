@@ -28,6 +28,9 @@ enum class JobReason {
   service,       ///< a service of its --service is not ready
   idle,          ///< a service that was stopped by --idle
   update,        ///< a service whose resources are passing between two of its versions
+  quota,         ///< it would exceed a cap of its owner
+  fair_share,    ///< it waits for resources, and another queue goes first
+  preempted,     ///< it is stopping, or has just stopped, to make room for another job
 };
 
 enum class CheckpointState {

@@ -5,10 +5,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
+#include "gpl/core/fair_progress.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/id.h"
 #include "gpl/core/impossible_jobs.h"
@@ -40,6 +42,8 @@ struct KeptPeer {
 /// capable devices that serve. The first job that cannot start now reserves its peers: what is
 /// behind it may start there only beside it, or when its time limit lets it end before.
 ///
+/// If several people have queued jobs, they take turns by fair share (core/place/fair_pass.h).
+///
 /// A pass calls `judge` no more often than it is told, but for what one or two jobs need (some 4
 /// calls a peer), and is resumed by the next one where it stopped. What a scheduler keeps is where
 /// it is, and which peer waits for whom, so that the choice stays: a new leader needs nothing of
@@ -55,6 +59,7 @@ class Scheduler {
     std::optional<Instant> again_at;
     std::vector<command::PlaceGang> gangs;               ///< before or after `places`
     std::vector<command::ReplaceReplicas> replacements;  ///< before `places`
+    std::vector<command::Preempt> preemptions;
   };
   /// Requires checks > 0, and that what the pass before has placed is in the state, or given up.
   /// `away`: peers that get nothing, though the state does not yet say that they are down.
@@ -73,6 +78,7 @@ class Scheduler {
   std::optional<KeptPeer> before_;  ///< in one before
   std::uint64_t digest_ = 0;        ///< of the state, when the round began
   ImpossibleJobs impossible_;
+  FairProgress fair_;
 };
 
 /// `home`: the peer that takes the submit.
@@ -81,8 +87,10 @@ class Scheduler {
 /// to wait, be it for its turn. The rule of a pass, and on the safe side of it: a job that waits in
 /// front keeps every peer on which it could run. What takes more than a look (about 64 checks, or a
 /// few jobs in front) is left to the next pass, as is the rest of a large array.
+/// So is any job that competes with the queue of someone other than its owner, `person`.
 std::vector<command::Placing> place_at_submit(const ClusterState& state,
                                               const JobDescription& description, Instant now,
-                                              const std::set<PeerId>& away = {}, PeerId home = {});
+                                              const std::set<PeerId>& away = {}, PeerId home = {},
+                                              std::string_view person = {});
 
 }  // namespace gpl

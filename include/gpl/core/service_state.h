@@ -50,6 +50,7 @@ struct ServiceState {
   std::uint64_t restarts = 0;
   std::optional<ReplicaFailure> last_failure;
   std::vector<ReplicaReservation> reservations;  ///< at most one for each replica
+  Hint<3, std::string> person = {};              ///< whose account is charged
   friend bool operator==(const ServiceState&, const ServiceState&) = default;
 };
 

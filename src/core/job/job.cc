@@ -402,6 +402,8 @@ Status validate(const JobDescription& job) {
   if (job.spec.terminal && (is_spread(job) || !job.spec.pass_stdin))
     return invalid_description(
         "tty: a terminal requires a job with a single task that reads standard input");
+  if (*job.preemptible && (is_service(job) || job.spec.pass_stdin))
+    return invalid_description("preemptible: cannot be combined with --stdin, --tty or a service");
   if (job.spec.pass_stdin && is_array)
     return invalid_description("stdin: the tasks of an array cannot share standard input");
   if (is_gang(job) && (job.spec.pass_stdin || job.spec.calls || job.max_failures))

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/fair_share.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
@@ -258,7 +259,10 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
     std::string text = !placed.begun ? "starting on " + peer.offer.name
                                      : "running on " + peer.offer.name + " for " +
                                            format_short(now - placed.begun->at);
-    if (!placed.cancelled.empty()) text += ", being cancelled";
+    if (!placed.cancelled.empty())
+      text += ", being cancelled";
+    else if (*placed.is_preempted)
+      text += ", being preempted";
     return text + doubt_about(peer, now);
   }
   std::set<PeerId> peers;
@@ -354,19 +358,32 @@ std::string refusal_headline(const ClusterState& state, const JobRecord& job, In
          format_short(milliseconds(soonest.count_ms + 999));
 }
 
+/// Without retries, a pause between attempts cannot come from a failure.
+bool pauses_after_preemption(const JobRecord& job) {
+  return *job.description->preemptible && job.description->retries == 0;
+}
+
+std::string format_last_attempt(const JobRecord& job) {
+  if (pauses_after_preemption(job)) return "was preempted";
+  return *job.description->preemptible ? "failed or was preempted" : "failed";
+}
+
 void explain_waiting(const ClusterState& state, const JobRecord& job,
                      const std::vector<PeerView>& views, Instant now, JobExplanation& result) {
   Explanation& explanation = result.explanation;
-  const QueuePlace place{job.description->priority, job.id};
-  const std::size_t in_front = state.placeable_before(place, most_places_counted);
+  const std::size_t in_front = count_jobs_ahead(state, job, now, most_places_counted);
   result.position = in_front + 1;
   if (state.placings_left(job.id) == 0) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = "waiting: the array has reached its limit of concurrent tasks";
   } else if (const auto at = state.ready_at(job.id); at && !is_due(*at, now)) {
     explanation.verdict = Verdict::waiting;
-    explanation.headline =
-        "waiting: the last attempt failed. Retrying in " + format_short(*at - now);
+    explanation.headline = "waiting: the last attempt " + format_last_attempt(job) +
+                           ". Retrying in " + format_short(*at - now);
+  } else if (const std::string quota = format_quota_wait(state, job);
+             !quota.empty() && explanation.verdict != Verdict::never) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + quota + ". See 'gpl quota'";
   } else if (std::string refused = refusal_headline(state, job, now); !refused.empty()) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = std::move(refused);
@@ -594,6 +611,9 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
         explanation.headline +=
             "; it must fit beside service " + use.name + " (" + name_of_job(service->id) + ")";
   }
+  explanation.reason = why_it_waits(state, id, now).reason;
+  if (*explanation.reason == JobReason::fair_share && explanation.verdict == Verdict::waiting)
+    explanation.headline += "; " + format_share_wait(state, *job, now) + " (see 'gpl usage')";
   explanation.started_tasks = job->under_way_count;
   if (job->under_way_count > 0)
     explanation.headline += "; " + counted(job->under_way_count, "task") + " in progress";
@@ -622,7 +642,10 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (!blocking.empty()) return {JobReason::dependency, wait_for_jobs(blocking)};
   if (std::optional<Wait> wait = service_wait(state, job)) return std::move(*wait);
   if (const auto at = state.ready_at(id); at && !is_due(*at, now))
-    return {JobReason::retry_delay, "failed, retrying in " + format_short(*at - now)};
+    return {pauses_after_preemption(job) ? JobReason::preempted : JobReason::retry_delay,
+            format_last_attempt(job) + ", retrying in " + format_short(*at - now)};
+  if (std::string quota = format_quota_wait(state, job); !quota.empty())
+    return {JobReason::quota, std::move(quota)};
   if (std::string keeper = format_keeper_wait(state, *job.description); !keeper.empty())
     return {JobReason::keeper_upgrade, std::move(keeper)};
   if (std::string port = format_port_wait(state, job, now); !port.empty())
@@ -632,6 +655,9 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
       nodes > 1 && wait.reason == JobReason::resources)
     wait.text = wait.text == waiting_for_any_peer ? "waiting for " + counted(nodes, "node")
                                                   : wait.text + " on " + counted(nodes, "node");
+  if (wait.reason == JobReason::resources)
+    if (const std::string share = format_share_wait(state, job, now); !share.empty())
+      return {JobReason::fair_share, wait.text + "; " + share};
   return wait;
 }
 

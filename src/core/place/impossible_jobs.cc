@@ -58,4 +58,9 @@ std::optional<QueuePlace> ImpossibleJobs::skip(const ClusterState& state,
   return job;
 }
 
+std::optional<QueuePlace> ImpossibleJobs::end_of_stretch(const QueuePlace& job) const {
+  const auto around = find(job);
+  return around != stretches_.end() ? std::optional(around->second) : std::nullopt;
+}
+
 }  // namespace gpl

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 
 namespace gpl {
@@ -12,21 +13,6 @@ namespace {
 
 /// Counted from when the peer was declared unreachable. A restarting peer keeps its replicas.
 constexpr Duration replace_unreachable_after = seconds(10);
-
-void release_in_view(PeerView& view, const Allocation& allocation) {
-  view.cpus_held -= allocation.cpus;
-  view.memory_held_bytes -= allocation.memory_bytes;
-  for (const DeviceClaim& claim : allocation.devices) {
-    const auto held = std::ranges::find_if(view.holds, [&](const DeviceHold& hold) {
-      return DeviceChoice{hold.kind, hold.index, hold.slice} == claim.device &&
-             hold.shared_memory_bytes == claim.shared_memory_bytes;
-    });
-    if (held != view.holds.end()) view.holds.erase(held);
-    for (Accelerator& device : view.accelerators)
-      if (device.kind == claim.device.kind && device.index == claim.device.index)
-        device.memory_used_bytes.reset();
-  }
-}
 
 /// Plans for one active version of a service.
 class ReplacementPlanner {
@@ -55,7 +41,7 @@ class ReplacementPlanner {
         !state_.is_placeable({job_.description->priority, job_.id}))
       return std::nullopt;
     const std::vector<TaskRange> waiting = state_.ready(job_.id, now_, 1);
-    if (waiting.empty() || find_free_room()) return std::nullopt;
+    if (waiting.empty() || (fits_quota({}) && find_free_room())) return std::nullopt;
     std::vector<const PlacedTasks*> old;
     for (const AttemptId id : state_.placed_of(previous)) {
       const PlacedTasks& placed = *state_.find_placed(id);
@@ -75,6 +61,14 @@ class ReplacementPlanner {
   std::optional<std::size_t> find_free_room() {
     return pass_.search().best(wish(), job_.submitter.peer,
                                [&](std::size_t room) { return !pass_.refuses(job_, room, true); });
+  }
+
+  /// Whether the owner's caps allow another replica once `released` is free.
+  bool fits_quota(const ResourceAmounts& released) const {
+    const std::string_view person = person_of(job_);
+    return fits_caps(state_.accounts().quota_of(person).caps,
+                     state_.accounts().use_of(person).regular - released,
+                     demand_of(*job_.description));
   }
 
   /// Whether no replica of this version is starting or stopping.
@@ -109,12 +103,14 @@ class ReplacementPlanner {
     const Requirement asked = asked_in_cluster(job_.description->requirement);
     PeerView view = room->view();
     std::vector<PlacingName> replaced;
+    ResourceAmounts released;
     for (const PlacedTasks* placed : old) {
       if (placed->peer != peer) continue;
       replaced.push_back(placed->name);
       release_in_view(view, placed->allocation);
+      released = released + amounts_of(placed->allocation);
       pass_.search().count_check();
-      if (const Fit fit = judge(asked, view, now_); fit.fits())
+      if (const Fit fit = judge(asked, view, now_); fit.fits() && fits_quota(released))
         return plan(task, number, allocation_of(asked, *fit.placement, view), std::move(replaced));
     }
     return std::nullopt;

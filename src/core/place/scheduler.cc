@@ -6,8 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "core/place/fair_pass.h"
 #include "core/place/replica_replacement.h"
 #include "core/place/scheduler_pass.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/upgrade.h"
 
 namespace gpl {
@@ -141,18 +143,27 @@ void Scheduler::restart() { *this = Scheduler(); }
 Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::size_t checks,
                                 const std::set<PeerId>& away) {
   assert(checks > 0);
-  PassAtWork work(state, now, checks, away);
+  PassAtWork work(state, now, checks, away, fair_.earmarks);
   impossible_.update(state, away);
-  if (!next_) begin_round(state);
+  const bool is_shared = state.queues().size() > 1 || !state.preemptible_assignments().empty();
+  if (is_shared ? fair_.cursors.empty() : !next_) begin_round(state);
   Pass pass;
   pass.replacements = plan_replacements(state, now, work);
-  pass.complete = go_on(state, work);
+  if (is_shared) {
+    FairPass fair(state, now, work, fair_, impossible_, before_);
+    pass.complete = fair.run();
+    pass.preemptions = fair.take_preemptions();
+  } else {
+    pass.complete = go_on(state, work);
+    if (kept_) claim_reservation(state, kept_->job, now, fair_);
+  }
   pass.checks = work.checks();
   pass.places = work.take_places();
   pass.gangs = work.take_gangs();
   pass.again_at = work.again_at();
   if (!pass.complete) return pass;
   next_.reset();
+  fair_.cursors.clear();
   // What came between two passes of a round may concern jobs that the first has passed.
   pass.complete = state.digest() == digest_;
   return pass;
@@ -160,6 +171,8 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
 
 void Scheduler::begin_round(const ClusterState& state) {
   next_.reset();
+  fair_.cursors.clear();
+  fair_.earmarks.clear();
   if (kept_) before_ = std::exchange(kept_, std::nullopt);
   if (before_) before_->free_by.reset();
   digest_ = state.digest();
@@ -206,9 +219,22 @@ bool Scheduler::go_on(const ClusterState& state, PassAtWork& work) {
 
 std::vector<command::Placing> place_at_submit(const ClusterState& state,
                                               const JobDescription& description, Instant now,
-                                              const std::set<PeerId>& away, PeerId home) {
+                                              const std::set<PeerId>& away, PeerId home,
+                                              std::string_view person) {
   if (!may_start(state, description)) return {};
-  return Newcomer(state, description, now, away, home).place();
+  const bool is_preemptible = *description.preemptible;
+  const ResourceAmounts caps = (is_preemptible ? Quota{} : state.accounts().quota_of(person)).caps;
+  // Only a pass knows the order of people, and the earmarks within a cap.
+  for (const auto& [queue, jobs] : state.queues())
+    if (is_preemptible || queue.is_preemptible || queue.person != person || caps != Quota{}.caps)
+      return {};
+  std::vector<command::Placing> placings = Newcomer(state, description, now, away, home).place();
+  ResourceAmounts used = state.accounts().use_of(person).regular;
+  std::size_t allowed = 0;
+  for (; allowed < placings.size() && fits_caps(caps, used, demand_of(description)); ++allowed)
+    used = used + demand_of(description);
+  placings.resize(allowed);
+  return placings;
 }
 
 }  // namespace gpl

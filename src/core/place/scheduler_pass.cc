@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/state/state_change.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
@@ -31,14 +32,28 @@ bool is_claimed(const Allocation& allocation, const Accelerator& device) {
 }
 
 // What services and the jobs behind this place have of the peer, and nothing else.
-PeerView held_from_behind(const ClusterState& state, const QueuePlace& place, PeerId peer,
-                          const PeerView& view) {
+PeerView held_from_behind(const ClusterState& state, const QueuePlace& place,
+                          const Requirement& asked, PeerId peer, const PeerView& view) {
   PeerView beside = emptied(view);
+  const JobRecord& waiting = *state.find_job(place.job);
+  std::vector<const PlacedTasks*> unordered;
   for (const AttemptId id : state.placed_on(peer)) {
     const PlacedTasks& placed = *state.find_placed(id);
     const JobRecord& job = *state.find_job(placed.job);
     const QueuePlace other{job.description->priority, job.id};
-    if (place < other || is_service(*job.description)) hold(beside, placed.job, placed.allocation);
+    if (*job.description->preemptible && !*waiting.description->preemptible) continue;
+    if (!is_service(*job.description) && person_of(job) != person_of(waiting))
+      unordered.push_back(&placed);
+    else if (place < other || is_service(*job.description))
+      hold(beside, placed.job, placed.allocation);
+  }
+  // Other people's jobs have no fixed order relative to this one. The newest that fit beside it
+  // count as behind it, and it waits for the rest.
+  for (auto at = unordered.rbegin(); at != unordered.rend(); ++at) {
+    const PlacedTasks& placed = **at;
+    if (placed.allocation.cpus > beside.host.cpus - beside.cpus_held - *asked.cpus) continue;
+    hold(beside, placed.job, placed.allocation);
+    if (!judge(asked, beside, placed.placed_at).fits()) let_go(beside, placed.allocation);
   }
   return beside;
 }
@@ -160,6 +175,21 @@ void let_go(PeerView& view, const Allocation& allocation) {
   view.holds.resize(view.holds.size() - allocation.devices.size());
 }
 
+void release_in_view(PeerView& view, const Allocation& allocation) {
+  view.cpus_held -= allocation.cpus;
+  view.memory_held_bytes -= allocation.memory_bytes;
+  for (const DeviceClaim& claim : allocation.devices) {
+    const auto held = std::ranges::find_if(view.holds, [&](const DeviceHold& hold) {
+      return DeviceChoice{hold.kind, hold.index, hold.slice} == claim.device &&
+             hold.shared_memory_bytes == claim.shared_memory_bytes;
+    });
+    if (held != view.holds.end()) view.holds.erase(held);
+    for (Accelerator& device : view.accelerators)
+      if (device.kind == claim.device.kind && device.index == claim.device.index)
+        device.memory_used_bytes.reset();
+  }
+}
+
 Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocation) {
   std::uint64_t device_memory = 0;
   ComputeCapability capability;
@@ -202,7 +232,7 @@ Reservation::Reservation(const ClusterState& state, const QueuePlace& job, const
     : asked_(asked),
       peer_(peer),
       free_by_(free_by),
-      beside_(held_from_behind(state, job, peer, view)) {}
+      beside_(held_from_behind(state, job, asked, peer, view)) {}
 
 bool Reservation::lets_end_before(const std::optional<Duration>& time_limit, Instant now) const {
   if (!time_limit || !free_by_) return false;
@@ -286,41 +316,73 @@ bool is_placed_by_task(const JobShape& shape) {
 // The first is always taken, else a pass of few checks would never come further.
 bool PassAtWork::may_look() const {
   if (passed_ / jobs_per_check >= most_checks_) return false;
-  return looked_ == 0 || search_.checks() + 3 * search_.rooms().size() + 1 <= most_checks_;
+  return looked_ == 0 || has_checks_left();
 }
 
 PassAtWork::Look PassAtWork::look_at(const QueuePlace& place) {
   if (!may_look()) return Look::out_of_checks;
   ++passed_;
   const JobRecord& job = *state_->find_job(place.job);
+  Remaining remaining = remaining_of(job);
+  Look look = Look::placed;
+  while (look == Look::placed) look = place_from(job, remaining, true);
+  return look == Look::capped || look == Look::refused ? Look::done : look;
+}
 
-  std::vector<TaskRange> ready = state_->ready(place.job, now_, most_ranges_a_look);
-  if (ready.empty()) {
-    come_back(state_->ready_at(place.job));
-    return Look::done;
+PassAtWork::Look PassAtWork::place_next(const JobRecord& job) {
+  if (const auto known = remaining_.find(job.id); known != remaining_.end())
+    return place_from(job, known->second, false);
+  Remaining remaining = remaining_of(job);
+  const Look look = place_from(job, remaining, false);
+  if (look == Look::placed) remaining_.emplace(job.id, std::move(remaining));
+  return look;
+}
+
+void PassAtWork::skip_next(const JobRecord& job) {
+  Remaining& remaining = remaining_.try_emplace(job.id, remaining_of(job)).first->second;
+  remaining.batch = job.batch;
+  remaining.take_batch();
+}
+
+PassAtWork::Remaining PassAtWork::remaining_of(const JobRecord& job) {
+  Remaining remaining{state_->ready(job.id, now_, most_ranges_a_look),
+                      is_gang(*job.description) ? 1 : state_->placings_left(job.id)};
+  if (remaining.ready.empty()) come_back(state_->ready_at(job.id));
+  return remaining;
+}
+
+TaskRange PassAtWork::Remaining::take_batch() {
+  TaskRange& tasks = ready.front();
+  const TaskRange taken{tasks.first, {std::min(tasks.last.value, tasks.first.value + batch - 1)}};
+  tasks.first = TaskId{taken.last.value + 1};
+  if (tasks.first > tasks.last) ready.erase(ready.begin());
+  --assignments;
+  return taken;
+}
+
+PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaining,
+                                        bool counts_checks) {
+  if (remaining.ready.empty() || remaining.assignments == 0) return Look::done;
+  if (!ledger_.allows(job, demand_of(*job.description))) {
+    if (ledger_.may_earmark(job) && !is_impossible(place_of(job))) ledger_.earmark(job);
+    return Look::capped;
   }
   Wish& wish = search_.wish_for(job.description->requirement);
-  if (const auto* gang = std::get_if<Gang>(&job.description->shape))
-    return look_at_gang(job, *gang, wish);
-  std::uint64_t left = state_->placings_left(place.job);
-  const std::uint64_t batch = batch_of(job, wish);
-  for (TaskRange& tasks : ready) {
-    while (left > 0 && tasks.first <= tasks.last) {
-      if (wish.fits_nowhere) return Look::stuck;
-      if (!may_look()) return Look::out_of_checks;
-      ++looked_;
-      const auto room = find_room(wish, job);
-      // What was refused for now keeps no peer from others.
-      if (!room) return job.refused_by.empty() ? Look::stuck : Look::done;
-      const TaskId last{std::min(tasks.last.value, tasks.first.value + batch - 1)};
-      const Allocation& allocation = *wish.seen[*room].allocation;
-      places_.push_back(
-          {job.id, {{tasks.first, last}, take(job.id, *room, allocation), allocation}, now_});
-      tasks.first = TaskId{last.value + 1};
-      --left;
-    }
+  if (const auto* gang = std::get_if<Gang>(&job.description->shape)) {
+    const Look look = look_at_gang(job, *gang, wish);
+    if (look == Look::placed) remaining.assignments = 0;
+    return look;
   }
-  return Look::done;
+  if (wish.fits_nowhere) return Look::stuck;
+  if (counts_checks && !may_look()) return Look::out_of_checks;
+  ++looked_;
+  const auto room = find_room(wish, job);
+  if (!room) return job.refused_by.empty() ? Look::stuck : Look::refused;
+  if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
+  const Allocation& allocation = *wish.seen[*room].allocation;
+  places_.push_back(
+      {job.id, {remaining.take_batch(), take(job.id, *room, allocation), allocation}, now_});
+  return Look::placed;
 }
 
 /// With those that have refused it for good only for want of others.
@@ -339,9 +401,11 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
   gangs_.push_back({job.id, {}, now_});
   for (const std::size_t room : rooms) {
     const Allocation& allocation = *wish.seen[room].allocation;
+    if (gangs_.back().nodes.size() >= gang.nodes && !ledger_.allows(job, amounts_of(allocation)))
+      break;
     gangs_.back().nodes.push_back({take(job.id, room, allocation), allocation});
   }
-  return Look::done;
+  return Look::placed;
 }
 
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
@@ -442,9 +506,19 @@ bool PassAtWork::lets(Wish& wish, std::size_t room, const JobRecord& job) {
   return !seen.not_beside;
 }
 
+bool PassAtWork::admits(const JobRecord& job, std::size_t number, const Allocation& allocation) {
+  Room& room = search_.rooms()[number];
+  if (refuses(job, number, true) || blocks_own_service(job, room, allocation)) return false;
+  Reservation* reservation = reservation_of(room.peer());
+  if (reservation == nullptr) return true;
+  search_.count_check();
+  return reservation->lets_beside(job.id, allocation, now_);
+}
+
 PeerId PassAtWork::take(JobId job, std::size_t number, const Allocation& allocation) {
   Room& room = search_.rooms()[number];
   room.take(job, allocation);
+  ledger_.add(*state_->find_job(job), allocation);
   if (Reservation* reservation = reservation_of(room.peer())) reservation->note(job, allocation);
   return room.peer();
 }
@@ -513,6 +587,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
       if (kept.peers.contains(each.peer()))
         reservations_.emplace_back(*state_, place, wish.asked, each.peer(), each.view(),
                                    kept.free_by);
+    ledger_.earmark(record);
     return kept;
   }
   // Other jobs with this requirement may still run on a peer that only this job must avoid.

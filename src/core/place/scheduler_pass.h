@@ -9,6 +9,7 @@
 #include <tuple>
 #include <vector>
 
+#include "core/place/quota_ledger.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
@@ -56,6 +57,8 @@ bool has_free_cpu(const std::vector<Room>& rooms);
 // What an attempt has of a peer, in the peer's view. `let_go` takes back the latest `hold`.
 void hold(PeerView& view, JobId job, const Allocation& allocation);
 void let_go(PeerView& view, const Allocation& allocation);
+/// Takes back any allocation that the view holds.
+void release_in_view(PeerView& view, const Allocation& allocation);
 
 /// How good a place is: the least of these is taken. The least capable devices come first, then the
 /// fullest peer: what is left free is of most use where it is in one piece.
@@ -113,7 +116,8 @@ struct Wish {
   Requirement asked;        ///< in a cluster
   std::vector<Seen> seen;   ///< by room
   bool fits_nowhere = false;
-  bool never_alone = false;  ///< not on an empty peer either
+  bool cannot_preempt = false;  ///< it would fit nowhere without the preemptible jobs either
+  bool never_alone = false;     ///< not on an empty peer either
 };
 
 /// Looks for places among the peers that take work, by `judge` alone, and counts how often it is
@@ -161,17 +165,34 @@ class PassAtWork {
   static constexpr std::size_t most_ranges_a_look = 64;  ///< of the tasks of a job
 
   PassAtWork(const ClusterState& state, Instant now, std::size_t checks,
-             const std::set<PeerId>& away)
-      : state_(&state), now_(now), most_checks_(checks), search_(state, now, away) {}
+             const std::set<PeerId>& away, Earmarks& earmarks)
+      : state_(&state),
+        now_(now),
+        most_checks_(checks),
+        search_(state, now, away),
+        ledger_(state, earmarks) {}
 
   bool has_room() const { return search_.has_free_cpu(); }
   enum class Look {
     done,           ///< all that may be placed of the job now is
     stuck,          ///< it has a task that finds no place
     out_of_checks,  ///< it is to be looked at again
+    // Only from `place_next`:
+    placed,   ///< it got one assignment, or a gang got all of its own
+    capped,   ///< a cap of its owner has no room for it
+    refused,  ///< like `stuck`, but a peer has refused it, so it must not reserve any
   };
   /// Requires a placeable job that this pass has not looked at.
   Look look_at(const QueuePlace& job);
+  /// Makes the next assignment of a placeable job, whatever number of checks is left.
+  Look place_next(const JobRecord& job);
+  /// Leaves the tasks of the next assignment to a later pass. Requires a job that found no place.
+  void skip_next(const JobRecord& job);
+  /// Whether the job may have this allocation once it is free.
+  bool admits(const JobRecord& job, std::size_t room, const Allocation& allocation);
+  bool has_checks_left() const { return checks() + 3 * search_.rooms().size() + 1 <= most_checks_; }
+  bool has_used_half() const { return checks() > most_checks_ / 2; }
+  const QuotaLedger& ledger() const { return ledger_; }
   /// Keeps a peer for the job, if it could run on one: the one that was kept for it `before`, if it
   /// could there. Nothing when it could not, or one is kept already. Requires one that is stuck.
   std::optional<KeptPeer> reserve(const QueuePlace& job, const std::optional<KeptPeer>& before);
@@ -196,6 +217,17 @@ class PassAtWork {
   const std::optional<Instant>& again_at() const { return again_at_; }
 
  private:
+  /// The tasks of a job that this pass may still assign.
+  struct Remaining {
+    std::vector<TaskRange> ready;
+    std::uint64_t assignments = 0;
+    std::uint64_t batch = 0;  ///< 0: not computed yet
+
+    TaskRange take_batch();
+  };
+
+  Remaining remaining_of(const JobRecord& job);
+  Look place_from(const JobRecord& job, Remaining& remaining, bool counts_checks);
   bool may_look() const;
   Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
   bool has_enough_others(const JobRecord& job, const Wish& wish);
@@ -210,6 +242,8 @@ class PassAtWork {
   Instant now_;
   std::size_t most_checks_;
   Search search_;
+  QuotaLedger ledger_;
+  std::map<JobId, Remaining> remaining_;  ///< of the jobs that `place_next` has served
   /// For one job: the first in order is not starved, and no two wait for each other.
   std::vector<Reservation> reservations_;
   std::vector<command::PlaceGang> gangs_;

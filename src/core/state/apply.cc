@@ -8,8 +8,10 @@
 #include <variant>
 #include <vector>
 
+#include "core/state/account_change.h"
 #include "core/state/outcome_text.h"
 #include "core/state/service_change.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -182,7 +184,7 @@ Status check_placing(const State& state, const JobRecord& job, const command::Pl
   if (is_service(*job.description))
     if (Status fits = check_replica(state, job, placing); !fits.ok()) return fits;
   Status free = check_free(peer->offer, state.index.load_of(peer->id), placing.allocation);
-  if (free.ok()) return free;
+  if (free.ok()) return check_caps(state, job, amounts_of(placing.allocation));
   return Error{free.error().code, peer->offer.name + ": " + free.error().message};
 }
 
@@ -205,13 +207,16 @@ Status apply(State& state, const command::PlaceGang& place, Effect& effect) {
     return Error{Code::invalid, name_of_job(place.job) + " is not waiting for " +
                                     counted(place.nodes.size(), "node")};
   std::set<PeerId> peers;
+  ResourceAmounts demand;
   for (const auto& [peer, allocation] : place.nodes) {
     const TaskId task{peers.size()};
     if (!peers.insert(peer).second)
       return Error{Code::invalid, "the nodes of a gang must be on different peers"};
     if (Status fits = check_placing(state, *job, {{task, task}, peer, allocation}); !fits.ok())
       return fits;
+    demand = demand + amounts_of(allocation);
   }
+  if (Status allowed = check_caps(state, *job, demand); !allowed.ok()) return allowed;
   StateChange(state, effect.applied, place.at).place(place);
   return success();
 }
@@ -298,7 +303,7 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   ++state.counters.next_job.value;
   effect.applied.job = job.id;
   StateChange change(state, effect.applied, submit.at);
-  if (is_service(submit.job)) job.service->emplace();
+  if (is_service(submit.job)) job.service->emplace().person = person_of_service(state, submit);
   for (const ServiceUse& use : *submit.job.services) job.awaited_services->push_back(use.name);
   change.add_job(std::move(job));
   ServiceChange(change).submitted(*effect.applied.job);

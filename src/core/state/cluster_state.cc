@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/state/account_change.h"
 #include "core/state/dependencies.h"
 #include "core/state/service_change.h"
 #include "core/state/state.h"
@@ -54,6 +55,7 @@ class Restoring {
   Status operator()(StoredPart part) {
     return append(state_.stored, std::move(part.tasks), "stored tasks");
   }
+  Status operator()(AccountsPart part) { return state_.accounts.restore(std::move(part)); }
 
   bool counted() const { return counted_; }
 
@@ -94,9 +96,13 @@ Status check_level(const State& state, const Command& command) {
 Applied ClusterState::apply(const Command& command) {
   Effect effect;
   const std::uint64_t peer_changes_before = peer_changes();
+  const Instant at = std::visit([](const auto& one) { return one.at; }, command);
+  const UsageClock clock_before = state_->accounts.clock();
+  if (feature_level() >= AccountsPart::added_in) state_->accounts.observe(at);
   Status status = check_level(*state_, command);
   if (status.ok())
     status = std::visit([&](const auto& one) { return gpl::apply(*state_, one, effect); }, command);
+  if (!status.ok() || !effect.changed) state_->accounts.set_clock(clock_before);
   if (!status.ok()) {
     Applied refused;
     refused.refused = std::move(status).error();
@@ -107,8 +113,7 @@ Applied ClusterState::apply(const Command& command) {
     for (const auto& [name, job] : services()) changed_services.insert(name);
   if (!effect.changed) changed_services.clear();
   if (!changed_services.empty()) {
-    StateChange change(*state_, effect.applied,
-                       std::visit([](const auto& one) { return one.at; }, command));
+    StateChange change(*state_, effect.applied, at);
     ServiceChange(change).reconcile();
   }
   if (effect.changed)
@@ -216,6 +221,12 @@ std::optional<Instant> ClusterState::ready_at(JobId id) const {
 
 const std::set<std::pair<std::string, JobId>>& ClusterState::services() const {
   return state_->index.services;
+}
+
+const Accounts& ClusterState::accounts() const { return state_->accounts; }
+const PersonalQueues& ClusterState::queues() const { return state_->index.queues; }
+const std::set<AttemptId>& ClusterState::preemptible_assignments() const {
+  return state_->index.preemptible;
 }
 
 std::vector<TaskRange> ClusterState::ready(JobId id, Instant now, std::size_t at_most) const {
@@ -394,10 +405,10 @@ std::uint64_t ClusterState::digest() const { return state_->counters.digest; }
 
 FrozenState ClusterState::freeze() const {
   State& state = *state_;
-  return FrozenState(std::make_shared<const FrozenTables>(
-      FrozenTables{state.counters, state.jobs.freeze(), state.waiting.freeze(),
-                   state.ended.freeze(), state.retried.freeze(), state.placed.freeze(),
-                   state.fenced.freeze(), state.peers.freeze(), state.stored.freeze()}));
+  return FrozenState(std::make_shared<const FrozenTables>(FrozenTables{
+      state.counters, state.jobs.freeze(), state.waiting.freeze(), state.ended.freeze(),
+      state.retried.freeze(), state.placed.freeze(), state.fenced.freeze(), state.peers.freeze(),
+      state.stored.freeze(), state.accounts.freeze()}));
 }
 
 FrozenState::FrozenState(std::shared_ptr<const FrozenTables> tables) : tables_(std::move(tables)) {}
@@ -405,7 +416,7 @@ FrozenState::FrozenState(std::shared_ptr<const FrozenTables> tables) : tables_(s
 std::size_t FrozenState::part_count() const {
   const FrozenTables& t = *tables_;
   return 1 + t.jobs.size() + t.waiting.size() + t.ended.size() + t.retried.size() +
-         t.placed.size() + t.fenced.size() + t.peers.size() + t.stored.size();
+         t.placed.size() + t.fenced.size() + t.peers.size() + t.stored.size() + t.accounts.size();
 }
 
 namespace {
@@ -428,6 +439,8 @@ StatePart FrozenState::part(std::size_t index) const {
   const FrozenTables& t = *tables_;
   StatePart part = t.counters;
   if (index == 0) return part;
+  if (const std::size_t first = part_count() - t.accounts.size(); index >= first)
+    return t.accounts[index - first];
   --index;
   take_part<JobsPart>(t.jobs, index, part) || take_part<WaitingPart>(t.waiting, index, part) ||
       take_part<EndedPart>(t.ended, index, part) ||

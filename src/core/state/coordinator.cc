@@ -15,6 +15,7 @@ void Coordinator::began_to_lead(const LeaderView& view) {
   began_ = view.clocks.now;
   next_pass_ = began_ + options_.pass_every;
   next_place_ = began_;
+  usage_ticked_ = began_;
   place_due_ = true;
 }
 
@@ -78,6 +79,7 @@ bool Coordinator::answers(PeerId peer, Moment now) const {
 void Coordinator::pass(const LeaderView& view) {
   const Moment now = view.clocks.now;
   next_pass_ = now + options_.pass_every;
+  tick_usage(view);
   for (const PeerId peer : view.state.peers()) {
     if (now < heard_at(peer) + across_clocks(options_.silence)) continue;
     if (!view.state.find_peer(peer)->down_at)
@@ -87,6 +89,20 @@ void Coordinator::pass(const LeaderView& view) {
     if (view.state.find_peer(peer)->is_given_up && !view.state.has_leases(peer))
       proposals_.push_back(command::PeerForgotten{peer, view.clocks.at});
   }
+}
+
+void Coordinator::tick_usage(const LeaderView& view) {
+  constexpr Duration busy_interval = seconds(60);
+  constexpr Duration idle_interval = seconds(3600);
+  static_assert(busy_interval < UsageClock::max_step);
+  const Accounts& accounts = view.state.accounts();
+  const Duration elapsed = view.clocks.now - usage_ticked_;
+  if (elapsed < (accounts.is_charging() ? busy_interval : idle_interval)) return;
+  usage_ticked_ = view.clocks.now;
+  if (view.state.feature_level() >= command::UsageTick::added_in &&
+      (accounts.is_charging() || accounts.has_usage_to_decay()))
+    proposals_.push_back(
+        command::UsageTick{std::min(elapsed, command::UsageTick::max_elapsed), view.clocks.at});
 }
 
 void Coordinator::count_leases(const LeaderView& view, PeerId peer) {
@@ -130,6 +146,7 @@ void Coordinator::place(const LeaderView& view) {
     const Moment at = view.clocks.now + (*found.again_at - view.clocks.at);
     retry_at_ = std::min(retry_at_.value_or(at), at);
   }
+  for (const command::Preempt& preempt : found.preemptions) proposals_.push_back(preempt);
   // A replacement without a peer only drains the previous version.
   for (command::ReplaceReplicas& replace : found.replacements)
     if (replace.placing.peer == PeerId{} || answers(replace.placing.peer, view.clocks.now))

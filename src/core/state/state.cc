@@ -5,6 +5,8 @@
 #include <limits>
 #include <variant>
 
+#include "gpl/core/fair_share.h"
+
 namespace gpl {
 
 std::vector<Instant> waiting_from(const PartedTable<WaitingTasks>& table, JobId job) {
@@ -84,13 +86,18 @@ void StateIndex::end(const JobRecord& job) {
 void StateIndex::add_to_queue(const JobRecord& job) {
   constexpr std::size_t max_remembered = 4096;
   placeable.insert(place_of(job));
+  queues[queue_of(job)].insert(place_of(job));
   ++queue_entries;
   if (latest_entries.size() == max_remembered) latest_entries.pop_front();
   latest_entries.push_back(place_of(job));
 }
 
 void StateIndex::take_from_queue(const JobRecord& job) {
-  placeable.erase(place_of(job));
+  if (placeable.erase(place_of(job)) > 0) {
+    const auto queue = queues.find(queue_of(job));
+    queue->second.erase(place_of(job));
+    if (queue->second.empty()) queues.erase(queue);
+  }
   off_the_queue.erase(place_of(job));
 }
 

@@ -140,6 +140,7 @@ void put_tasks(std::vector<TaskRange>& ranges, TaskRange range);
 struct StateIndex {
   std::map<RequestId, JobId> requests;
   std::set<QueuePlace> placeable;
+  PersonalQueues queues;               ///< the same jobs, by person
   std::set<QueuePlace> off_the_queue;  ///< held or blocked
   std::uint64_t peer_changes = 0;
   std::uint64_t queue_entries = 0;
@@ -148,6 +149,7 @@ struct StateIndex {
   std::set<std::pair<JobId, JobId>> dependents;       ///< (job, one that depends on it and lives)
   std::set<std::pair<JobId, JobId>> task_dependents;  ///< those among them with After::each
   // Of placings.
+  std::set<AttemptId> preemptible;
   std::set<std::pair<JobId, AttemptId>> by_job;
   std::set<std::pair<PeerId, AttemptId>> by_peer;
   std::map<PeerId, PeerLoad> loads;  ///< of every known peer
@@ -214,6 +216,7 @@ struct State {
   PartedTable<PeerRecord> peers;
   /// Also has rows for tasks that await a retry: they may end without starting again.
   PartedTable<StoredTasks> stored;
+  Accounts accounts;
   StateIndex index;
 };
 
@@ -227,6 +230,7 @@ struct FrozenTables {
   PartedTable<FencedAttempt>::Frozen fenced;
   PartedTable<PeerRecord>::Frozen peers;
   PartedTable<StoredTasks>::Frozen stored;
+  std::vector<AccountsPart> accounts;
 };
 
 /// Puts it into the index's queue if it has tasks to place and is neither held nor blocked, or

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "core/state/account_change.h"
 #include "core/state/state_change.h"
 #include "core/state/stored_tasks.h"
 #include "gpl/core/command.h"
@@ -253,6 +254,8 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (is_service(*job->description) ? placed.tasks.front().first != placed.tasks.back().last
                                       : !placed.replica.is_default())
       return wrong(name + " is not a valid replica");
+    if (*placed.is_preempted && !*job->description->preemptible)
+      return wrong(name + " is preempted, but its job is not preemptible");
     for (const TaskRange& range : placed.cancelled)
       if (common_tasks(placed.tasks, range) != std::vector{range})
         return wrong(name + " cancels tasks that it does not contain");
@@ -316,6 +319,8 @@ Status audit(const State& state) {
   });
   if (!sums.ok()) return sums;
   if (Status stored = audit_stored(state); !stored.ok()) return stored;
+  if (state.counters.feature_level < AccountsPart::added_in && !state.accounts.freeze().empty())
+    return wrong("its accounts are above the feature level");
   Status fenced = audit_fenced(state);
   if (!fenced.ok()) return fenced;
   if (state.peers.find(PeerId{}) != nullptr) return wrong("it has a peer with ID 0");
@@ -334,8 +339,10 @@ void build_index(State& state) {
     job->has_ended() ? index.end(*job) : file_in_queue(state, *job);
   }
   for (const PlacedTasks* placed = state.placed.first(); placed;
-       placed = state.placed.after(placed->name.attempt))
+       placed = state.placed.after(placed->name.attempt)) {
     index.add(*placed);
+    index_use(state, *placed);
+  }
   for (const FencedAttempt* attempt = state.fenced.first(); attempt;
        attempt = state.fenced.after(key_of(*attempt)))
     index.add(*attempt);

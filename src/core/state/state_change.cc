@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/state/account_change.h"
 #include "core/state/dependencies.h"
 #include "core/state/outcome_text.h"
 #include "core/state/service_change.h"
@@ -118,6 +119,7 @@ void StateChange::place(JobId job, const command::Placing& placing) {
   placed.allocation = placing.allocation;
   placed.placed_at = at_;
   state_.index.add(placed);
+  start_charging(state_, placed);
   state_.placed.insert(std::move(placed));
   applied_.placed.push_back(id);
   review(job);
@@ -161,6 +163,7 @@ void StateChange::leave(const Part& part) {
   write_job(placed.job).under_way_count -= part.tasks.count();
   if (!placed.tasks.empty()) return;
   state_.index.remove(placed);
+  stop_charging(state_, placed);
   state_.placed.erase(part.placing);
 }
 
@@ -282,6 +285,18 @@ void StateChange::end_or_try_again(const Part& part, const Outcome& outcome) {
     ++run.count;
     note_tries(state_, run);
     queue_again(alike, try_again_from(at_, run.count));
+  }
+}
+
+/// The attempt counts like a lost one, which uses no retry. The growing pause keeps the task from
+/// taking its room back if the other job cannot start at once.
+void StateChange::queue_preempted(const Part& part, bool has_started) {
+  constexpr std::uint32_t skipped_doublings = 3;
+  if (!has_started) return queue_again(part, {});
+  for (RetriedTasks run : tried_alike(state_, state_.placed.find(part.placing)->job, part.tasks)) {
+    ++run.lost;
+    note_tries(state_, run);
+    queue_again({part.placing, run.tasks}, try_again_from(at_, run.lost + skipped_doublings));
   }
 }
 
@@ -412,7 +427,10 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     stored_tasks::record_attempts(state_, placed, *started, *end.results);
   if (state_.jobs.find(placed.job)->gang) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
-    return end_node(part, end.outcome, may_begin_elsewhere(part, end));
+    // A node may fail because another one was preempted a moment earlier.
+    const bool is_preempted =
+        *placed.is_preempted && !std::holds_alternative<TimedOut>(end.outcome);
+    return end_node(part, end.outcome, is_preempted || may_begin_elsewhere(part, end));
   }
   if (is_service(*state_.jobs.find(placed.job)->description)) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
@@ -430,6 +448,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     const Part other{part.placing, range};
     if (const auto* lost = std::get_if<Lost>(&end.outcome))
       lose_recorded({other}, *lost);
+    else if (*placed.is_preempted && std::holds_alternative<Cancelled>(end.outcome))
+      queue_preempted(other, started_among(placed, range, end).has_value());
     else if (end.refusal == TasksEnd::Refusal::given_back || may_begin_elsewhere(other, end))
       queue_again(other, {});
     else

@@ -74,6 +74,7 @@ class StateChange {
   void leave(const Part& part);
   void end(const Part& part, const Outcome& outcome);
   void queue_again(const Part& part, Instant from);
+  void queue_preempted(const Part& part, bool has_started);
   void end_node(const Part& part, const Outcome& outcome, bool is_refused);
   void end_try(JobId job);
   void end_or_try_again(const Part& part, const Outcome& outcome);

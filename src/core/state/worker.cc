@@ -338,7 +338,7 @@ bool Worker::awaits_saving(const Fence& fence, Known& known, bool has_checkpoint
 void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const Fence& fence,
                         Known& known, bool is_last) {
   const Moment now = view.clocks.now;
-  if (has_task(placed.cancelled, fence.task)) end(now, fence, known);
+  if (*placed.is_preempted || has_task(placed.cancelled, fence.task)) end(now, fence, known);
   if (!known.started_at) return;
   if (is_service(*view.state.find_job(placed.job)->description))
     look_after_replica(view, placed, known);
@@ -420,6 +420,8 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       add_end(ends, {alike, Lost{lives ? "its keeper has no record of it"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
+    } else if (*placed.is_preempted) {
+      add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
       next.push_back(alike);
     }

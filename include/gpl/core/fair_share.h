@@ -1,0 +1,41 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gpl/core/cluster_state.h"
+
+/// Relates jobs to the accounts of people.
+namespace gpl {
+
+/// The member's name, or else the login name, or else "". The result points into the arguments.
+std::string_view person_of(const Submitter& submitter, const JobDescription& job);
+/// The same for a submitted job. Every version of a service counts for the service's owner.
+std::string_view person_of(const JobRecord& job);
+QueueName queue_of(const JobRecord& job);
+/// The name for messages and tables.
+std::string format_person(std::string_view person);
+
+ResourceAmounts amounts_of(const Allocation& allocation);
+/// The resources that one task needs, or all required nodes of a gang.
+ResourceAmounts demand_of(const JobDescription& job);
+
+/// Returns Code::denied if the job alone exceeds a cap of its owner.
+Status check_fits_quota(const ClusterState& state, const Submitter& submitter,
+                        const JobDescription& job);
+
+/// The first placeable jobs, in the order in which they would start if all of them fitted now.
+std::vector<JobId> queue_order(const ClusterState& state, Instant now, std::size_t max_count);
+/// The number of jobs ahead of a placeable job in that order, counted up to `max_count`.
+std::size_t count_jobs_ahead(const ClusterState& state, const JobRecord& job, Instant now,
+                             std::size_t max_count);
+
+/// Names the cap that keeps the job's next task from starting. Returns "" if there is none.
+std::string format_quota_wait(const ClusterState& state, const JobRecord& job);
+/// Names a queue that goes before the job's own. Returns "" if there is none.
+std::string format_share_wait(const ClusterState& state, const JobRecord& job, Instant now);
+
+}  // namespace gpl

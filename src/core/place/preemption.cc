@@ -1,0 +1,102 @@
+#include "core/place/preemption.h"
+
+#include <algorithm>
+#include <functional>
+#include <numeric>
+
+namespace gpl {
+
+PreemptionPlanner::PreemptionPlanner(const ClusterState& state, Instant now, PassAtWork& work)
+    : state_(state), now_(now), work_(work) {
+  const std::set<AttemptId>& all = state.preemptible_assignments();
+  if (all.empty()) return;
+  const std::vector<Room>& rooms = work.search().rooms();
+  candidates_.resize(rooms.size());
+  for (auto id = all.rbegin(); id != all.rend(); ++id) {
+    const PlacedTasks* placed = state.find_placed(*id);
+    const auto room = std::ranges::lower_bound(rooms, placed->peer, {}, &Room::peer);
+    if (room != rooms.end() && room->peer() == placed->peer)
+      candidates_[static_cast<std::size_t>(room - rooms.begin())].push_back(placed);
+  }
+  rooms_.resize(rooms.size());
+  std::iota(rooms_.begin(), rooms_.end(), 0);
+  std::ranges::stable_sort(rooms_, std::greater{}, [&](std::size_t room) {
+    return candidates_[room].empty() ? AttemptId{} : candidates_[room].front()->name.attempt;
+  });
+}
+
+bool PreemptionPlanner::make_room(const JobRecord& job) {
+  if (rooms_.empty() || *job.description->preemptible) return false;
+  Wish& wish = work_.search().wish_for(job.description->requirement);
+  if (wish.cannot_preempt) return false;
+  const std::size_t nodes = least_peers(job.description->shape);
+  std::vector<Plan> plans;
+  bool fits_somewhere = false;
+  for (const bool may_stop_more : {false, true})
+    for (const std::size_t room : rooms_) {
+      if (plans.size() == nodes) break;
+      if (std::ranges::count(plans, room, &Plan::room) > 0) continue;
+      std::optional<Plan> plan;
+      if (wish.seen[room].allocation && !wish.fits_nowhere) {
+        // Some nodes of a gang may have room already.
+        fits_somewhere = true;
+        if (nodes > 1) plan = Plan{room, *wish.seen[room].allocation, {}};
+      } else {
+        plan = plan_on(room, wish.asked, may_stop_more);
+      }
+      if (!plan) continue;
+      fits_somewhere = true;
+      if (work_.admits(job, room, plan->allocation)) plans.push_back(std::move(*plan));
+    }
+  wish.cannot_preempt = !fits_somewhere;
+  if (plans.size() < nodes) return false;
+  for (const Plan& plan : plans) {
+    for (const PlacedTasks* victim : plan.victims) stop(*victim);
+    work_.take(job.id, plan.room, plan.allocation);
+  }
+  return true;
+}
+
+std::optional<PreemptionPlanner::Plan> PreemptionPlanner::plan_on(std::size_t room,
+                                                                  const Requirement& asked,
+                                                                  bool may_stop_more) {
+  const Assignments& candidates = candidates_[room];
+  if (std::ranges::none_of(
+          candidates, [&](const PlacedTasks* each) { return is_stopping(each) != may_stop_more; }))
+    return std::nullopt;
+  PeerView view = work_.search().rooms()[room].view();
+  Plan plan{room, {}, {}};
+  const auto fits = [&] {
+    if (*asked.cpus > view.host.cpus - view.cpus_held) return false;
+    work_.search().count_check();
+    const Fit fit = judge(asked, view, now_);
+    if (fit.fits()) plan.allocation = allocation_of(asked, *fit.placement, view);
+    return fit.fits();
+  };
+  for (const PlacedTasks* placed : candidates)
+    if (may_stop_more || is_stopping(placed)) release_in_view(view, placed->allocation);
+  if (!fits()) return std::nullopt;
+  // Spare as many as possible, starting with the oldest, which has the most work to lose.
+  for (auto at = candidates.rbegin(); may_stop_more && at != candidates.rend(); ++at) {
+    if (is_stopping(*at)) continue;
+    hold(view, (*at)->job, (*at)->allocation);
+    if (fits()) continue;
+    let_go(view, (*at)->allocation);
+    plan.victims.push_back(*at);
+  }
+  return plan;
+}
+
+bool PreemptionPlanner::is_stopping(const PlacedTasks* placed) const {
+  return *placed->is_preempted || placed->cancelled == placed->tasks ||
+         stopped_.contains(placed->name.attempt);
+}
+
+void PreemptionPlanner::stop(const PlacedTasks& placed) {
+  if (!stopped_.insert(placed.name.attempt).second) return;
+  commands_.push_back({placed.name, now_});
+  if (state_.find_job(placed.job)->gang)
+    for (const AttemptId node : state_.placed_of(placed.job)) stopped_.insert(node);
+}
+
+}  // namespace gpl

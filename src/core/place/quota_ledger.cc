@@ -1,0 +1,61 @@
+#include "core/place/quota_ledger.h"
+
+#include <string>
+
+#include "core/state/state.h"
+#include "gpl/core/fair_share.h"
+
+namespace gpl {
+
+CurrentUse QuotaLedger::planned_for(std::string_view person) const {
+  const auto found = planned_.find(person);
+  return found != planned_.end() ? found->second : CurrentUse{};
+}
+
+bool QuotaLedger::allows(const JobRecord& job, const ResourceAmounts& demand) const {
+  const std::string_view person = person_of(job);
+  const ResourceAmounts caps = state_.accounts().quota_of(person).caps;
+  if (*job.description->preemptible || caps == Quota{}.caps) return true;
+  ResourceAmounts used = state_.accounts().use_of(person).regular + planned_for(person).regular;
+  if (const auto mark = earmarks_.find(person);
+      mark != earmarks_.end() && mark->second.job < place_of(job))
+    used = used + mark->second.amounts;
+  return fits_caps(caps, used, demand);
+}
+
+void QuotaLedger::add(const JobRecord& job, const Allocation& allocation) {
+  CurrentUse& use = planned_[person_of(job)];
+  ResourceAmounts& amounts = *job.description->preemptible ? use.preemptible : use.regular;
+  amounts = amounts + amounts_of(allocation);
+  if (const auto mark = earmarks_.find(person_of(job));
+      mark != earmarks_.end() && mark->second.job.job == job.id)
+    earmarks_.erase(mark);
+}
+
+bool QuotaLedger::may_earmark(const JobRecord& job) const {
+  const auto mark = earmarks_.find(person_of(job));
+  return (mark == earmarks_.end() || place_of(job) < mark->second.job) &&
+         !*job.description->preemptible &&
+         state_.accounts().quota_of(person_of(job)).caps != Quota{}.caps;
+}
+
+void QuotaLedger::earmark(const JobRecord& job) {
+  if (!may_earmark(job)) return;
+  const std::string_view person = person_of(job);
+  // Services may never release their part, so a job that needs it must not block the others.
+  ResourceAmounts permanent;
+  for (const auto& [name, service] : state_.services())
+    if (person_of(*state_.find_job(service)) == person)
+      for (const AttemptId id : state_.placed_of(service))
+        permanent = permanent + amounts_of(state_.find_placed(id)->allocation);
+  const ResourceAmounts demand = demand_of(*job.description);
+  if (fits_caps(state_.accounts().quota_of(person).caps, permanent, demand))
+    earmarks_[std::string(person)] = {place_of(job), demand};
+}
+
+std::uint64_t QuotaLedger::standing_of(std::string_view person, Instant now) const {
+  const CurrentUse planned = planned_for(person);
+  return state_.accounts().standing_of(person, now, planned.regular + planned.preemptible);
+}
+
+}  // namespace gpl

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string_view>
+
+#include "gpl/core/cluster_state.h"
+#include "gpl/core/fair_progress.h"
+
+namespace gpl {
+
+/// Each person's use during one pass, including the assignments that the state does not show yet.
+/// Must not outlive a change of the state.
+class QuotaLedger {
+ public:
+  QuotaLedger(const ClusterState& state, Earmarks& earmarks) : state_(state), earmarks_(earmarks) {}
+
+  /// Whether the caps of the job's owner have room for `demand`.
+  bool allows(const JobRecord& job, const ResourceAmounts& demand) const;
+  void add(const JobRecord& job, const Allocation& allocation);
+  /// Whether the job's owner has caps, and no earmark for this job or an earlier one.
+  bool may_earmark(const JobRecord& job) const;
+  /// Keeps the owner's later jobs from using the part of the caps that this job needs.
+  void earmark(const JobRecord& job);
+  std::uint64_t standing_of(std::string_view person, Instant now) const;
+
+ private:
+  CurrentUse planned_for(std::string_view person) const;
+
+  const ClusterState& state_;
+  Earmarks& earmarks_;
+  std::map<std::string_view, CurrentUse> planned_;
+};
+
+}  // namespace gpl

@@ -1,0 +1,78 @@
+#include "core/state/account_change.h"
+
+#include "gpl/core/fair_share.h"
+#include "gpl/core/service.h"
+#include "gpl/core/text.h"
+
+namespace gpl {
+namespace {
+
+void charge_owner(State& state, const PlacedTasks& placed) {
+  if (state.counters.feature_level >= AccountsPart::added_in)
+    state.accounts.charge(person_of(*state.jobs.find(placed.job)));
+}
+
+}  // namespace
+
+Status apply(State& state, const command::SetQuota& set, Effect& effect) {
+  const Result<bool> changed = state.accounts.change_quota(set.change);
+  if (!changed.ok()) return changed.error();
+  effect.changed = changed.value();
+  return success();
+}
+
+Status apply(State& state, const command::UsageTick& tick, Effect&) {
+  if (tick.elapsed < Duration{} || tick.elapsed > command::UsageTick::max_elapsed)
+    return Error{Code::invalid, "the elapsed time of a usage tick is out of range"};
+  state.accounts.tick(tick.at, tick.elapsed);
+  return success();
+}
+
+Status apply(State& state, const command::Preempt& preempt, Effect& effect) {
+  const PlacedTasks* placed = find_placing(state, preempt.placing);
+  effect.changed = placed != nullptr && !*placed->is_preempted;
+  if (!effect.changed) return success();
+  const JobRecord& job = *state.jobs.find(placed->job);
+  if (!*job.description->preemptible)
+    return Error{Code::invalid, name_of_job(job.id) + " is not preemptible"};
+  const auto stop = [&](AttemptId id) { state.placed.write(id).is_preempted = true; };
+  job.gang ? for_each_of(state.index.by_job, job.id, stop) : stop(preempt.placing.attempt);
+  return success();
+}
+
+Status check_caps(const State& state, const JobRecord& job, const ResourceAmounts& demand) {
+  const std::string_view person = person_of(job);
+  const ResourceAmounts caps = state.accounts.quota_of(person).caps;
+  const ResourceAmounts used = state.accounts.use_of(person).regular;
+  if (*job.description->preemptible || fits_caps(caps, used, demand)) return success();
+  return Error{Code::busy, name_of_job(job.id) + " would exceed its owner's quota of " +
+                               format_exceeded_cap(caps, used, demand)};
+}
+
+std::string person_of_service(const State& state, const command::Submit& submit) {
+  std::string_view person = person_of(submit.submitter, submit.job);
+  for_each_of(state.index.services, submit.job.spec.name, [&](JobId id) {
+    if (const JobRecord* version = state.jobs.find(id); is_active_service(version))
+      person = person_of(*version);
+  });
+  return std::string(person);
+}
+
+void index_use(State& state, const PlacedTasks& placed) {
+  const QueueName owner = queue_of(*state.jobs.find(placed.job));
+  state.accounts.add_use(owner, amounts_of(placed.allocation));
+  if (owner.is_preemptible) state.index.preemptible.insert(placed.name.attempt);
+}
+
+void start_charging(State& state, const PlacedTasks& placed) {
+  charge_owner(state, placed);
+  index_use(state, placed);
+}
+
+void stop_charging(State& state, const PlacedTasks& placed) {
+  charge_owner(state, placed);
+  state.accounts.remove_use(queue_of(*state.jobs.find(placed.job)), amounts_of(placed.allocation));
+  state.index.preemptible.erase(placed.name.attempt);
+}
+
+}  // namespace gpl
