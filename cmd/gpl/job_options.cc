@@ -47,6 +47,9 @@ constexpr OptionRow run_options_rows[] = {
      "after a reboot), 'retry' "
      "(on another machine after 3 minutes) or 'fail'"},
     {"priority", Kind::value, "N", "Job:", "queue priority; higher starts first (default: 0)"},
+    {"preemptible", Kind::flag, "", "Job:",
+     "run on idle capacity, even beyond your quota. The job is stopped and queued again when a "
+     "regular job needs the room; use --checkpoint to keep its progress"},
     {"after", Kind::list, "JOB[:COND]", "Job:",
      "start only after JOB (a number or 'last', not a name) has ended. COND is 'ok' (exit code 0, "
      "default), 'fail', 'any' or 'each' (task N of this array starts once task N of JOB has "
@@ -220,7 +223,7 @@ constexpr OptionRow service_rows[] = {
 
 constexpr bool is_for_services(const OptionRow& row) {
   return !is_only_of_run(row) && row.group != arrays_group && row.group != "Multi-node jobs:" &&
-         !row.name.starts_with("retr") &&
+         !row.name.starts_with("retr") && row.name != "preemptible" &&
          std::ranges::count(service_rows, row.name, &OptionRow::name) == 0;
 }
 

@@ -222,6 +222,7 @@ Result<JobRequest> read_options(const ParsedOptions& given, std::string& faulty)
   if (options.has("checkpoint-every") && !job.checkpoint)
     return Error{Code::invalid, "--checkpoint-every requires --checkpoint DIR"};
   job.allow_pending = options.has("allow-pending");
+  job.preemptible = options.has("preemptible");
   const bool read =
       each("time-limit", parse_duration, [&](auto limit) { job.spec.time_limit = limit; }) &&
       each("checkpoint-every", parse_duration,
@@ -329,8 +330,9 @@ Result<JobRequest> read_job_request(const std::string& command, std::span<const 
 
 std::string needing_cluster(const JobRequest& asked) {
   if (asked.job.retries > 0) return "--retries";
-  for (const char* option : {"nodes", "array", "each-line", "max-failures", "on-loss", "priority",
-                             "after", "allow-pending", "checkpoint", "output-dir", "service"})
+  for (const char* option :
+       {"nodes", "array", "each-line", "max-failures", "on-loss", "priority", "after",
+        "allow-pending", "checkpoint", "output-dir", "service", "preemptible"})
     if (asked.options.has(option)) return std::string("--") + option;
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });

@@ -54,6 +54,7 @@ bool Course::is_last(const Answer& answer) const {
                                [](const DataSets&) { return true; },
                                [](const EnvironmentFound&) { return true; },
                                [](const KeptJobs&) { return true; },
+                               [](const UsageReport&) { return true; },
                                [](const JobNotes&) { return true; },
                                [](const SecretsAre&) { return true; }},
                     answer);

@@ -18,6 +18,7 @@
 #include "gpl/core/time.h"
 #include "gpl/wire/keeper_message.h"
 #include "gpl/wire/service_message.h"
+#include "gpl/wire/usage_message.h"
 
 /// What a command line and a peer say to each other, one message a frame. The client asks, each
 /// question with a number of its own; answers and what follows from them carry that number.
@@ -351,7 +352,7 @@ struct Questions
                    FetchManifest, FetchChunks, AskJobNotes, ForgetPeer, KeepCopy, AskSecrets,
                    RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment,
                    ModifyJob, WithdrawJob, ForgetJob, AskKeptJobs, WatchRoutes, WakeService,
-                   OpenTunnel, TunnelData> {};
+                   OpenTunnel, TunnelData, SetQuota, AskUsage> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -621,7 +622,7 @@ struct Answers : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Sub
                               TaskEnded, JobEnded, JobList, ClusterStatus, Explained, InputTaken,
                               ExecEnded, Results, FilePiece, Health, AttemptOver, TreePiece,
                               ChunksAre, JobNotes, Again, SecretsAre, PartsAre, Transfers, DataSets,
-                              EnvironmentFound, KeptJobs, Routes, TunnelData> {};
+                              EnvironmentFound, KeptJobs, Routes, TunnelData, UsageReport> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

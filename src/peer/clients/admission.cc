@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/fair_share.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -70,8 +71,11 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
                                ". List jobs with 'gpl status --all'",
                            std::nullopt};
   if (auto refused = if_ambiguous(state, job.requirement.on)) return std::move(*refused);
+  if (const Status fits = check_fits_quota(state, submitter, job); !fits.ok() && !job.allow_pending)
+    return refusal(fits.error());
   std::vector<command::Placing> placings;
-  if (may_place) placings = place_at_submit(state, job, now, away, submitter.peer);
+  if (may_place)
+    placings = place_at_submit(state, job, now, away, submitter.peer, person_of(submitter, job));
   if (placings.empty() && !job.allow_pending) {
     Explanation explanation =
         explain_new(state, job.requirement, all_reported, now, least_peers(job.shape));

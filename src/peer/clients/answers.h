@@ -65,6 +65,10 @@ void tell_data(ClientSession& session, const OpenQuestion& question, const wire:
 void find_environment(ClientSession& session, const OpenQuestion& question,
                       const wire::FindEnvironment& asked);
 
+// usage_answer.cc: quotas and usage.
+void set_quota(ClientSession& session, const OpenQuestion& question, const wire::SetQuota& asked);
+void report_usage(ClientSession& session, const OpenQuestion& question);
+
 // peer_answer.cc: peers come and go.
 void drain_peer(ClientSession& session, const OpenQuestion& question, wire::DrainPeer& asked);
 void resume_peer(ClientSession& session, const OpenQuestion& question, wire::ResumePeer& asked);

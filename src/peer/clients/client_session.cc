@@ -273,6 +273,7 @@ bool ClientSession::may_ask(const wire::Question& body) const {
   if (caller_.rights != Caller::Rights::looking) return true;
   return std::holds_alternative<wire::ListJobs>(body) ||
          std::holds_alternative<wire::AskCluster>(body) ||
+         std::holds_alternative<wire::AskUsage>(body) ||
          std::holds_alternative<wire::AskExplanation>(body);
 }
 
@@ -352,6 +353,8 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](wire::AskKeptJobs& asked) { tell_kept_jobs(*this, question, asked); },
           [&](const wire::AskCluster&) { tell_cluster(*this, question); },
           [&](const wire::AskExplanation& asked) { tell_explanation(*this, question, asked); },
+          [&](const wire::SetQuota& asked) { set_quota(*this, question, asked); },
+          [&](const wire::AskUsage&) { report_usage(*this, question); },
           [&](const wire::AskHealth&) { tell_health(*this, question); },
           [&](wire::DrainPeer& asked) { drain_peer(*this, question, asked); },
           [&](wire::ResumePeer& asked) { resume_peer(*this, question, asked); },

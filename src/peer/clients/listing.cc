@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/text.h"
 #include "gpl/peer/offer.h"
 #include "gpl/wire/status_fields.h"
@@ -101,6 +102,10 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     const PlacedTasks& placed = *state.find_placed(id);
     places.insert(place_words(state, placed));
     const PeerRecord& peer = *state.find_peer(placed.peer);
+    if (*placed.is_preempted && summary.why.empty()) {
+      summary.status->reason = JobReason::preempted;
+      summary.why = "being preempted";
+    }
     // What runs there goes on, as far as anybody knows.
     if (peer.down_at) {
       summary.status->reason = JobReason::lost_contact;
@@ -252,10 +257,11 @@ void list_active(const ClusterState& state, const ListingContext& context, Insta
       status.active.push_back(summarise(state, job, context, now));
   };
   for (const JobId job : under_way) list(job);
-  for (const std::vector<JobId>& waiting : {state.placeable(front), state.off_the_queue(front)})
+  for (const std::vector<JobId>& waiting :
+       {queue_order(state, now, front), state.off_the_queue(front)})
     for (const JobId job : waiting)
       if (!under_way.contains(job)) list(job);
-  tell_positions(state, status.active);
+  tell_positions(state, status.active, now);
   status.more_active = state.job_count() - state.ends().size() - status.active.size();
 }
 
@@ -405,13 +411,13 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   return summary;
 }
 
-void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jobs) {
+void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jobs, Instant now) {
   std::map<JobId, wire::JobSummary*> queued;
   for (wire::JobSummary& job : jobs)
     if (job.status->state == JobState::queued) queued[job.id] = &job;
   if (queued.empty()) return;
   std::uint64_t position = 0;
-  for (const JobId job : state.placeable(most_places_counted)) {
+  for (const JobId job : queue_order(state, now, most_places_counted)) {
     ++position;
     if (const auto found = queued.find(job); found != queued.end())
       found->second->position = position;

@@ -42,7 +42,7 @@ struct ListingContext {
 wire::JobSummary summarise(const ClusterState& state, JobId job, const ListingContext& context,
                            Instant now);
 /// Tells those of them that are queued their places, up to `most_places_counted`.
-void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jobs);
+void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jobs, Instant now);
 
 // What `gpl status` is told, out of the cluster's state.
 

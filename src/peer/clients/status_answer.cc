@@ -12,6 +12,7 @@
 
 #include "gpl/attempt/kept_output.h"
 #include "gpl/core/explain.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
@@ -263,7 +264,7 @@ class ListAnswer : public NotesAnswer {
       list.jobs.back().is_own = is_own(*job, session().submitter());
       taken += list.jobs.back().failed_tasks.size() / ranges_like_a_job;
     }
-    tell_positions(state, list.jobs);
+    tell_positions(state, list.jobs, posix::wall_clock());
     list.last = jobs_.empty();
     if (!list.last)
       context().local.loop.post(guarded([this] {
@@ -375,6 +376,23 @@ void tell_cluster(ClientSession& session, const OpenQuestion& question) {
   session.work_on<ClusterAnswer>(question);
 }
 
+/// A nested function call relies on this verdict: it would wait forever for its caller's quota.
+static void explain_caps(ClientSession& session, const ClusterState& state,
+                         const Requirement& requirement, Explanation& explanation) {
+  JobDescription job;
+  job.requirement = requirement;
+  job.submitted_by = session.user_name();
+  const std::string person(person_of(session.submitter(), job));
+  const ResourceAmounts caps = state.accounts().quota_of(person).caps;
+  const ResourceAmounts used = state.accounts().use_of(person).regular;
+  if (explanation.verdict == Verdict::never || fits_caps(caps, used, demand_of(job))) return;
+  explanation.verdict = Verdict::waiting;
+  explanation.reason = JobReason::quota;
+  explanation.headline = "waiting: limited by " + format_person(person) + "'s quota of " +
+                         format_exceeded_cap(caps, used, demand_of(job)) +
+                         ", unless the job is --preemptible";
+}
+
 void tell_explanation(ClientSession& session, const OpenQuestion& question,
                       const wire::AskExplanation& asked) {
   const ClusterState* state = session.state_for(question);
@@ -387,10 +405,11 @@ void tell_explanation(ClientSession& session, const OpenQuestion& question,
   }
   if (const Status valid = validate(asked.requirement); !valid.ok())
     return session.refuse(question, valid.error());
-  session.answer(question, wire::Explained{
-                               explain_new(*state, asked.requirement,
-                                           all_have_reported(session.context().cluster.consensus()),
-                                           posix::wall_clock())});
+  Explanation explanation =
+      explain_new(*state, asked.requirement,
+                  all_have_reported(session.context().cluster.consensus()), posix::wall_clock());
+  explain_caps(session, *state, asked.requirement, explanation);
+  session.answer(question, wire::Explained{std::move(explanation)});
 }
 
 void tell_health(ClientSession& session, const OpenQuestion& question) {

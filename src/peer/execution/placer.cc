@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "gpl/core/fair_progress.h"
+
 namespace gpl::peer {
 namespace {
 
@@ -33,9 +35,13 @@ Placements Placer::place(const ClusterState& state, Instant now) {
   // A check takes some microseconds: most of the time is for others.
   constexpr std::size_t checks_a_ms = 100;
   const auto pause = std::clamp<std::size_t>(pass.checks / checks_a_ms, 1, 10);
-  return Placements{std::move(pass.places), pass.complete,
-                    pass.again_at,          milliseconds(static_cast<std::int64_t>(pause)),
-                    std::move(pass.gangs),  std::move(pass.replacements)};
+  return Placements{std::move(pass.places),
+                    pass.complete,
+                    pass.again_at,
+                    milliseconds(static_cast<std::int64_t>(pause)),
+                    std::move(pass.gangs),
+                    std::move(pass.replacements),
+                    std::move(pass.preemptions)};
 }
 
 /// Not for long: a peer without a keeper is soon known to be down.

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "gpl/core/accounts.h"
+#include "gpl/core/feature_level.h"
+#include "gpl/core/quota.h"
+
+/// The client messages for quotas and usage.
+namespace gpl::wire {
+
+/// Only for administrators. Answered with Done or Refused.
+struct SetQuota {
+  static constexpr FeatureLevel added_in = 3;
+  QuotaChange change;
+};
+
+/// Answered with UsageReport.
+struct AskUsage {
+  static constexpr FeatureLevel added_in = 3;
+};
+
+struct PersonUsage {
+  std::string person;
+  Quota quota;
+  CurrentUse use;
+  std::uint64_t queued_jobs = 0;
+  std::uint64_t gpu_ms = 0;
+  std::uint64_t cpu_ms = 0;
+  std::uint64_t decayed_cost = 0;  ///< as in Account
+};
+
+struct UsageReport {
+  static constexpr FeatureLevel added_in = 3;
+  Quota defaults;
+  std::vector<PersonUsage> people;  ///< by name
+};
+
+}  // namespace gpl::wire
