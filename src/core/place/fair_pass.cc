@@ -8,7 +8,7 @@
 namespace gpl {
 namespace {
 
-constexpr std::size_t max_examined_jobs = 2048;   // in one pass
+constexpr std::size_t max_examined_jobs = 1024;   // in one pass
 constexpr std::size_t max_preempting_tasks = 64;  // of one job at a time
 /// A large job gets a claim this long after a later job of its owner has started ahead of it.
 constexpr Duration overtaken_claim_delay = seconds(3600);
@@ -53,6 +53,16 @@ bool FairPass::has_room() const {
   return work_.has_room() || !state_.preemptible_assignments().empty();
 }
 
+/// Short passes keep the order current. The reservation alone needs a check for each peer.
+std::size_t FairPass::check_budget() const {
+  return work_.max_checks() / 10 + 2 * work_.search().rooms().size();
+}
+
+/// Whether the rest of the budget is needed for jobs that the round has not reached yet.
+bool FairPass::must_continue_round() const {
+  return work_.checks() > check_budget() * 3 / 4 || examined_ > max_examined_jobs / 2;
+}
+
 FairPass::Turn FairPass::turn_of(const Queue& queue) const {
   return {queue.first.is_preemptible, work_.ledger().standing_of(queue.first.person, now_),
           *queue.second.begin()};
@@ -82,7 +92,7 @@ void FairPass::serve_claim() {
 /// Each person ahead of the holder may start one task, so that a newcomer gets the next free slot.
 void FairPass::let_overtake(const Queue& holder, ReservationClaim& claim) {
   for (const auto& [turn, queue] : order()) {
-    if (queue == &holder || work_.has_used_half()) return;
+    if (queue == &holder || must_continue_round()) return;
     if (!claim.overtakers.contains(queue->first.person) &&
         step(*queue->second.begin()) == Step::assigned &&
         !preempting_.contains(queue->second.begin()->job))
@@ -99,7 +109,7 @@ bool FairPass::retry_waiting(const Queue& queue, QueueCursor& cursor) {
     if (at == queue.second.end() || *cursor.last < *at) break;
     const QueuePlace job = cursor.waiting.emplace(*at);
     const bool had_reserved = reservation_ && reservation_->job == job;
-    if (!had_reserved && (work_.has_used_half() || examined_ > max_examined_jobs / 2)) break;
+    if (!had_reserved && must_continue_round()) break;
     ++examined_;
     switch (step(job)) {
       case Step::assigned:
@@ -122,7 +132,7 @@ bool FairPass::advance(const Queue& queue, QueueCursor& cursor) {
   for (auto at = cursor.last ? jobs.upper_bound(*cursor.last) : jobs.begin(); at != jobs.end();) {
     const QueuePlace job = *at;
     is_interrupted_ =
-        ++examined_ > max_examined_jobs || (has_advanced_ && !work_.has_checks_left());
+        ++examined_ > max_examined_jobs || (has_advanced_ && work_.checks() > check_budget());
     if (is_interrupted_) return false;
     if (const std::optional<QueuePlace> end = impossible_.end_of_stretch(job)) {
       cursor.last = end;

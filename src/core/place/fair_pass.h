@@ -49,6 +49,8 @@ class FairPass {
   };
 
   bool has_room() const;
+  std::size_t check_budget() const;
+  bool must_continue_round() const;
   Turn turn_of(const Queue& queue) const;
   std::map<Turn, const Queue*> order() const;
   void serve_claim();

@@ -65,9 +65,10 @@ std::optional<PreemptionPlanner::Plan> PreemptionPlanner::plan_on(std::size_t ro
           candidates, [&](const PlacedTasks* each) { return is_stopping(each) != may_stop_more; }))
     return std::nullopt;
   PeerView view = work_.search().rooms()[room].view();
+  work_.search().count_check();  // the copy costs about as much
   Plan plan{room, {}, {}};
   const auto fits = [&] {
-    if (*asked.cpus > view.host.cpus - view.cpus_held) return false;
+    if (*asked.cpus > view.host.cpus - view.cpus_held || lacks_free_gpus(asked, view)) return false;
     work_.search().count_check();
     const Fit fit = judge(asked, view, now_);
     if (fit.fits()) plan.allocation = allocation_of(asked, *fit.placement, view);

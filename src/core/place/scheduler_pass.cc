@@ -190,6 +190,19 @@ void release_in_view(PeerView& view, const Allocation& allocation) {
   }
 }
 
+bool lacks_free_gpus(const Requirement& asked, const PeerView& view) {
+  int missing = asked.gpus;
+  for (const Accelerator& device : view.accelerators) {
+    if (missing == 0 || !device.partitions.empty()) return false;
+    const auto takes_it_all = [&](const DeviceHold& hold) {
+      return hold.kind == device.kind && hold.index == device.index && hold.slice.empty() &&
+             !hold.shared_memory_bytes;
+    };
+    if (std::ranges::none_of(view.holds, takes_it_all)) --missing;
+  }
+  return missing > 0 && !view.holds.empty();
+}
+
 Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocation) {
   std::uint64_t device_memory = 0;
   ComputeCapability capability;
@@ -275,7 +288,7 @@ void Search::look(Wish& wish, std::size_t number) {
   seen = {};
   seen.changes = room.changes();
   // What `judge` would say too.
-  if (*wish.asked.cpus > room.free_cpus()) return;
+  if (*wish.asked.cpus > room.free_cpus() || lacks_free_gpus(wish.asked, room.view())) return;
   const Fit fit = judge_in(wish.asked, room);
   seen.could_fit = fit.fits() || fit.will_fit();
   if (!fit.fits()) return;
@@ -316,7 +329,7 @@ bool is_placed_by_task(const JobShape& shape) {
 // The first is always taken, else a pass of few checks would never come further.
 bool PassAtWork::may_look() const {
   if (passed_ / jobs_per_check >= most_checks_) return false;
-  return looked_ == 0 || has_checks_left();
+  return looked_ == 0 || search_.checks() + 3 * search_.rooms().size() + 1 <= most_checks_;
 }
 
 PassAtWork::Look PassAtWork::look_at(const QueuePlace& place) {

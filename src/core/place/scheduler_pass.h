@@ -60,6 +60,9 @@ void let_go(PeerView& view, const Allocation& allocation);
 /// Takes back any allocation that the view holds.
 void release_in_view(PeerView& view, const Allocation& allocation);
 
+/// A cheap test that saves a call of `judge`: true only if too few GPUs are left for the job.
+bool lacks_free_gpus(const Requirement& asked, const PeerView& view);
+
 /// How good a place is: the least of these is taken. The least capable devices come first, then the
 /// fullest peer: what is left free is of most use where it is in one piece.
 using Rank = std::tuple<std::uint64_t,      // memory of the largest device
@@ -190,8 +193,7 @@ class PassAtWork {
   void skip_next(const JobRecord& job);
   /// Whether the job may have this allocation once it is free.
   bool admits(const JobRecord& job, std::size_t room, const Allocation& allocation);
-  bool has_checks_left() const { return checks() + 3 * search_.rooms().size() + 1 <= most_checks_; }
-  bool has_used_half() const { return checks() > most_checks_ / 2; }
+  std::size_t max_checks() const { return most_checks_; }
   const QuotaLedger& ledger() const { return ledger_; }
   /// Keeps a peer for the job, if it could run on one: the one that was kept for it `before`, if it
   /// could there. Nothing when it could not, or one is kept already. Requires one that is stuck.
