@@ -45,7 +45,7 @@ JobDescription held_job() {
 
 JobSummary summary_of(const Cluster& cluster, JobId job) {
   std::vector<JobSummary> jobs = {gpl::peer::summarise(cluster.state, job, {}, later)};
-  gpl::peer::tell_positions(cluster.state, jobs);
+  gpl::peer::tell_positions(cluster.state, jobs, Instant{});
   return jobs.front();
 }
 void close(Cluster& cluster, gpl::PeerId peer, const std::string& why) {

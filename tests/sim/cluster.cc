@@ -16,7 +16,8 @@ Cluster::Cluster(World& world, const Setup& setup)
       consensus_(world),
       jobs_(world),
       processes_(world),
-      services_(world) {
+      services_(world),
+      quotas_(world) {
   const std::size_t members = setup.voters + setup.spares + setup.readers;
   for (std::size_t i = 0; i < members; ++i) {
     machines_.push_back(std::make_unique<Machine>(world, network_, consensus_, setup,
@@ -47,6 +48,8 @@ Machine::Told Cluster::machine_told() {
           .applied =
               [this](Machine& machine, const peer::AppliedEntry& entry) {
                 jobs_.applied(entry, machine.replica().replica().state());
+                if (setup_.has_quotas())
+                  quotas_.applied(entry, machine.replica().replica().state());
                 services_.applied(entry, machine.replica().replica().state());
                 check_leases(entry);
                 check_exits(entry);

@@ -12,6 +12,7 @@
 #include "sim/job_checker.h"
 #include "sim/machine.h"
 #include "sim/process_checker.h"
+#include "sim/quota_checker.h"
 #include "sim/service_checker.h"
 #include "sim/sim_client.h"
 #include "sim/sim_leader.h"
@@ -95,6 +96,7 @@ class Cluster {
   JobChecker jobs_;
   ProcessChecker processes_;
   ServiceChecker services_;
+  QuotaChecker quotas_;
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<std::unique_ptr<SimLeader>> leaders_;  ///< one on each machine
   struct LateGrant {

@@ -103,6 +103,10 @@ std::string_view name_of(Figure figure) {
       return "leases over";
     case Figure::overlaps_reported:
       return "overlaps reported";
+    case Figure::caps_reached:
+      return "caps reached";
+    case Figure::preemptions:
+      return "preemptions";
     case Figure::updates:
       return "updates";
     case Figure::rollbacks:
@@ -140,6 +144,7 @@ std::string Figures::table() const {
       {"cluster", Figure::elections, Figure::snapshots_installed},
       {"jobs", Figure::jobs_submitted, Figure::overlaps_reported},
       {"services", Figure::updates, Figure::unused_replicas},
+      {"fair share", Figure::caps_reached, Figure::preemptions},
   };
   std::string text;
   for (const auto& row : rows) {

@@ -69,6 +69,9 @@ enum class Figure : std::size_t {
   replica_restarts,
   replica_replacements,
   unused_replicas,
+  // Fair share.
+  caps_reached,
+  preemptions,
   count_of_figures,
 };
 std::string_view name_of(Figure figure);

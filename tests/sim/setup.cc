@@ -24,6 +24,8 @@ std::string_view name_of(Campaign campaign) {
       return "jobs";
     case Campaign::services:
       return "services";
+    case Campaign::fair_share:
+      return "fair-share";
   }
   return "";
 }
@@ -130,6 +132,7 @@ FaultMix mix_of(Campaign campaign) {
                      {Fault::slow_network, 1},
                      {Fault::disk_loss, 1}});
     case Campaign::jobs:
+    case Campaign::fair_share:
     case Campaign::services:
       return mix_of({{Fault::pause, 2},
                      {Fault::keeper_stop, 3},
@@ -256,7 +259,12 @@ Setup draw_setup(Campaign campaign, std::uint64_t seed, PlantedBug bug) {
   setup.hasty_operator = dice.one_in(3);
   if (campaign == Campaign::jobs || (campaign == Campaign::mixed && dice.one_in(4)))
     draw_workers(setup, dice);
-  if (setup.has_services()) draw_services(setup, dice);
+  if (setup.uses_real_scheduler()) draw_services(setup, dice);
+  if (setup.has_quotas()) {
+    setup.clients = 3;
+    setup.think_high = secs(2);
+    setup.settle_limit = secs(7200);
+  }
   draw_network(setup, dice);
   draw_disk(setup, dice);
   // What was granted comes seconds later, and may be the last that a peer hears.

@@ -18,10 +18,10 @@
 
 namespace gpl::sim {
 
-enum class Campaign { mixed, partition, crash, disk, membership, jobs, services };
-inline constexpr std::array campaigns{Campaign::mixed,   Campaign::partition,  Campaign::crash,
-                                      Campaign::disk,    Campaign::membership, Campaign::jobs,
-                                      Campaign::services};
+enum class Campaign { mixed, partition, crash, disk, membership, jobs, services, fair_share };
+inline constexpr std::array campaigns{Campaign::mixed,    Campaign::partition,  Campaign::crash,
+                                      Campaign::disk,     Campaign::membership, Campaign::jobs,
+                                      Campaign::services, Campaign::fair_share};
 std::string_view name_of(Campaign campaign);
 std::optional<Campaign> campaign_named(std::string_view name);
 
@@ -122,6 +122,7 @@ struct Setup {
   std::uint64_t unkillable_one_in = 30;  ///< of the processes that are killed
   bool through_codec = false;
   bool upgrades = false;  ///< a worker's process may start with the newest release, from then on
+  std::size_t checks_per_pass = 20;  ///< few, so that some rounds take several passes
   FaultMix faults;
   Micros faults_until = secs(20);
   // When nothing fails any more: until all is well again, and at most so long without a commit.
@@ -129,6 +130,8 @@ struct Setup {
   Micros still_limit = secs(60);
 
   bool has_services() const { return campaign == Campaign::services; }
+  bool has_quotas() const { return campaign == Campaign::fair_share; }
+  bool uses_real_scheduler() const { return has_services() || has_quotas(); }
   /// A time that would do with an election timeout of a second, for the one that is.
   Micros scaled(Micros time) const { return time * election_timeout.count_ms / 1000; }
   /// Often as far off as clocks may be.

@@ -78,6 +78,7 @@ void SimClient::done(const Applied& applied) {
 Command SimClient::next_command() {
   // For people; the machine of a client has a clock of its own.
   const Instant at{1'767'225'600'000 + world_.now() / 1000};
+  if (setup_.has_quotas() && dice_.one_in(6)) return draw_quota_change(at);
   if (!services_.empty() && dice_.one_in(2)) return draw_service_change(at);
   if (!setup_.has_services() && setup_.submits == 0 && !jobs_.empty() && dice_.one_in(3)) {
     const auto job = jobs_[dice_.below(jobs_.size())];
@@ -94,10 +95,35 @@ Command SimClient::next_command() {
   submit.request = {dice_.next(), dice_.next()};
   submit.submitter.client = name_;
   submit.job = setup_.has_services() ? draw_service_or_competitor()
+               : setup_.has_quotas() ? draw_personal_job()
                : setup_.submits > 0  ? draw_plain_job()
                                      : draw_job();
   submit.at = at;
   return submit;
+}
+
+std::string SimClient::draw_person() { return "person" + std::to_string(dice_.below(3)); }
+
+/// Every job of `draw_personal_job` fits the lowest caps, so all of them must end.
+Command SimClient::draw_quota_change(Instant at) {
+  QuotaChange change{draw_person(), {dice_.between(1, 3)}, dice_.one_in(4)};
+  if (dice_.one_in(4)) change.person.reset();
+  if (dice_.one_in(2)) change.settings.gpus = dice_.between(2, 3);
+  if (dice_.one_in(2)) change.settings.cpus = dice_.between(4, 6);
+  if (dice_.one_in(3)) change.settings.memory_bytes = dice_.between(8, 12) << 30U;
+  return command::SetQuota{change, at};
+}
+
+JobDescription SimClient::draw_personal_job() {
+  JobDescription job = draw_job();
+  job.submitted_by = draw_person();
+  job.preemptible = dice_.one_in(2);
+  job.priority = dice_.one_in(4) ? 1 : 0;
+  if (dice_.one_in(3)) job.requirement.memory_bytes = std::uint64_t{4} << 30U;
+  if (is_gang(job)) job.requirement.gpus = std::min(job.requirement.gpus, 1);
+  // That policy cancels tasks, which QuotaChecker would blame on a preemption.
+  if (job.on_loss == OnLoss::fail) job.on_loss = OnLoss::wait;
+  return job;
 }
 
 Command SimClient::draw_service_change(Instant at) {

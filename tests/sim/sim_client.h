@@ -42,6 +42,9 @@ class SimClient {
   Command next_command();
   JobDescription draw_job();
   JobDescription draw_plain_job();
+  std::string draw_person();
+  Command draw_quota_change(Instant at);
+  JobDescription draw_personal_job();
   Command draw_service_change(Instant at);
   JobDescription draw_service_or_competitor();
 

@@ -22,13 +22,14 @@ Placements place_waiting(const ClusterState& state, Instant now) {
   return found;
 }
 
-/// The product's scheduler. Its budget is small, so that some rounds take several passes.
-gpl::PlacementRule rule_of(Scheduler& scheduler) {
-  return [&scheduler](const ClusterState& state, Instant now) {
-    constexpr std::size_t max_checks = 20;
+/// The product's scheduler.
+gpl::PlacementRule rule_of(Scheduler& scheduler, std::size_t max_checks) {
+  return [&scheduler, max_checks](const ClusterState& state, Instant now) {
     Scheduler::Pass pass = scheduler.pass(state, now, max_checks);
-    return Placements{std::move(pass.places), pass.complete,         pass.again_at,
-                      milliseconds(10),       std::move(pass.gangs), std::move(pass.replacements)};
+    return Placements{
+        std::move(pass.places),     pass.complete,         pass.again_at,
+        milliseconds(10),           std::move(pass.gangs), std::move(pass.replacements),
+        std::move(pass.preemptions)};
   };
 }
 
@@ -41,7 +42,8 @@ peer::Leader& SimLeader::leader() {
   if (!leader_)
     leader_ = std::make_unique<peer::Leader>(
         machine_.replica().replica(), machine_.clock(),
-        setup_.has_services() ? rule_of(scheduler_) : place_waiting, CoordinatorOptions{});
+        setup_.uses_real_scheduler() ? rule_of(scheduler_, setup_.checks_per_pass) : place_waiting,
+        CoordinatorOptions{});
   return *leader_;
 }
 
@@ -108,10 +110,12 @@ bool SimLeader::propose(Command command, Answer answer) {
   if (!machine_.leads()) return false;
   if (auto* submit = std::get_if<command::Submit>(&command)) {
     const auto& state = machine_.replica().replica().state();
-    if (setup_.has_services() && state.feature_level() < Service::added_in) return false;
+    if (setup_.uses_real_scheduler() && state.feature_level() < Service::added_in) return false;
     const Instant now = machine_.clock().wall();
-    submit->placings = setup_.has_services() ? place_at_submit(state, submit->job, now)
-                                             : PlacementRule(state, now).place_new(submit->job);
+    submit->placings =
+        setup_.uses_real_scheduler()
+            ? place_at_submit(state, submit->job, now, {}, {}, *submit->job.submitted_by)
+            : PlacementRule(state, now).place_new(submit->job);
   }
   return machine_.desk().propose(
       machine_.replica(), {std::move(command)},

@@ -48,7 +48,7 @@ class SimLeader {
   const Setup& setup_;
   Machine& machine_;
   Send send_;
-  Scheduler scheduler_;                   ///< only in the services campaign
+  Scheduler scheduler_;                   ///< see Setup::uses_real_scheduler
   std::unique_ptr<peer::Leader> leader_;  ///< as long as the process lives
   std::optional<Micros> tick_due_;
   std::uint64_t tick_number_ = 0;

@@ -143,7 +143,7 @@ void SimWorker::begin() {
                     {}});
   const auto& replica = machine_.replica().replica();
   own_->proposals.restored(now(), replica.applied_index(), replica.applied_term());
-  if (setup_.has_services() || (setup_.upgrades && !release_dice_.one_in(3)))
+  if (setup_.uses_real_scheduler() || (setup_.upgrades && !release_dice_.one_in(3)))
     installed_ = newest_feature_level;
   own_->level = installed_;
   PeerOffer offer = machine_offer(machine_.name(), number_);
