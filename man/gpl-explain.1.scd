@@ -18,7 +18,8 @@ ended.
 
 *waiting*
 	Other jobs hold the resources. The line shows who holds them, for how long, and how
-	many jobs are ahead.
+	many jobs are ahead. It also names a person who goes first by fair share
+	(*gpl-usage*(1)), or the cap that the job would exceed (*gpl-quota*(1)).
 
 *never*
 	No known peer could run the job, even when idle.

@@ -126,6 +126,9 @@ variables of *--env* and *--env-file*.
 *priority* = _N_
 	Same as *--priority*.
 
+*preemptible* = true|false
+	Same as *--preemptible*. A service cannot have it.
+
 *after* = ["_JOB_[:ok|any|fail|each]", ...]
 	Same as *--after*.
 

@@ -19,8 +19,8 @@ that have not ended. See JOBS in *gpl*(1).
 # OPTIONS
 
 *--priority* _N_
-	Set the queue priority. Higher priorities start first. Running jobs are never
-	preempted.
+	Set the queue priority. Higher priorities start first. A higher priority does not
+	stop running jobs.
 
 *--time-limit* _DUR_
 	Set the time limit, counted from the start of the job. A job that has already run

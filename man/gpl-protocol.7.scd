@@ -107,7 +107,8 @@ Level 2 is not used. A link uses the lower of the levels in its two hellos.
 
 Level 3 adds the versions and levels of peers and keepers, typed status fields, the
 submitter's name and umask, inputs from other jobs, batch scripts, long commands,
-task-by-task dependencies, services, tunnels, and a record of the peers that hold each
+task-by-task dependencies, services, tunnels, quotas, usage, preemption,
+and a record of the peers that hold each
 task's results. It also changes three rules of the state machine:
 the wording of the messages in outcomes,
 the pause after a peer could not start a task, and that a job which never ran does not
@@ -571,6 +572,12 @@ Final response
 	its credit. _End_ is a half-close. With _returned credit_, an idle sender gives up what
 	it holds beyond the initial credit. There is no response.
 
+*48 set quota* (change)
+	Level 3. Only for administrators. Response: done or refused.
+
+*49 ask usage* ()
+	Level 3. Observers may send it too. Response: usage report.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
@@ -694,6 +701,9 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 
 *29 tunnel data* (data, credit, is blocked, end, returned credit)
 	Level 3. As the request of the same name.
+
+*30 usage report* (defaults, people...)
+	Level 3. _Defaults_ is a quota. _People_ has a person usage for each name, in order.
 
 # FLOW CONTROL
 
@@ -1102,6 +1112,18 @@ encoded like a message. The field _at_ is the time at which the command was crea
 *22 wake* (job, at)
 	Level 3. Starts an idle service. It has no effect on any other job.
 
+*23 set quota* (change, at)
+	Level 3. Changes a share or caps. An assignment that would exceed a cap is refused.
+
+*24 usage tick* (elapsed, at)
+	Level 3. Decays usage by _elapsed_, at most 7 days, which the leader measures on its
+	steady clock. It is proposed every minute while jobs run, and otherwise every hour
+	while any usage remains.
+
+*25 preempt* (placing, at)
+	Level 3. Stops an assignment of a preemptible job, or all nodes of its gang. The
+	tasks are queued again without using a retry.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -1212,7 +1234,7 @@ carry no known answers.
 
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
-submitted by@3, services...@3)
+submitted by@3, services...@3, preemptible@3)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1376,7 +1398,8 @@ submitted at level@3, service?@3) _(+)_
 	that the sender did not report a status.
 
 	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
-	resources, lost contact, max failures, service, idle, update. For the last three, see
+	resources, lost contact, max failures, service, idle, update, quota, fair share,
+	preempted. For the last six, see
 	*gpl-status*(1). Retry delay means that the next attempt is
 	not due yet. Keeper upgrade means that the running keepers do not support an
 	option of the job. Peer unavailable means that the job's possible peers are
@@ -1403,10 +1426,26 @@ data...)
 *load hold* (cpus, memory, holder, since?, ends by?)
 	A holder of CPUs and memory. Only the few longest-running holders are listed.
 
-*explanation* (verdict, headline, peers..., nearest, started tasks@3)
+*explanation* (verdict, headline, peers..., nearest, started tasks@3, reason@3)
 	Verdicts: fits, waiting, never, held, blocked. _Started tasks_ is the number of
 	tasks of a waiting array that are already assigned to peers. Below level 3,
-	_headline_ ends in "under way" if there are any.
+	_headline_ ends in "under way" if there are any. _Reason_ is as in job status.
+
+*quota change* (person?, settings, resets)
+	Without _person_, it changes the default. _Resets_ removes the earlier settings first.
+
+*quota settings* (share?, gpus?, cpus?, memory?)
+	An absent value is not changed. *gpl-quota*(1) lists the limits. A cap of 2^64 - 1
+	means no cap.
+
+*quota* (share, caps)
+
+*resource amounts* (gpus, cpus, memory)
+
+*current use* (regular, preemptible)
+
+*person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost)
+	_Decayed cost_ is the recent usage of *gpl-usage*(1), in CPU-milliseconds.
 
 *peer answer* (peer, fits, fit, report age?, environment, why)
 	Fits: yes, soon, no.

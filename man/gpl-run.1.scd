@@ -104,7 +104,15 @@ the handling of signals.
 
 *--priority* _N_
 	Set the queue priority. Higher priorities start first, and equal ones in submission
-	order. It may be negative. Default: 0. Needs a cluster.
+	order. It may be negative. Default: 0. Needs a cluster. It orders only your own jobs:
+	people take turns by fair share; see *gpl-usage*(1).
+
+*--preemptible*
+	Run on idle capacity, without counting against the caps of *gpl-quota*(1). When a
+	job without this option needs the room, the task is stopped as by *gpl cancel*, its
+	*--checkpoint* directory is saved, and it is queued again without using a retry. All
+	nodes of a multi-node job stop together. It cannot be combined with *--stdin* or
+	*--tty*. Needs a cluster.
 
 *--after* _JOB_[:_COND_]
 	Start only after _JOB_, a number or *last*, has ended. If the condition is not met, this
@@ -371,7 +379,7 @@ in these ways:
 
 An array is one job with many tasks. Each task runs the command in its own copy of the
 files, on any machine with free capacity. Resource options apply to each task. Short tasks
-with consecutive numbers are assigned to a machine in batches. Later jobs wait for all
+with consecutive numbers are assigned to a machine in batches. Your later jobs wait for all
 tasks of an array unless they have a higher *--priority*; use %_N_ to leave capacity for
 them.
 

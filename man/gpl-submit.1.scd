@@ -23,7 +23,8 @@ pipeline and disconnect.
 The job gets the files as they were at submission. Its output is kept for *gpl logs*, and
 its output files are kept for *gpl get* for at least a week.
 
-Jobs start by priority, then in submission order. A smaller job may start earlier if that
+People take turns by fair share; see *gpl-usage*(1). One person's jobs start by
+priority, then in submission order. A smaller job may start earlier if that
 delays no job ahead of it. A job that no known machine could run even when idle is
 rejected, with the reasons, unless *--allow-pending* is given.
 
@@ -61,6 +62,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 
 *--priority* _N_
 	Set the queue priority. Higher priorities start first.
+
+*--preemptible*
+	Run on idle capacity, and yield it to regular jobs.
 
 *--after* _JOB_[:_COND_]
 	Start only after _JOB_ has ended.

@@ -208,6 +208,9 @@ warning and omits the part from the next snapshot. The affected jobs can no long
 rerun from that peer. If the peer restarts before the next snapshot, it handles the file
 like any damaged snapshot.
 
+From feature level 3 on, the state includes each person's quota and usage, in parts of at
+most 64 people.
+
 # COMPACTION
 
 After a snapshot is saved or received, the segments with no entry after it are removed,

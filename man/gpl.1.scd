@@ -119,6 +119,12 @@ first argument.
 *peers*
 	List, drain, resume or remove peers, or recover a cluster. See *gpl-peers*(1).
 
+*usage*
+	Show GPU-hours and current use by person. See *gpl-usage*(1).
+
+*quota*
+	List or set people's shares and resource caps. See *gpl-quota*(1).
+
 *leave*
 	Remove this machine from its cluster. See *gpl-leave*(1).
 

@@ -38,7 +38,8 @@ no more than its caller requested, it runs as a plain call in the caller's proce
 *function*(options)
 	Decorate a function so that it can run as a job. The options are those of
 	*gpl-call*(1), with underscores for dashes. A list repeats an option. _timeout_ is the
-	time limit in seconds. _frameworks_, _env_ and _labels_ accept a dict.
+	time limit in seconds. _frameworks_, _env_ and _labels_ accept a dict. With
+	_preemptible_=True, a call uses idle capacity and may be stopped and repeated.
 
 f(x)
 	Call the function locally.

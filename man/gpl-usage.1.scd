@@ -1,0 +1,78 @@
+gpl-usage(1)
+
+# NAME
+
+gpl-usage - show GPU-hours and current use by person
+
+# SYNOPSIS
+
+*gpl usage* [_OPTIONS_]
+
+# DESCRIPTION
+
+*gpl usage* prints one row for each person with usage, queued jobs or a quota. Observers
+can run it too.
+
+*USER*
+	The member's name, or else the submitter's login name. Jobs with neither share the
+	row *(unnamed)*.
+
+*GPU-HOURS*, *CPU-HOURS*
+	The totals of reserved resources, including running jobs. They do not decay.
+
+*RECENT*
+	The person's part of the recent usage, which halves every seven days. A GPU counts
+	as 16 CPUs. Memory counts instead of CPUs where it exceeds 8 GiB for each CPU.
+
+*SHARE*
+	The share from *gpl-quota*(1). A free slot goes to the person with the lowest recent
+	usage divided by share.
+
+*QUEUED*
+	The number of jobs with queued tasks, without held and blocked jobs.
+
+*GPUS*, *CPUS*, *MEMORY*
+	The current use. *2/4+1* means 2 in use under a cap of 4, and 1 more in preemptible
+	jobs.
+
+The cluster keeps the usage of 10,000 people. Beyond that, it drops the idle person without
+a quota who has the least recent usage.
+
+# OPTIONS
+
+*--json*
+	Print an object with *schema* and the list *people*. Each person has *name*,
+	*gpu_hours*, *cpu_hours*, *recent_fraction* (0 to 1), *share*, *queued_jobs*, *caps*,
+	*in_use* and *preemptible*. The last three are objects with *gpus*, *cpus* and
+	*memory_bytes*. An absent cap is null. *in_use* excludes preemptible jobs.
+
+*--peers* _HOST_[:_PORT_],...
+	Connect through these peers. See *--peers* in *gpl-run*(1).
+
+*-h*, *--help*
+	Print a usage summary.
+
+# EXIT STATUS
+
+*0*
+	Success.
+
+*1*
+	The cluster is below feature level 3.
+
+*2*
+	Usage error.
+
+*125*
+	No peer is reachable.
+
+# EXAMPLES
+
+```
+gpl usage
+gpl usage --json
+```
+
+# SEE ALSO
+
+*gpl-quota*(1), *gpl-status*(1)
