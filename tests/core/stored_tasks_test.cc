@@ -178,7 +178,8 @@ TEST_CASE("a snapshot whose stored tasks name a peer that never ran the job is r
   cluster.add(one_task());
   cluster.end(job1, Exited{0});
   std::vector<StatePart> parts = cluster.parts();
-  std::get<StoredPart>(parts.back()).tasks.front().worker = lab3;
+  for (StatePart& part : parts)
+    if (auto* stored = std::get_if<StoredPart>(&part)) stored->tasks.front().worker = lab3;
   CHECK_FALSE(ClusterState::restore(std::move(parts)).ok());
 }
 
