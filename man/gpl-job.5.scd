@@ -129,6 +129,9 @@ variables of *--env* and *--env-file*.
 *notify* = "_COMMAND_"
 	Same as *--notify*.
 
+*preemptible* = true|false
+	Same as *--preemptible*. A service cannot have it.
+
 *after* = ["_JOB_[:ok|any|fail|each]", ...]
 	Same as *--after*.
 

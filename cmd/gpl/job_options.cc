@@ -50,6 +50,9 @@ constexpr OptionRow run_options_rows[] = {
     {"notify", Kind::value, "COMMAND", "Job:",
      "run this shell command on a worker when the job ends, with the job's JSON on standard input. "
      "An empty COMMAND turns off 'notify' of gpl.toml"},
+    {"preemptible", Kind::flag, "", "Job:",
+     "run on idle capacity, even beyond your quota. The job is stopped and queued again when a "
+     "regular job needs the room; use --checkpoint to keep its progress"},
     {"after", Kind::list, "JOB[:COND]", "Job:",
      "start only after JOB (a number or 'last', not a name) has ended. COND is 'ok' (exit code 0, "
      "default), 'fail', 'any' or 'each' (task N of this array starts once task N of JOB has "
@@ -223,7 +226,7 @@ constexpr OptionRow service_rows[] = {
 
 constexpr bool is_for_services(const OptionRow& row) {
   return !is_only_of_run(row) && row.group != arrays_group && row.group != "Multi-node jobs:" &&
-         !row.name.starts_with("retr") &&
+         !row.name.starts_with("retr") && row.name != "preemptible" &&
          std::ranges::count(service_rows, row.name, &OptionRow::name) == 0;
 }
 

@@ -108,6 +108,7 @@ void add_description(const JobDescription& job, Json& json) {
   json["time_limit_ms"] = or_null(spec.time_limit);
   json["checkpoint"] = or_null(job.checkpoint ? job.checkpoint->folder : std::string());
   json["retries"] = job.retries;
+  json["preemptible"] = *job.preemptible;
   json["on_loss"] = enumerator_name(job.on_loss);
   if (is_service(job) && !service_of(job)->has_loss_policy) json["on_loss"] = "replace";
   json["priority"] = job.priority;
@@ -255,6 +256,9 @@ std::string explanation_json(const Explanation& explanation, const Requirement& 
   return to_text({{"schema", 1},
                   {"verdict", name_of(explanation.verdict)},
                   {"headline", explanation.headline},
+                  {"reason", *explanation.reason == JobReason::none
+                                 ? Json()
+                                 : Json(enumerator_name(*explanation.reason))},
                   {"asked", asked_json(requirement)},
                   {"peers", list_of(explanation.peers, answer_json)},
                   {"nearest", or_null(explanation.nearest)}});

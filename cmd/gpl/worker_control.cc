@@ -21,6 +21,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/probe/system_worker.h"
 #include "output.h"
 #include "session.h"
@@ -246,7 +247,9 @@ Status restart(const probe::Folders& folders, const CheckWorkerArguments& check)
     ::execvp(systemctl.front().c_str(), pointers_to(systemctl).data());
     return posix::io_error("cannot run systemctl");
   }
-  if (Status adopted = adopt_environment(pid); !adopted.ok()) return adopted;
+  // The environment of a process with capabilities is unreadable.
+  if (!restarts_itself || !probe::is_system_state(folders.state))
+    if (Status adopted = adopt_environment(pid); !adopted.ok()) return adopted;
   const Result<bool> detached = check({arguments.begin() + 1, arguments.end()});
   if (!detached.ok())
     return Error{detached.error().code,
@@ -303,7 +306,8 @@ SelfRestart::SelfRestart(std::string state_directory)
 int SelfRestart::execute() const {
   const std::string request = state_directory_ + "/peer/" + restart_request;
   std::string binary = read_or_empty(request);
-  if (binary.empty()) binary = started_as();
+  // A process without the capabilities must not choose the binary that gets them.
+  if (binary.empty() || posix::is_privileged()) binary = started_as();
   Result<std::vector<std::string>> arguments = read_strings("/proc/self/cmdline");
   if (!arguments.ok()) return complain_of(arguments.error(), exit_no_service);
   ::unlink(request.c_str());

@@ -15,7 +15,7 @@ PAGES = [
     "gpl-forget.1",
     "gpl-data.1", "gpl-doctor.1", "gpl-exec.1", "gpl-explain.1", "gpl-get.1", "gpl-history.1", "gpl-hold.1",
     "gpl-job.5", "gpl-key.1", "gpl-leave.1", "gpl-logs.1", "gpl-match.1", "gpl-peers.1", "gpl-protocol.7",
-    "gpl-sbatch.7", "gpl-serve.1", "gpl-forward.1",
+    "gpl-sbatch.7", "gpl-serve.1", "gpl-forward.1", "gpl-usage.1", "gpl-quota.1",
     "gpl-release.1", "gpl-rerun.1", "gpl-run.1", "gpl-status.1", "gpl-submit.1", "gpl-wait.1",
     "gpl-wal.1", "gpl-wal.5", "gpl-worker.1", "gpl.1", "gpl.toml.5",
     "gpl-invite.1", "gpl-join.1", "gpl-members.1", "gpl-revoke.1",
@@ -61,8 +61,8 @@ def test_a_service_starts_the_installed_binary_and_leaves_jobs_to_the_keeper(pre
 
 
 @pytest.mark.parametrize("service", SERVICES[:2])
-def test_a_service_does_not_ask_for_control_groups_that_gpl_never_creates(prefix, service):
-    assert "Delegate=" not in (prefix / service).read_text()
+def test_a_service_delegates_a_control_group_for_its_jobs(prefix, service):
+    assert "\nDelegateSubgroup=gpl-supervisor\n" in (prefix / service).read_text()
 
 
 @pytest.mark.usefixtures("prefix")

@@ -116,6 +116,8 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {RevokeMember{}, "A"},
       {RotateKey{}, "A"},
       {AskAuditTrail{}, "A"},
+      {SetQuota{}, "A"},
+      {AskUsage{}, "AUXOP"},
       {RedeemTicket{}, "J"},
       // These act only on the caller's own connection.
       {Taken{}, all_roles},

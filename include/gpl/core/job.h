@@ -263,6 +263,8 @@ struct JobDescription {
   Since<3, std::vector<ServiceUse>> services = {};
   Since<3, std::string> notify = {};  ///< a shell command that is queued when the job ends
   Since<3, JobId> notifies = {};      ///< set in the job that runs that command; never by a client
+  /// It uses only idle capacity, ignores caps, and is requeued when a regular job needs the room.
+  Since<3, bool> preemptible = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

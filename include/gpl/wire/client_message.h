@@ -19,6 +19,7 @@
 #include "gpl/wire/keeper_message.h"
 #include "gpl/wire/member_message.h"
 #include "gpl/wire/service_message.h"
+#include "gpl/wire/usage_message.h"
 
 /// What a command line and a peer say to each other, one message a frame. The client asks, each
 /// question with a number of its own; answers and what follows from them carry that number.
@@ -353,7 +354,8 @@ struct Questions
                    RecoverCluster, AskTree, AskParts, AskTransfers, AskData, FindEnvironment,
                    ModifyJob, WithdrawJob, ForgetJob, AskKeptJobs, WatchRoutes, WakeService,
                    OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
-                   RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey> {};
+                   RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
+                   AskUsage> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -626,7 +628,7 @@ struct Answers
                    JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
                    FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
                    SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs, Routes,
-                   TunnelData, Invited, Members, AuditTrail, TrustedMachines> {};
+                   TunnelData, Invited, Members, AuditTrail, TrustedMachines, UsageReport> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/roster/roster_change.h"
+#include "core/state/account_change.h"
 #include "core/state/dependencies.h"
 #include "core/state/notification_jobs.h"
 #include "core/state/service_change.h"
@@ -68,6 +69,7 @@ class Restoring {
     state_.roster = std::make_shared<const Roster>(std::move(part.roster));
     return success();
   }
+  Status operator()(AccountsPart part) { return state_.accounts.restore(std::move(part)); }
 
   bool counted() const { return counted_; }
 
@@ -108,9 +110,13 @@ Status check_level(const State& state, const Command& command) {
 Applied ClusterState::apply(const Command& command) {
   Effect effect;
   const std::uint64_t peer_changes_before = peer_changes();
+  const Instant at = std::visit([](const auto& one) { return one.at; }, command);
+  const UsageClock clock_before = state_->accounts.clock();
+  if (feature_level() >= AccountsPart::added_in) state_->accounts.observe(at);
   Status status = check_level(*state_, command);
   if (status.ok())
     status = std::visit([&](const auto& one) { return gpl::apply(*state_, one, effect); }, command);
+  if (!status.ok() || !effect.changed) state_->accounts.set_clock(clock_before);
   if (!status.ok()) {
     Applied refused;
     refused.refused = std::move(status).error();
@@ -121,8 +127,7 @@ Applied ClusterState::apply(const Command& command) {
     for (const auto& [name, job] : services()) changed_services.insert(name);
   if (!effect.changed) changed_services.clear();
   if (!changed_services.empty()) {
-    StateChange change(*state_, effect.applied,
-                       std::visit([](const auto& one) { return one.at; }, command));
+    StateChange change(*state_, effect.applied, at);
     ServiceChange(change).reconcile();
   }
   if (!effect.applied.abridged.empty())
@@ -233,6 +238,12 @@ std::optional<Instant> ClusterState::ready_at(JobId id) const {
 
 const std::set<std::pair<std::string, JobId>>& ClusterState::services() const {
   return state_->index.services;
+}
+
+const Accounts& ClusterState::accounts() const { return state_->accounts; }
+const PersonalQueues& ClusterState::queues() const { return state_->index.queues; }
+const std::set<AttemptId>& ClusterState::preemptible_assignments() const {
+  return state_->index.preemptible;
 }
 
 std::vector<TaskRange> ClusterState::ready(JobId id, Instant now, std::size_t at_most) const {
@@ -428,7 +439,7 @@ FrozenState ClusterState::freeze() const {
   return FrozenState(std::make_shared<const FrozenTables>(FrozenTables{
       state.counters, state.jobs.freeze(), state.waiting.freeze(), state.ended.freeze(),
       state.retried.freeze(), state.placed.freeze(), state.fenced.freeze(), state.peers.freeze(),
-      state.stored.freeze(), state.audit_trail.freeze(), state.roster}));
+      state.stored.freeze(), state.audit_trail.freeze(), state.roster, state.accounts.freeze()}));
 }
 
 FrozenState::FrozenState(std::shared_ptr<const FrozenTables> tables) : tables_(std::move(tables)) {}
@@ -437,7 +448,7 @@ std::size_t FrozenState::part_count() const {
   const FrozenTables& t = *tables_;
   return 1 + t.jobs.size() + t.waiting.size() + t.ended.size() + t.retried.size() +
          t.placed.size() + t.fenced.size() + t.peers.size() + t.stored.size() +
-         t.audit_trail.size() + (t.roster->is_in_use() ? 1 : 0);
+         t.audit_trail.size() + (t.roster->is_in_use() ? 1 : 0) + t.accounts.size();
 }
 
 namespace {
@@ -460,7 +471,10 @@ StatePart FrozenState::part(std::size_t index) const {
   const FrozenTables& t = *tables_;
   StatePart part = t.counters;
   if (index == 0) return part;
-  if (t.roster->is_in_use() && index + 1 == part_count()) return RosterPart{*t.roster};
+  if (const std::size_t first = part_count() - t.accounts.size(); index >= first)
+    return t.accounts[index - first];
+  if (t.roster->is_in_use() && index + 1 + t.accounts.size() == part_count())
+    return RosterPart{*t.roster};
   --index;
   take_part<JobsPart>(t.jobs, index, part) || take_part<WaitingPart>(t.waiting, index, part) ||
       take_part<EndedPart>(t.ended, index, part) ||

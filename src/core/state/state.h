@@ -140,6 +140,7 @@ void put_tasks(std::vector<TaskRange>& ranges, TaskRange range);
 struct StateIndex {
   std::map<RequestId, JobId> requests;
   std::set<QueuePlace> placeable;
+  PersonalQueues queues;               ///< the same jobs, by person
   std::set<QueuePlace> off_the_queue;  ///< held, blocked, or a notification
   std::set<JobId> notifications;       ///< those that wait for a peer
   std::uint64_t peer_changes = 0;
@@ -149,6 +150,7 @@ struct StateIndex {
   std::set<std::pair<JobId, JobId>> dependents;       ///< (job, one that depends on it and lives)
   std::set<std::pair<JobId, JobId>> task_dependents;  ///< those among them with After::each
   // Of placings.
+  std::set<AttemptId> preemptible;
   std::set<std::pair<JobId, AttemptId>> by_job;
   std::set<std::pair<PeerId, AttemptId>> by_peer;
   std::map<PeerId, PeerLoad> loads;  ///< of every known peer
@@ -220,6 +222,7 @@ struct State {
   PartedTable<StoredTasks> stored;
   PartedTable<AuditEvent> audit_trail;
   std::shared_ptr<const Roster> roster = std::make_shared<const Roster>();  ///< replaced as a whole
+  Accounts accounts;
   StateIndex index;
 };
 
@@ -235,6 +238,7 @@ struct FrozenTables {
   PartedTable<StoredTasks>::Frozen stored;
   PartedTable<AuditEvent>::Frozen audit_trail;
   std::shared_ptr<const Roster> roster;
+  std::vector<AccountsPart> accounts;
 };
 
 /// Puts it into the index's queue if it has tasks to place and is neither held nor blocked, or

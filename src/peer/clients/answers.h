@@ -82,6 +82,10 @@ void tell_members(ClientSession& session, const OpenQuestion& question);
 void tell_trusted_machines(ClientSession& session, const OpenQuestion& question);
 void tell_audit_trail(ClientSession& session, const OpenQuestion& question);
 
+// usage_answer.cc: quotas and usage.
+void set_quota(ClientSession& session, const OpenQuestion& question, const wire::SetQuota& asked);
+void report_usage(ClientSession& session, const OpenQuestion& question);
+
 // peer_answer.cc: peers come and go.
 void drain_peer(ClientSession& session, const OpenQuestion& question, wire::DrainPeer& asked);
 void resume_peer(ClientSession& session, const OpenQuestion& question, wire::ResumePeer& asked);

@@ -400,6 +400,8 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
             answer(question, wire::SecretsAre{{{"", own_gang_key(context_.cluster.mesh().options(),
                                                                  asked.gang)}}});
           },
+          [&](const wire::SetQuota& asked) { set_quota(*this, question, asked); },
+          [&](const wire::AskUsage&) { report_usage(*this, question); },
           [&](const wire::AskHealth&) { tell_health(*this, question); },
           [&](wire::DrainPeer& asked) { drain_peer(*this, question, asked); },
           [&](wire::ResumePeer& asked) { resume_peer(*this, question, asked); },

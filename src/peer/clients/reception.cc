@@ -21,8 +21,26 @@ bool is_anonymous(const Caller& caller) {
          (caller.rights == Caller::Rights::looking && caller.submitter.person->empty());
 }
 
+/// An isolated job connects as its owner, and keeps running after that owner has lost access.
+Caller with_owners_access(Caller job, const Roster& roster) {
+  const Submitter& owner = job.submitter;
+  const auto may_submit = [&](const MemberRecord& member) {
+    return member.name == *owner.person && member.is_current(posix::wall_clock()) &&
+           (member.role == MemberRole::user || member.role == MemberRole::admin);
+  };
+  const bool has_access = !owner.person->empty()  ? std::ranges::any_of(roster.members, may_submit)
+                          : !owner.client.empty() ? !roster.key_retired_at
+                                                  : !roster.is_revoked(owner.peer);
+  if (has_access) return job;
+  job.rights = Caller::Rights::none;
+  job.refusal.message = "the owner of this job no longer has access to the cluster";
+  return job;
+}
+
 /// Applies the roster to a caller on a Unix socket.
 void apply_roster(Caller& caller, const Roster& roster, const LocalPeer& local) {
+  if (caller.rights == Caller::Rights::own) caller = with_owners_access(caller, roster);
+  if (caller.rights == Caller::Rights::none) return;
   if (roster.is_worker(local.identity.peer)) {
     caller.rights = caller.rights == Caller::Rights::all ? Caller::Rights::worker_account
                                                          : Caller::Rights::looking;
@@ -47,7 +65,11 @@ Reception::Reception(ClientContext& context) : context_(context) {
   events.state_restored.subscribe(ticket_, [this](const ClusterState&) { resume(); });
   events.access_changed.subscribe(ticket_, [this] {
     for (const auto& [number, session] : sessions_)
-      if (session->caller().remote) session->update_caller(identify(*session->caller().remote));
+      if (session->caller().remote)
+        session->update_caller(identify(*session->caller().remote));
+      else if (session->caller().rights == Caller::Rights::own)
+        session->update_caller(
+            with_owners_access(session->caller(), context_.cluster.mesh().roster()));
   });
   events.log_closed.subscribe(ticket_, [this] { resume(); });
 }

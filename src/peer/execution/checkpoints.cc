@@ -16,6 +16,7 @@
 #include "gpl/attempt/output_links.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "peer/storage/tree_intake.h"
 
 namespace gpl::peer {
@@ -36,6 +37,8 @@ std::vector<std::string> names_at(const std::string& path) {
 
 /// What some process has open for writing below this folder, by the paths in it.
 std::set<std::string> open_for_writing(const std::string& path) {
+  // The processes of an isolated job belong to another account.
+  const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
   std::set<std::string> open;
   std::error_code gone;
   const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";

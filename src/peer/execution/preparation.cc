@@ -265,7 +265,8 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
   std::ranges::copy(addresses.value(), std::back_inserter(starting.order.description.spec.env));
   const bool followed = deps_.watch.is_attached(starting.order.job);
   if (const AttemptOrder& order = starting.order;
-      (order.description.on_loss == OnLoss::restart || is_service(order.description)) &&
+      (order.description.on_loss == OnLoss::restart || is_service(order.description) ||
+       *order.description.preemptible) &&
       order.try_number > 1)
     starting.remark = std::string("gpl: restarting the ") +
                       (is_service(order.description) ? "replica" : "job") + " on " +

@@ -38,6 +38,9 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
       Overloaded{[&](const wire::DrainPeer& drain) { return on_cluster("drain", drain.peer); },
                  [&](const wire::ResumePeer& resume) { return on_cluster("resume", resume.peer); },
                  [&](const wire::ForgetPeer& forget) { return on_cluster("forget", forget.peer); },
+                 [&](const wire::SetQuota& quota) {
+                   return on_cluster("quota", format_quota_change(quota.change));
+                 },
                  [&](const wire::RecoverCluster&) { return on_cluster("recover", ""); },
                  [&](const wire::AskData& data) {
                    return data.action == wire::AskData::Action::list

@@ -29,7 +29,7 @@ unsigned audience_of(const T& request) {
   if constexpr (is_one_of<T, Hello, Taken, SignalExec, TunnelData>)
     return ~0U;  // they only continue a request
   else if constexpr (is_one_of<T, ListJobs, AskCluster, AskExplanation, AskMembers,
-                               AskTrustedMachines>)
+                               AskTrustedMachines, AskUsage>)
     return audience::members;
   else if constexpr (is_one_of<T, AskChunks, PutChunks, PutManifest, CommitTree, AskTree,
                                AskTransfers, FindEnvironment, SubmitJob, RerunJob, WithdrawJob,
@@ -53,7 +53,7 @@ unsigned audience_of(const T& request) {
   else if constexpr (is_one_of<T, AskData, ForgetPeer, RecoverCluster>)
     return audience::admins;
   else if constexpr (is_one_of<T, InviteMember, EnrolMachine, RevokeMember, RotateKey,
-                               AskAuditTrail>)
+                               AskAuditTrail, SetQuota>)
     return audience::admin;
   else {
     static_assert(is_one_of<T, RedeemTicket>);
