@@ -47,7 +47,8 @@ submitting it, use *gpl run --explain*.
 
 *--json*
 	Print one object per job, in the format of *gpl run --explain --json*; see
-	*gpl-run*(1). Here *verdict* can also be *held* or *blocked*.
+	*gpl-run*(1). Here *verdict* can also be *held* or *blocked*. *reason* names a quota
+	or share as in *gpl-status*(1), or is null.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).

@@ -272,7 +272,7 @@ The connection identifies the caller and determines its permissions:
 :  administrator, client or observer, as the roster says
 |  another peer
 :  role peer or member, purpose 3 or 4
-:  administrator, except for members and keys; peer-only requests
+:  administrator, except for members, keys and quotas; peer-only requests
 |  a peer with the role worker
 :  role member, purpose 3 or 4
 :  the files, secrets, inputs, checkpoints and services of its assigned jobs
@@ -846,7 +846,7 @@ as lost otherwise.
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
 	_Instance_ is "".
 
-*1 start* (order, secrets..., followed, remark, submitter, others...)
+*1 start* (order, secrets..., followed, remark, submitter, others..., limits@3, isolation?@3)
 	Runs an attempt. It is ignored if the keeper already knows the attempt. If the
 	attempt has files, the keeper requests them with needs files. _Followed_ acts as a
 	follow from offset 0. _Remark_ is written at the start of standard error. _Others_
@@ -1465,7 +1465,7 @@ failure?, replicas..., last lines...)
 	The alternatives of an outcome are exited, signalled, timed out, cancelled, failed
 	to start and lost.
 
-*signalled* (signal, core dumped)
+*signalled* (signal, core dumped, exceeded?@3)
 
 *timed out* (signal)
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
@@ -1627,6 +1627,16 @@ warnings..., architectures...@3)
 	The launch specification: everything needed to run the attempt.
 
 *allocation* (cpus, memory, devices..., environment)
+
+*resource limits* (memory bytes, processes, is enforced)
+
+*limit exceeded* (resource, limit, peak)
+	Resources: memory, processes. _Limit_ is 0 if the machine ran out.
+
+*isolation* (account, readable...)
+	_Readable_ lists directories of the worker that the job may read.
+
+*job account* (uid, gid, groups..., name, home)
 
 *device claim* (device, shared memory?)
 

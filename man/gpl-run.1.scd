@@ -288,8 +288,8 @@ These options need a cluster. See *gpl-launcher*(5).
 	local run reserves none, and the variable is not set.
 
 *--memory* _SIZE_
-	Require this much main memory. In a cluster it is reserved for the job. The amount is
-	not enforced.
+	Require this much main memory. In a cluster it is reserved for the job. A job that
+	exceeds it there gets a warning, or is killed if its worker enforces limits.
 
 *--framework* _SPEC_
 	Require a Python framework, with an optional PEP 440 version specifier: 'torch>=2.1',

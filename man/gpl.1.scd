@@ -119,12 +119,6 @@ first argument.
 *peers*
 	List, drain, resume or remove peers, or recover a cluster. See *gpl-peers*(1).
 
-*usage*
-	Show GPU-hours and current use by person. See *gpl-usage*(1).
-
-*quota*
-	List or set people's shares and resource caps. See *gpl-quota*(1).
-
 *leave*
 	Remove this machine from its cluster. See *gpl-leave*(1).
 
@@ -144,6 +138,12 @@ first argument.
 
 *revoke*
 	End the access of a person, device or machine. See *gpl-revoke*(1).
+
+*usage*
+	Show GPU-hours and current use by person. See *gpl-usage*(1).
+
+*quota*
+	List or set people's shares and resource caps. See *gpl-quota*(1).
 
 ## Set up and diagnose
 
@@ -440,9 +440,7 @@ Members can submit jobs, list all jobs, and read and control their own. Only roo
 user _gpl_ can drain, stop or remove the worker, or control other users' jobs. Run *gpl
 key* and *gpl worker stop* as that user: *sudo -u gpl gpl key show*.
 
-Every job runs as the user _gpl_. A job can therefore read the cluster key and the files
-and secrets of other jobs, and can administer the worker. Add only people who trust each
-other to the group.
+Each owner's jobs run under a separate account; see ISOLATION in *gpl-worker*(1).
 
 # ENVIRONMENT
 

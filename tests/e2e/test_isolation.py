@@ -79,6 +79,17 @@ def test_a_job_has_only_its_owners_rights_at_the_socket(system):
     assert output(system, job(script)).split() == ["private", "0", "1", "0"]
 
 
+def test_a_members_job_acts_as_that_member_until_the_revocation(system):
+    system.add_user("carol")
+    system.output(f"echo {system.output('gpl invite carol').strip()} | gpl join", "carol")
+    script = "cat /etc/gpl/cluster.key; gpl members; while gpl status > /dev/null; do sleep 0.1; done"
+    number = output(system, job(script, verb="submit"), "carol").strip()
+    poll(lambda: "You are carol" in system.run(f"gpl logs {number}")[1], "the job's output")
+    system.output("gpl revoke carol")
+    log = system.output(f"timeout 20 gpl wait {number}; gpl logs {number} 2>&1")
+    assert "no longer has access" in log and "Permission denied" in log
+
+
 def test_the_worker_does_not_follow_links_in_results(system):
     script = job("ln -s /etc/gpl/cluster.key soft; ln /etc/gpl/cluster.key hard; ln -s /etc/gpl dir", "--out '*'")
     assert output(system, script + " || true; find . -type f") == ""
