@@ -124,7 +124,8 @@ the handling of signals.
 	environment or output files. It runs for at most 5 minutes, preferably on the job's
 	machine, and is not retried. A machine with the role worker must match the job's *--on*
 	and *--label*. It reserves nothing, so it waits for no CPU or quota; at most
-	four of one owner run on a machine at once. *last* never means a notification.
+	four of one owner run on a machine at once. *last* never means a notification. It has no
+	memory limit, and is not queued for a former member.
 
 	At most 4,096 bytes. Default: *notify* in *gpl.toml*(5), which an empty _COMMAND_ turns
 	off. Needs a cluster.
@@ -819,7 +820,7 @@ are not valid UTF-8 are replaced by U+FFFD.
 ## With --explain
 
 The object has *schema*, *verdict* (fits, waiting or never), *headline*, *asked*, *peers*
-and *nearest*.
+and *nearest*. For *reason*, see *gpl-explain*(1).
 
 Each element of *peers* has *peer*, *fits* (yes, soon or no), *report_age_ms*,
 *free_by_ms*, *reasons* and *placement*. Each reason has a stable *code*, such as

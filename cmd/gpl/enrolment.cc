@@ -191,11 +191,11 @@ Status configure_member_peer(peer::PeerOptions& options, const probe::Folders& f
   if (identity.value()) return success();
   if (!membership.is_worker && !membership.is_admin) {
     if (has_shared) return success();
-    return Error{Code::denied, membership.person +
-                                   " is not an administrator, so this machine needs its own ticket "
-                                   "to run jobs. Ask for 'gpl invite " +
-                                   to_member_name(probe::host_name()) +
-                                   " --role worker' and pass it to 'gpl join'"};
+    return Error{
+        Code::denied,
+        membership.person +
+            " is not an administrator, so this machine needs its own ticket "
+            "to run jobs. Ask for 'gpl invite MACHINE --role worker' and pass it to 'gpl join'"};
   }
   const Result<MachineKeys> keys = machine_keys(folders.state);
   if (!keys.ok()) return keys.error();

@@ -100,7 +100,8 @@ int do_join(Call& call) {
                                 ? "'sudo systemctl start gpl-worker'"
                                 : "'gpl worker --detach'";
   line += member.is_machine() ? ". Next, run " + start : ". Next, run 'gpl status'";
-  if (member.role == MemberRole::admin) line += ", or " + start + " to add this machine";
+  if (member.role == MemberRole::admin)
+    line += ". To add this machine if no worker runs here yet, run " + start;
   call.voice.say(line);
   if (const auto own = probe::read_membership(folders.value().state).value_or(std::nullopt);
       own && own->is_worker && !own->person.empty())

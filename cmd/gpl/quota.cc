@@ -127,7 +127,8 @@ int run_quota(Call& call) {
     return print_quotas(report, call.options.has("json"));
   for (const wire::PersonUsage& each : report.people)
     if (!change.resets && each.cpu_ms == 0 && each.queued_jobs == 0 && each.use == CurrentUse{})
-      call.voice.say(format_person(each.person) + " has not run any jobs yet");
+      call.voice.say(format_person(each.person) +
+                     " has not run any jobs yet. If the name is wrong, undo this with --reset");
   return 0;
 }
 

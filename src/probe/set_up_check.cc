@@ -226,7 +226,9 @@ std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
   findings.push_back(check_state_folder(folders.state));
   std::string peer = is_system ? "the system worker responds" : "running on this machine";
   if (!peer_answers && has_joined) {
-    peer = "none responds on this machine, so 'gpl run' connects to the cluster that it has joined";
+    peer =
+        "none responds on this machine, so 'gpl run' connects to the cluster that it has joined. "
+        "Run 'gpl members' to check that this device still has access";
   } else if (!peer_answers &&
              ::access((folders.configuration + "/cluster.key").c_str(), F_OK) == 0) {
     peer =

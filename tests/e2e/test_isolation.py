@@ -1,4 +1,5 @@
 """Under the system worker, each owner's jobs run under an account of their own."""
+import json
 import shlex
 
 import pytest
@@ -88,6 +89,14 @@ def test_a_members_job_acts_as_that_member_until_the_revocation(system):
     system.output("gpl revoke carol")
     log = system.output(f"timeout 20 gpl wait {number}; gpl logs {number} 2>&1")
     assert "no longer has access" in log and "Permission denied" in log
+
+
+def test_a_nested_job_counts_for_the_owner_of_a_client_key(system):
+    system.add_user("dan")
+    system.output(f"echo {system.output('gpl key derive client', 'gpl').strip()} | gpl key set", "dan")
+    address = json.loads(system.output("gpl peers --json"))["peers"][0]["address"]
+    number = output(system, job("gpl submit -- true", f"--peers {address}"), "dan").strip()
+    assert json.loads(system.output(f"gpl status --json {number}"))["jobs"][0]["user"].startswith("dan@")
 
 
 def test_the_worker_does_not_follow_links_in_results(system):

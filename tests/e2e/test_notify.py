@@ -39,6 +39,11 @@ def test_a_notification_gets_the_json_without_a_client_or_a_free_cpu(gpl):
         ok(laptop, "cancel", array)
         assert (received(default)["job"], received(default)["cancelled"]) == (int(array), 50)
         assert "at most 4096 bytes" in refused(laptop, "submit", "--notify", "x" * 4097, "--", "true", code=2)
+        last = ok(laptop, "submit", "--", "true")
+        ok(worker, "revoke", "bob")
+        ok(worker, "cancel", last)
+        assert b"no job is named" in worker("status", "--everyone", f"notify-{last}").stderr
+        admit(worker, laptop, "bob")
         ok(laptop, "submit", "--", "true")
         ok(worker, "leave", "--end-jobs", timeout=20)
 

@@ -145,7 +145,8 @@ void add_description(const JobDescription& job, Lines& lines) {
   lines.add("out", printable(joined(job.spec.outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (job.retries > 0) lines.add("retries", std::to_string(job.retries));
-  if (*job.preemptible) lines.add("preemptible", "yes");
+  if (*job.preemptible) lines.add("kind", "preemptible");
+  lines.add("notify", printable(*job.notify));
   lines.add("on loss", loss_words(job));
   if (job.priority != 0) lines.add("priority", std::to_string(job.priority));
   lines.add("after", after_words(job.after));

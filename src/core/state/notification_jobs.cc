@@ -1,10 +1,18 @@
 #include "core/state/notification_jobs.h"
 
+#include <algorithm>
+
 #include "core/state/state_change.h"
 #include "gpl/core/notification.h"
 
 namespace gpl {
 namespace {
+
+bool is_former_member(const Roster& roster, const std::string& person, Instant at) {
+  return !person.empty() && std::ranges::none_of(roster.members, [&](const MemberRecord& member) {
+    return member.name == person && member.is_current(at);
+  });
+}
 
 JobDescription notification_for(JobId id, const JobDescription& subject) {
   JobDescription job;
@@ -36,6 +44,7 @@ void queue_notifications(State& state, const Applied& applied, Instant at) {
   for (const auto& [id, description] : applied.abridged) {
     if (description.notify->empty()) continue;
     const JobRecord& subject = *state.jobs.find(id);
+    if (is_former_member(*state.roster, *subject.submitter.person, at)) continue;
     JobRecord job;
     job.id = state.counters.next_job;
     ++state.counters.next_job.value;

@@ -306,6 +306,15 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
 
 const std::string& ClientSession::user_name() {
   if (!submitter().person->empty()) return *submitter().person;
+  // An isolated job connects as its owner, whose name on another machine only that job records.
+  const ClusterState* state = context_.cluster.replicated().state();
+  const PeerId self = context_.local.identity.peer;
+  if (user_name_.empty() && state != nullptr && !caller_.remote &&
+      (!came_from_here() || submitter().peer != self))
+    for (const AttemptId id : state->placed_on(self))
+      if (const JobRecord& job = *state->find_job(state->find_placed(id)->job);
+          is_own(job, submitter()))
+        user_name_ = *job.description->submitted_by;
   if (user_name_.empty() && came_from_here())
     user_name_ =
         probe::user_name(submitter().uid).substr(0, JobDescription::max_submitted_by_bytes);

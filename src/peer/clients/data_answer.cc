@@ -87,7 +87,7 @@ class EnvironmentAnswer : public Answering {
     if (!posix::is_privileged() || context().execution.pythons().is_offered(root)) return true;
     for (std::filesystem::path path = root; path.has_relative_path(); path = path.parent_path())
       if (struct stat status{}; ::lstat(path.c_str(), &status) != 0 || status.st_uid != 0 ||
-                                (status.st_mode & S_IWOTH) != 0)
+                                (status.st_mode & (S_IWGRP | S_IWOTH)) != 0)
         return false;
     return true;
   }

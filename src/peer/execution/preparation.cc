@@ -269,9 +269,11 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
        *order.description.preemptible) &&
       order.try_number > 1)
     starting.remark = std::string("gpl: restarting the ") +
-                      (is_service(order.description) ? "replica" : "job") + " on " +
-                      deps_.local.identity.name + " (attempt " + std::to_string(order.try_number) +
-                      ")\n" + starting.remark.value_or("");
+                      (is_service(order.description)    ? "replica"
+                       : *order.description.preemptible ? "preemptible job"
+                                                        : "job") +
+                      " on " + deps_.local.identity.name + " (attempt " +
+                      std::to_string(order.try_number) + ")\n" + starting.remark.value_or("");
   wire::to_keeper::Start start{std::move(starting.order), std::move(secrets), followed,
                                starting.remark.value_or(""), starting.submitter};
   start.limits = deps_.limits;

@@ -8,6 +8,7 @@
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::peer {
 namespace {
@@ -252,11 +253,15 @@ void ResultStore::delete_files(const AttemptResults& results,
   for (const std::size_t file : files) paths.push_back(results.files[file].path);
   changes_.submit(
       [root = directory_of(results) + "/files/", paths = std::move(paths)] {
+        // The job's owner may still hold one of these directories, and put a link into it.
+        const Result<posix::Fd> directory = posix::open_folder(root);
+        if (!directory.ok()) return;
+        const int at = directory.value().get();
         for (const std::string& path : paths) {
-          ::unlink((root + path).c_str());
+          posix::unlink_job_path(at, path);
           for (std::size_t end = path.rfind('/'); end != std::string::npos && end > 0;
                end = path.rfind('/', end - 1))
-            if (::rmdir((root + path.substr(0, end)).c_str()) != 0) break;
+            if (!posix::unlink_job_path(at, path.substr(0, end), AT_REMOVEDIR)) break;
         }
       },
       {}, Pool::Length::lengthy);
