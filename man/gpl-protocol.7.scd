@@ -1237,7 +1237,8 @@ hello, it is 1 if there is a cluster.
 # GANGS
 
 The nodes of a gang connect to node 0 with the same handshake that peers use. Each peer
-derives the key for this attempt, and the key grants no access to the cluster. Node 0
+derives the key for this attempt, or uses *ask gang key* in a cluster with members.
+The key grants no access to the cluster. Node 0
 listens on the first free one of four ports derived from the key.
 
 A message is (word, to, from, round, call). The alternatives of _word_ are defined in
