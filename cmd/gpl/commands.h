@@ -25,6 +25,7 @@ enum class Takes {
   peer_word,  ///< drain, resume
   data_word,  ///< ls, rm, pin
   key_word,   ///< show, new, set, derive and a role
+  pool_word,  ///< an action, then an engine or a pool
   member,
   refused_word,  ///< none, and the command reports one without repeating it
   shell,
@@ -73,7 +74,7 @@ struct Command {
 /// All that there are, in the order of gpl --help.
 std::span<const Command* const> commands();
 
-extern const Command invite_command, join_command, members_command, revoke_command;
+extern const Command invite_command, join_command, members_command, revoke_command, pool_command;
 extern const Command run_command, submit_command, status_command, explain_command, wait_command,
     logs_command, attach_command, cancel_command, hold_command, release_command, exec_command,
     rerun_command, get_command, data_command, call_command, map_command, python_command,

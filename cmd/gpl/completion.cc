@@ -200,6 +200,11 @@ void add_members(Candidates& to) {
   for (const std::string& name : names) to.add(name);
 }
 
+void add_pools(Candidates& to) {
+  const auto list = query_cluster<wire::Pools>(wire::AskPools{});
+  for (const wire::PoolSummary& pool : list.pools) to.add(pool.record.definition.name);
+}
+
 std::string summary(const std::string& name, const std::vector<std::string>& command) {
   return client::shortened(name.empty() ? shell_words(command) : name, summary_width);
 }
@@ -301,6 +306,10 @@ void add_words(Candidates& to, Takes takes, Words before) {
       if (before.empty()) return to.add_all({"show", "new", "set", "derive", "rotate"});
       if (before.back() == "derive") to.add_all({"client", "observer"});
       return;
+    case Takes::pool_word:
+      if (before.empty()) return to.add_all({"add", "list", "logs", "pause", "resume", "remove"});
+      if (before.size() > 1 || before.back() == "list") return;
+      return before.back() == "add" ? to.add_all({"slurm", "kubernetes"}) : add_pools(to);
     case Takes::member:
       return add_members(to);
     case Takes::shell:

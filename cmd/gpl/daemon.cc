@@ -71,6 +71,11 @@ void Announcement::tell(const std::string& words, int exit_code) {
   pipe_ = -1;
 }
 
+void Announcement::hand_to_child() {
+  if (pipe_ >= 0) ::close(pipe_);
+  pipe_ = -1;
+}
+
 void Announcement::report_progress(const std::string& line) const {
   complain(line);
   if (pipe_ >= 0) (void)posix::write_all(pipe_, progress_mark + printable(line) + "\n");
@@ -119,7 +124,7 @@ void keep_log_short(const std::string& path) {
   if (log.valid()) ::dup2(log.get(), STDERR_FILENO);
 }
 
-int serve_as_init(const std::function<int()>& serve) {
+int serve_as_init(const std::function<int()>& serve, const std::function<void()>& forked) {
   sigset_t all;
   sigset_t before;
   ::sigfillset(&all);
@@ -133,6 +138,7 @@ int serve_as_init(const std::function<int()>& serve) {
     complain(posix::io_error("cannot start a process").message);
     return exit_no_service;
   }
+  if (forked) forked();
   for (;;) {
     int number = 0;
     if (::sigwait(&all, &number) != 0) continue;

@@ -21,6 +21,8 @@ class Announcement {
   /// Prints one line about a slow start. It goes to the log, and to a process that is still
   /// waiting.
   void report_progress(const std::string& line) const;
+  /// Leaves the announcement to a forked child.
+  void hand_to_child();
 
  private:
   int pipe_ = -1;
@@ -37,6 +39,7 @@ void keep_log_short(const std::string& path);
 
 /// As process 1 of a container, whose orphans nobody else would wait for: `serve` runs in a child,
 /// this process passes signals on to it, waits for whoever ends, and leaves with its exit code.
-int serve_as_init(const std::function<int()>& serve);
+/// `forked` is called in this process, once the child exists.
+int serve_as_init(const std::function<int()>& serve, const std::function<void()>& forked = {});
 
 }  // namespace gpl::cmd

@@ -129,7 +129,7 @@ Status store_membership(const probe::Membership& membership, const wire::Members
 
 Result<MemberRecord> join_with(const auth::JoinTicket& ticket, bool force,
                                const client::ClusterChoice& choice, const probe::Folders& folders,
-                               const client::Voice& voice) {
+                               const client::Voice& voice, bool is_ephemeral) {
   if (Status usable = probe::use_state_folder(folders.state); !usable.ok()) return usable.error();
   Result<probe::Membership> before = membership_before(ticket, force, folders);
   if (!before.ok()) return before.error();
@@ -146,8 +146,8 @@ Result<MemberRecord> join_with(const auth::JoinTicket& ticket, bool force,
   if (!request.ok()) return request.error();
   const auto session = connect_to_inviter(ticket, keys.value().pair, choice, folders, voice);
   if (!session.ok()) return session.error();
-  const Result<wire::Members> members = session.value()->ask_for<wire::Members>(
-      wire::RedeemTicket{request.value(), ticket.secret, probe::host_name(), keys.value().peer});
+  const Result<wire::Members> members = session.value()->ask_for<wire::Members>(wire::RedeemTicket{
+      request.value(), ticket.secret, probe::host_name(), keys.value().peer, is_ephemeral});
   if (!members.ok()) return members.error();
   const Roster& roster = members.value().roster;
   const MemberRecord* own = roster.find(auth::bytes_of(keys.value().pair.public_half));

@@ -14,7 +14,7 @@ namespace gpl::cmd {
 /// of another cluster. Local obstacles are found before the ticket is used.
 Result<MemberRecord> join_with(const auth::JoinTicket& ticket, bool force,
                                const client::ClusterChoice& choice, const probe::Folders& folders,
-                               const client::Voice& voice);
+                               const client::Voice& voice, bool is_ephemeral = false);
 
 /// Stores `membership`, and trusts the machines in `members`, which came from `session` over TCP.
 Status store_membership(const probe::Membership& membership, const wire::Members& members,

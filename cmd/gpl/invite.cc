@@ -1,8 +1,8 @@
 #include "commands.h"
 #include "gpl/auth/join_ticket.h"
-#include "gpl/client/submission.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
+#include "invitation.h"
 
 namespace gpl::cmd {
 namespace {
@@ -63,26 +63,9 @@ std::string invite_fault(const ParsedOptions& options) {
 }
 
 int do_invite(Call& call) {
-  client::Session& session = *call.session;
-  const Result<RequestId> request = client::draw_request_id();
-  if (!request.ok()) return complain_of(request.error(), 1);
-  roster_change::Invite invite = read_invitation(call.options).value();
-  const std::string secret = auth::JoinTicket::draw_secret();
-  invite.hash = auth::hash_ticket_secret(secret);
-  const client::NotTaken not_taken(session, nullptr, call.voice);
-  Result<wire::Invited> invited =
-      session.ask_for<wire::Invited>(wire::InviteMember{request.value(), invite});
-  if (!invited.ok()) return complain_of_answer(invited.error(), session);
-  const Result<auth::Key> key = auth::Key::parse(invited.value().member_key);
-  if (!key.ok()) return complain_of(key.error(), 1);
-  // Behind NAT, the peer does not know the address at which this client has reached it.
-  std::vector<std::string>& addresses = invited.value().addresses;
-  if (const auto* used = std::get_if<net::PeerAddress>(&session.peer_place());
-      used != nullptr && !net::is_loopback_host(used->host) &&
-      used->host.find('%') == std::string::npos) {
-    std::erase(addresses, net::to_text(*used));
-    addresses.insert(addresses.begin(), net::to_text(*used));
-  }
+  const roster_change::Invite invite = read_invitation(call.options).value();
+  const Result<auth::JoinTicket> ticket = request_ticket(*call.session, invite, call.voice);
+  if (!ticket.ok()) return complain_of_answer(ticket.error(), *call.session);
   const std::string validity =
       call.options.has("expires") ? format_duration(invite.valid_for) : "24h";
   call.voice.say(invite.role == MemberRole::worker
@@ -90,13 +73,7 @@ int do_invite(Call& call) {
                            ") to 'gpl join' on " + invite.name
                      : "send " + invite.name + " this single-use ticket (valid for " + validity +
                            "); " + invite.name + " pastes it into 'gpl join'");
-  const auth::JoinTicket ticket{key.value(),
-                                secret,
-                                invite.role,
-                                invited.value().cluster,
-                                auth::key_of_bytes(invited.value().machine),
-                                addresses};
-  return print(ticket.text() + "\n");
+  return print(ticket.value().text() + "\n");
 }
 
 }  // namespace

@@ -16,7 +16,7 @@ constexpr std::array counted_codes = {
     ReasonCode::memory_held,    ReasonCode::gpu_none,   ReasonCode::gpu_count,
     ReasonCode::gpu_held,       ReasonCode::gpu_memory, ReasonCode::gpu_memory_unknown,
     ReasonCode::gpu_memory_used};
-static_assert(enumerator_count<ReasonCode> == 33, "a new reason: does it tell counts or bytes?");
+static_assert(enumerator_count<ReasonCode> == 35, "a new reason: does it tell counts or bytes?");
 
 Json figure(const Reason& reason, const std::string& text) {
   // A label's value may be any word.

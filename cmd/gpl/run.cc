@@ -188,7 +188,7 @@ Result<Explanation> explain(client::Session* session, client::SubmissionRequest 
     request.job = made.value().job();
   }
   Result<wire::Explained> explained = session->ask_for<wire::Explained>(
-      wire::AskExplanation{std::nullopt, request.job.requirement});
+      wire::AskExplanation{std::nullopt, request.job.requirement, request.job.spec.time_limit});
   if (!explained.ok()) return std::move(explained).error();
   return for_nodes(std::move(explained.value().explanation), least_peers(request.job.shape));
 }

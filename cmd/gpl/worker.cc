@@ -9,10 +9,12 @@
 #include "commands.h"
 #include "daemon.h"
 #include "enrolment.h"
+#include "ephemeral_join.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/auth/key.h"
 #include "gpl/client/job_words.h"
 #include "gpl/core/text.h"
+#include "gpl/engine/allocation.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/net/listener.h"
 #include "gpl/peer/cluster_search.h"
@@ -28,6 +30,7 @@
 #include "gpl/probe/system_worker.h"
 #include "input_warnings.h"
 #include "json.h"
+#include "scratch_directory.h"
 #include "worker_control.h"
 
 namespace gpl::cmd {
@@ -45,6 +48,17 @@ constexpr OptionRow worker_rows[] = {
      "(default: warn; the system worker enforces)"},
     {"max-processes", Kind::value, "N",
      "Resources:", "processes and threads allowed per task, or 0 for no limit (default: 16384)"},
+    {"ephemeral", Kind::flag, "", "Batch jobs and spot machines:",
+     "offer only this allocation, keep no state, and requeue running jobs on SIGTERM or SIGUSR1"},
+    {"ticket-file", Kind::value, "FILE", "Batch jobs and spot machines:",
+     "the output of 'gpl invite NAME --role worker', or '-' for standard input (default: request a "
+     "ticket with this account's key)"},
+    {"time-limit", Kind::value, "DUR", "Batch jobs and spot machines:",
+     "requeue running jobs and leave before DUR has passed (default: Slurm's limit, or none)"},
+    {"idle-timeout", Kind::value, "DUR",
+     "Batch jobs and spot machines:", "leave after DUR without jobs (default: 5m)"},
+    {"scratch-dir", Kind::value, "DIR", "Batch jobs and spot machines:",
+     "node-local directory for the files of jobs (default: $TMPDIR or /tmp)"},
     {"join", Kind::optional_value, "HOST:PORT,...", "Cluster:",
      "join a cluster instead of creating one. Searches the local network and any peers listed. "
      "Install the cluster key first, with 'gpl key set'"},
@@ -62,7 +76,7 @@ constexpr OptionRow worker_rows[] = {
 };
 
 /// All but what it lends.
-constexpr std::span<const OptionRow> coordinator_rows = std::span(worker_rows).subspan(5);
+constexpr std::span<const OptionRow> coordinator_rows = std::span(worker_rows).subspan(10);
 
 constexpr const char* worker_help =
     R"(Start a worker on this machine, creating a cluster or joining one.
@@ -70,6 +84,7 @@ constexpr const char* worker_help =
   gpl worker --detach                    first machine: create a cluster
   gpl worker --join --detach             other machines, after 'gpl key set'
   gpl worker --join=lab1:7457 --detach   if multicast discovery is blocked
+  gpl worker --ephemeral --join=login1   in a batch script; see also 'gpl pool'
 
 Usage: gpl worker [OPTIONS]
        gpl worker stop|restart
@@ -78,8 +93,9 @@ Usage: gpl worker [OPTIONS]
   restart  restart the worker with this gpl binary and the same options
 
 A machine that already belongs to a cluster rejoins it. Jobs run as the user who
-starts the worker. Options override ~/.config/gpl/gpl.toml. To wait for running
-jobs before you stop the worker, run 'gpl peers drain'.
+starts the worker, except under the system worker. Options override
+~/.config/gpl/gpl.toml. To wait for running jobs before you stop the worker, run
+'gpl peers drain'.
 )";
 
 constexpr const char* coordinator_help =
@@ -225,9 +241,17 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   if (!loop.ok()) return failed(loop.error());
   std::unique_ptr<peer::Peer> peer;
   // Before the first thread: others must not be interrupted.
+  std::optional<Moment> interrupted_at;
   bool restarts = false;
   auto signals = posix::Signals::create(
       *loop.value(), {SIGINT, SIGTERM, SIGHUP, restart_signal}, [&](int number) {
+        if (service.options.ephemeral && peer) {
+          // The supervisor passes on a Ctrl-C that this process has received too.
+          const Moment now = loop.value()->now();
+          if (number == SIGINT && !interrupted_at) interrupted_at = now;
+          const bool insists = number == SIGINT && now - *interrupted_at > seconds(1);
+          return insists ? loop.value()->stop() : peer->hand_back(number == SIGTERM);
+        }
         if (number == restart_signal && (!peer || service.told_to_end)) return;
         restarts = number == restart_signal;
         service.told_to_end = true;
@@ -353,6 +377,8 @@ Status set_confinement(const ParsedOptions& options, Service& service) {
 
 Result<Service> make_service(const ParsedOptions& options, bool lends) {
   Result<probe::Folders> folders = own_folders();
+  // A container may have no home directory.
+  if (!folders.ok() && options.has("ephemeral")) folders = probe::Folders{"/etc/gpl", ""};
   if (!folders.ok()) return std::move(folders).error();
   Result<probe::Configuration> configuration = own_configuration(folders.value());
   if (!configuration.ok()) return std::move(configuration).error();
@@ -362,6 +388,13 @@ Result<Service> make_service(const ParsedOptions& options, bool lends) {
   service.options.program = "/proc/self/exe";
   service.options.format_job = notification_json;
   service.options.configuration = std::move(configuration).value();
+  if (options.has("ephemeral")) {
+    // On a shared home directory, these settings describe another machine.
+    probe::Configuration& settings = service.options.configuration;
+    settings.meeting = {.peers = {}, .listen = "", .mdns = false};
+    settings.lending.labels = std::exchange(settings.lending, {}).labels;
+    settings.isolate_jobs = false;
+  }
   if (Status meeting = set_meeting(options, service); !meeting.ok())
     return std::move(meeting).error();
   service.options.lending = peer::lend_nothing();
@@ -405,6 +438,44 @@ Result<Service> make_service_with_key(const ParsedOptions& options, bool lends) 
   if (!key.ok()) return std::move(key).error();
   service.value().options.key = std::move(key).value();
   return service;
+}
+
+int start_ephemeral(const ParsedOptions& options) {
+  const auto failed = [](const Error& error) { return complain_of(error, exit_no_service); };
+  if (posix::is_privileged()) posix::drop_privileges();
+  const Result<EphemeralOptions> ephemeral = read_ephemeral_options(options);
+  if (!ephemeral.ok()) return failed(ephemeral.error());
+  Result<Service> made = make_service(options, true);
+  if (!made.ok()) return failed(made.error());
+  Service& service = made.value();
+  const Result<peer::Lending> lending = engine::restrict_to_allocation(service.options.lending);
+  if (!lending.ok()) return failed(lending.error());
+  const Result<auth::JoinTicket> ticket = obtain_worker_ticket(options);
+  if (!ticket.ok()) return failed(ticket.error());
+  const Result<ScratchDirectory> scratch = ScratchDirectory::create(options.last("scratch-dir"));
+  if (!scratch.ok()) return failed(scratch.error());
+  engine::remove_allocation_variables();
+  service.options.ephemeral = ephemeral.value();
+  service.options.lending = lending.value();
+  service.options.state_folder = scratch.value().path();
+  service.folders = {scratch.value().path(), scratch.value().path()};
+  if (service.detached && !options.has("log"))
+    service.log_path = service.folders.state + "/peer.log";
+  const auto supervise = [&](Announcement& announcement) {
+    if (service.detached)
+      announcement.report_progress("to stop this worker, run 'kill " + std::to_string(::getpid()) +
+                                   "'");
+    return scratch.value().supervise(
+        [&] {
+          const Status joined = join_as_ephemeral(ticket.value(), service.options, announcement);
+          if (joined.ok()) return serve_once(service, announcement).value_or(0);
+          announcement.tell(joined.error().message, exit_no_service);
+          return exit_no_service;
+        },
+        announcement);
+  };
+  Announcement to_stderr;
+  return service.detached ? detach(service.log_path, supervise) : supervise(to_stderr);
 }
 
 int start(const ParsedOptions& options, bool lends) {
@@ -475,6 +546,8 @@ Result<bool> check_arguments(const std::vector<std::string>& arguments) {
 }
 
 std::string worker_fault(const ParsedOptions& options) {
+  for (const std::string name : {"ticket-file", "time-limit", "idle-timeout", "scratch-dir"})
+    if (options.has(name) && !options.has("ephemeral")) return "--" + name + " needs --ephemeral";
   if (options.rest.empty()) return "";
   const std::string& action = options.rest.front();
   if (options.rest.size() > 1 || (action != "stop" && action != "restart"))
@@ -483,6 +556,7 @@ std::string worker_fault(const ParsedOptions& options) {
 }
 
 int control(const ParsedOptions& options, bool lends) {
+  if (options.has("ephemeral")) return start_ephemeral(options);
   if (options.rest.empty()) return start(options, lends);
   return options.rest.front() == "stop" ? stop_worker() : restart_worker(check_arguments);
 }

@@ -18,6 +18,7 @@
 #include "peer/clients/reception.h"
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
+#include "peer/pools/departure.h"
 #include "peer/storage/storage.h"
 
 namespace gpl::peer {
@@ -51,9 +52,12 @@ struct Peer::State {
   State(posix::Loop& loop, PeerOptions given, Identity identity, Begin began)
       : options(std::move(given)),
         begin(began),
-        local{loop, std::move(identity), options.state_folder,
+        local{loop,
+              std::move(identity),
+              options.state_folder,
               [this](const std::string& line) { options.log(PeerOptions::Matter::trouble, line); },
-              [this](const std::string& line) { options.log(PeerOptions::Matter::event, line); }} {}
+              [this](const std::string& line) { options.log(PeerOptions::Matter::event, line); },
+              options.ephemeral.has_value()} {}
 
   Status build();
   Status start();
@@ -76,6 +80,7 @@ struct Peer::State {
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Storage> storage;
   std::unique_ptr<Execution> execution;
+  std::optional<Departure> departure;
   std::unique_ptr<ClientContext> client_context;
   std::unique_ptr<Reception> reception;
   std::optional<NotificationInput> notifications;
@@ -108,6 +113,7 @@ Status Peer::State::build() {
       local, *cluster, *storage,
       ExecutionOptions{options.program, options.configuration, options.lending},
       [this] { tell_ready(); });
+  if (options.ephemeral) departure.emplace(local, *cluster, *execution, *options.ephemeral);
   client_context = std::make_unique<ClientContext>(
       local, *cluster, *storage, *execution,
       [this](const std::function<void(Status)>& done) { leave(done); });
@@ -242,7 +248,14 @@ std::vector<std::string> Peer::neighbours() const {
 }
 bool Peer::has_left() const { return state_->left; }
 bool Peer::was_whole_cluster() const { return state_->was_whole_cluster; }
-const std::optional<Error>& Peer::failure() const { return state_->cluster->failure(); }
+const std::optional<Error>& Peer::failure() const {
+  // Leaving revokes an ephemeral worker's access, which the cluster subsystem takes for a failure.
+  const std::optional<Departure>& departure = state_->departure;
+  return departure && (departure->has_handed_back() || departure->failure())
+             ? departure->failure()
+             : state_->cluster->failure();
+}
+void Peer::hand_back(bool hits_jobs) { state_->departure->signalled(hits_jobs); }
 void Peer::stop() { state_->stop(); }
 
 bool Peer::await_end(const std::string& state_folder, Duration at_most) {

@@ -58,6 +58,8 @@ bool Course::is_last(const Answer& answer) const {
                                [](const AuditTrail& page) { return !page.has_more; },
                                [](const TrustedMachines&) { return true; },
                                [](const KeptJobs&) { return true; },
+                               [](const Pools&) { return true; },
+                               [](const PoolText&) { return true; },
                                [](const UsageReport&) { return true; },
                                [](const JobNotes&) { return true; },
                                [](const SecretsAre&) { return true; }},

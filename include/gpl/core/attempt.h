@@ -160,6 +160,7 @@ struct TaskResults {
   bool has_output = false;          ///< standard output or standard error
   bool has_files = false;           ///< output files
   bool has_declared_files = false;  ///< output files that `--out` names, which get a second copy
+  Hint<3, PeerId> holder = {};      ///< the permanent peer to which an ephemeral worker handed them
   friend bool operator==(const TaskResults&, const TaskResults&) = default;
 };
 

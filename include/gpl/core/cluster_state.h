@@ -265,9 +265,14 @@ struct RosterPart {
   Roster roster;
   friend bool operator==(const RosterPart&, const RosterPart&) = default;
 };
+struct PoolsPart {
+  static constexpr FeatureLevel added_in = 3;
+  std::vector<PoolRecord> pools;  ///< by ID
+  friend bool operator==(const PoolsPart&, const PoolsPart&) = default;
+};
 struct StateParts : Alternatives<StateCounters, JobsPart, WaitingPart, EndedPart, RetriedPart,
                                  PlacedPart, FencedPart, PeersPart, DescriptionsPart, StoredPart,
-                                 AuditPart, RosterPart, AccountsPart> {};
+                                 AuditPart, RosterPart, AccountsPart, PoolsPart> {};
 using StatePart = OneOf<StateParts>;
 
 struct FrozenTables;
@@ -354,7 +359,7 @@ class ClusterState {
   std::optional<JobId> find_request(const RequestId& request) const;
   std::size_t job_count() const;
   /// Jobs with tasks to place that are neither held nor blocked by a dependency, by priority and
-  /// age: the first so many. `queue_order` (fair_share.h) also considers their owners.
+  /// age, up to `at_most`. `queue_order` (fair_share.h) also considers their owners.
   std::vector<JobId> placeable(std::size_t at_most = std::numeric_limits<std::size_t>::max()) const;
   /// The first of them behind this place; without one: of all. Nothing when there is none.
   std::optional<QueuePlace> placeable_after(const std::optional<QueuePlace>& place) const;
@@ -423,6 +428,10 @@ class ClusterState {
   std::vector<AuditEvent> audit_trail() const;
   /// The jobs of --notify that wait for a peer. They are never `placeable`.
   const std::set<JobId>& queued_notifications() const;
+
+  /// By name.
+  std::vector<const PoolRecord*> pools() const;
+  const PoolRecord* find_pool(std::uint64_t id) const;
 
   std::uint64_t epoch() const;
   /// The highest level that commands may use. It never decreases.

@@ -11,6 +11,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
+#include "gpl/core/pool.h"
 #include "gpl/core/quota.h"
 #include "gpl/core/roster.h"
 #include "gpl/core/time.h"
@@ -280,8 +281,8 @@ struct UsageTick {
   friend bool operator==(const UsageTick&, const UsageTick&) = default;
 };
 
-/// Stops an assignment of a preemptible job, or all nodes of its gang. The tasks are queued again
-/// without using a retry. Has no effect if the assignment has ended.
+/// Stops an assignment of a preemptible job or on an ephemeral worker, or all nodes of its gang.
+/// The tasks are queued again without using a retry. Has no effect if the assignment has ended.
 struct Preempt {
   static constexpr FeatureLevel added_in = 3;
   PlacingName placing;
@@ -302,7 +303,7 @@ struct Commands
                    command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
                    command::SetReadiness, command::ReplaceReplicas, command::Wake,
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
-                   command::RecordAction> {};
+                   command::RecordAction, command::ChangePool> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

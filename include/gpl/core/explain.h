@@ -46,6 +46,8 @@ struct PeerAnswer {
   std::optional<Duration> report_age;  ///< nothing: it has not reported
   std::string environment = {};        ///< name of the placement's; "" none
   std::string why;                     ///< every reason, in one line; what it gives when it fits
+  /// Set if the answer is a pool's: how many more workers for the job it could have.
+  Hint<3, std::optional<std::uint32_t>> pool_workers = {};
 };
 
 inline std::string_view name_of(PeerAnswer::Fits fits) { return enumerator_name(fits); }
@@ -94,7 +96,8 @@ JobExplanation explain_job(const ClusterState& state, JobId job, Instant now);
 /// The same for one that is not submitted. `all_reported`: every peer of the cluster has reported,
 /// or has had the time to: only then `never` is said.
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
-                        bool all_reported, Instant now, std::uint32_t nodes = 1);
+                        bool all_reported, Instant now, std::uint32_t nodes = 1,
+                        std::optional<Duration> time_limit = {});
 
 struct Wait {
   JobReason reason = JobReason::none;

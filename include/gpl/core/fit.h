@@ -48,6 +48,8 @@ enum class ReasonCode {
   framework_driver,         ///< the build needs a newer driver
   framework_architecture,   ///< the build has no code for the card
   gpu_integrated,           ///< beside a discrete card, and not requested by its model
+  time_left,                ///< an ephemeral worker ends before the job's time limit
+  pool,                     ///< a pool has requested an allocation
 };
 template <>
 inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::framework_driver> = {
@@ -58,6 +60,12 @@ inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::framework_archite
 template <>
 inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::gpu_integrated> = {
     3, ReasonCode::gpu_model, true};
+template <>
+inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::time_left> = {3, ReasonCode::closed,
+                                                                             true};
+template <>
+inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::pool> = {3, ReasonCode::closed,
+                                                                        true};
 inline std::string_view name_of(ReasonCode code) { return enumerator_name(code); }
 
 /// What would have to be otherwise, to be read after "fits if": "jax >=0.4.30".

@@ -31,6 +31,7 @@ enum class JobReason {
   quota,         ///< it would exceed a cap of its owner
   fair_share,    ///< it waits for resources, and another queue goes first
   preempted,     ///< it is stopping, or has just stopped, to make room for another job
+  pool,          ///< it waits for a pool to start a worker
 };
 
 enum class CheckpointState {

@@ -84,6 +84,13 @@ struct RetiringKeeper {
   friend bool operator==(const RetiringKeeper&, const RetiringKeeper&) = default;
 };
 
+/// The lifetime of an ephemeral worker. Both values are absent if it has no time limit.
+struct EphemeralOffer {
+  std::optional<Instant> ends_at;    ///< when it hands back its jobs, by its inviter's clock
+  std::optional<Duration> lifetime;  ///< from its start until then
+  friend bool operator==(const EphemeralOffer&, const EphemeralOffer&) = default;
+};
+
 /// The value of PeerOffer::closed while the peer is draining.
 inline constexpr std::string_view draining_word = "draining";
 
@@ -102,8 +109,17 @@ struct PeerOffer {
   Boxed<LoadHold> others = {};        ///< what of `host` the workers of other users have taken
   Hint<3, std::string> version = {};  ///< of its gpl
   Hint<3, std::optional<RetiringKeeper>> retiring_keeper = {};
+  Hint<3, Boxed<EphemeralOffer>> ephemeral = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
+
+/// Whether a task with this time limit would end before the worker does. A task without one fits.
+inline bool has_time_for(const PeerOffer& offer, const std::optional<Duration>& limit,
+                         Instant now) {
+  const EphemeralOffer* ephemeral = offer.ephemeral->get();
+  return ephemeral == nullptr || !ephemeral->ends_at || !limit ||
+         now + *limit <= *ephemeral->ends_at;
+}
 
 /// With nothing held there; it has not reported yet.
 inline PeerView view_of(const PeerOffer& offer) {

@@ -38,6 +38,7 @@ struct MemberRecord {
   std::optional<Instant> revoked_at = {};
   /// For an administrator's machine: that person's key on it. The two are revoked together.
   PublicKey device = {};
+  Hint<3, bool> is_ephemeral = {};  ///< a worker whose membership ends when it leaves
 
   bool is_machine() const { return peer != PeerId{}; }
   bool is_current(Instant now) const { return !revoked_at && (!expires_at || now < *expires_at); }
@@ -82,6 +83,7 @@ struct Roster {
   const MemberRecord* find(std::string_view key) const;
   const MemberRecord* find_machine(PeerId peer) const;
   bool is_worker(PeerId peer) const;
+  bool is_ephemeral(PeerId peer) const;
   bool is_revoked(PeerId peer) const;
   friend bool operator==(const Roster&, const Roster&) = default;
 };
@@ -133,6 +135,7 @@ struct Redeem {
   PublicKey key;
   std::string host;
   PeerId peer;
+  Hint<3, bool> is_ephemeral = {};
   friend bool operator==(const Redeem&, const Redeem&) = default;
 };
 /// Adds machines or devices with the role admin.

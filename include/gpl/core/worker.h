@@ -79,6 +79,17 @@ struct TasksOrder {
   std::vector<Fence> attempts() const;
 };
 
+/// The circumstances in which an ephemeral worker stops its attempts.
+struct HandBack {
+  /// A SIGTERM arrived then, which may have reached the attempts too. Those that ended around that
+  /// time count as interrupted, whatever their exit code.
+  std::optional<Instant> signalled_at;
+  /// Set at the time limit. A task without a checkpoint that ran for this long would not finish
+  /// in the next allocation either, so it times out from its `max_attempts`th attempt on.
+  std::optional<Duration> too_long;
+  static constexpr std::uint32_t max_attempts = 5;
+};
+
 /// What a worker wants done: to be performed whole, in the order of the members.
 struct WorkerOutput {
   std::vector<Fence> end;
@@ -136,6 +147,10 @@ class Worker {
   /// The peer leaves its cluster, or stays after all: it does not come back by itself.
   void leaves(bool leaving) { leaving_ = leaving; }
 
+  /// Stops all attempts, starts no more, and has their tasks requeued. Only for an ephemeral
+  /// worker.
+  void hand_back(const HandBack& how) { hand_back_ = how; }
+
   /// The cluster was taken over in this epoch, without this peer. By the log that it had it may
   /// have run and forgotten what the cluster has placed on it before.
   void joined_anew(std::uint64_t epoch);
@@ -164,7 +179,8 @@ class Worker {
     Moment seen_at;  ///< that it had started
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
-    Moment ask_back_at;             ///< again
+    std::optional<Moment> held_until;  ///< see `awaits_signal`
+    Moment ask_back_at;                ///< again
     std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
     std::uint64_t placed_at_look = 0;  ///< the last one at which the state had it
     enum class Save { not_asked, asked, over } save = Save::not_asked;
@@ -187,6 +203,9 @@ class Worker {
   };
 
   void ask(Moment now);
+  bool awaits_signal(const WorkerView& view, Known& known);
+  Outcome outcome_to_report(const ClusterState& state, const JobRecord& job,
+                            const EndedAttempt& ended) const;
   void ask_back(Moment now, const Fence& fence, Known& known);
   void consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row);
   void take_answers(const WorkerView& view);
@@ -217,6 +236,7 @@ class Worker {
   std::string life_;                     ///< the keeper's
   std::map<PlacingName, TaskId> marks_;  ///< from which on no earlier life has begun a task
   std::optional<PeerOffer> offer_;
+  std::optional<HandBack> hand_back_;
   PeerOffer logged_offer_;         ///< `offer_`, reduced to `logged_level_`
   FeatureLevel logged_level_ = 0;  ///< 0: `logged_offer_` is out of date
   int unanswered_ = 0;             ///< asked since the last answer

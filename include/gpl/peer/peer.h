@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/auth/key.h"
+#include "gpl/core/ephemeral_life.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
 #include "gpl/net/address.h"
@@ -30,6 +31,7 @@ struct PeerOptions {
   std::vector<net::PeerAddress> seeds;
   bool mdns = true;
   std::optional<PeerId> enrolled_id;  ///< with `join`: the ID under which the roster lists it
+  std::optional<EphemeralOptions> ephemeral;
   /// Makes the standard input of a --notify command.
   std::function<std::string(const wire::JobSummary&)> format_job;
   /// A line, without its end: of what went wrong, or what happened.
@@ -70,6 +72,9 @@ class Peer {
   const std::optional<Error>& failure() const;
   /// The process is to end: gives up leadership and vote first, then stops the loop. Jobs go on.
   void stop();
+  /// Makes an ephemeral worker requeue its jobs, leave the cluster and stop the loop. `hits_jobs`
+  /// is as in EphemeralLife::signalled.
+  void hand_back(bool hits_jobs);
   /// Waits until no peer of that folder lives, in any process; whether that came.
   static bool await_end(const std::string& state_folder, Duration at_most);
   /// Removes what makes the state folder a peer's. Requires that no Peer of it lives.

@@ -18,6 +18,7 @@
 #include "gpl/core/time.h"
 #include "gpl/wire/keeper_message.h"
 #include "gpl/wire/member_message.h"
+#include "gpl/wire/pool_message.h"
 #include "gpl/wire/service_message.h"
 #include "gpl/wire/usage_message.h"
 
@@ -123,7 +124,8 @@ struct AskCluster {};
 /// Why a job waits, or would. Answered with Explained.
 struct AskExplanation {
   std::optional<JobId> job;
-  Requirement requirement;  ///< without a job
+  Requirement requirement;                           ///< without a job
+  Hint<3, std::optional<Duration>> time_limit = {};  ///< without a job
 };
 
 /// Answered with Done (it is so, or was already), or Refused.
@@ -355,7 +357,7 @@ struct Questions
                    ModifyJob, WithdrawJob, ForgetJob, AskKeptJobs, WatchRoutes, WakeService,
                    OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
-                   AskUsage> {};
+                   AskUsage, AddPool, ControlPool, AskPools, AskPoolLog> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -623,12 +625,12 @@ struct KeptJobs {
   std::vector<JobId> jobs;
 };
 
-struct Answers
-    : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output, TaskEnded,
-                   JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
-                   FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
-                   SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs, Routes,
-                   TunnelData, Invited, Members, AuditTrail, TrustedMachines, UsageReport> {};
+struct Answers : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output,
+                              TaskEnded, JobEnded, JobList, ClusterStatus, Explained, InputTaken,
+                              ExecEnded, Results, FilePiece, Health, AttemptOver, TreePiece,
+                              ChunksAre, JobNotes, Again, SecretsAre, PartsAre, Transfers, DataSets,
+                              EnvironmentFound, KeptJobs, Routes, TunnelData, Invited, Members,
+                              AuditTrail, TrustedMachines, UsageReport, Pools, PoolText> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

@@ -32,6 +32,7 @@ struct RedeemTicket {
   std::string secret;
   std::string host;
   PeerId peer;  ///< only with a worker's ticket
+  Hint<3, bool> is_ephemeral = {};
 };
 /// Adds a machine under the name of the requesting administrator. Answered with Members.
 struct EnrolMachine {

@@ -164,7 +164,8 @@ Keeper::~Keeper() = default;
 Status Keeper::run() {
   Result<posix::Signals> signals =
       posix::Signals::create(loop_, {SIGCHLD, SIGTERM}, [this](int number) {
-        if (number == SIGTERM) give_up_all();
+        // An ephemeral worker gets the same signal from its engine, and hands the attempts back.
+        if (number == SIGTERM && !*site_.offer.ephemeral) give_up_all();
         stir();
       });
   if (!signals.ok()) return std::move(signals).error();

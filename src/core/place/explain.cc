@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/pool/pool_explanation.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/scheduler.h"
@@ -102,6 +103,8 @@ bool waits_for_device(const Reason& reason) {
 
 // The smaller, the sooner it may be.
 std::pair<int, std::int64_t> delay_of(const PeerAnswer& answer) {
+  if (has(answer, ReasonCode::pool)) return {-1, 0};
+  if (*answer.pool_workers) return {2, -1};
   if (has(answer, ReasonCode::not_reported)) return {4, 0};
   if (has(answer, ReasonCode::unreachable)) return {3, 0};
   if (has(answer, ReasonCode::closed)) return {2, 0};
@@ -363,8 +366,14 @@ bool pauses_after_preemption(const JobRecord& job) {
   return *job.description->preemptible && job.description->retries == 0;
 }
 
+/// Whether an ephemeral worker handed the job back.
+bool pauses_after_interruption(const JobRecord& job) {
+  return job.description->retries == 0 && !is_service(*job.description) && !job.gang;
+}
+
 std::string format_last_attempt(const JobRecord& job) {
   if (pauses_after_preemption(job)) return "was preempted";
+  if (pauses_after_interruption(job)) return "was interrupted";
   return *job.description->preemptible ? "failed or was preempted" : "failed";
 }
 
@@ -484,18 +493,22 @@ const PeerAnswer* soonest(const std::vector<PeerAnswer>& peers) {
 }
 
 std::string waiting_words(const PeerAnswer& peer) {
+  if (*peer.pool_workers) return "waiting: " + peer.peer + ": " + peer.why;
   if (has(peer, ReasonCode::not_reported)) {
     return "waiting: " + peer.peer + " has not reported its resources yet";
   }
   return "waiting: " + peer.peer + " can run it when " + awaited(peer.fit.reasons);
 }
 
-Explanation explain(const Requirement& requirement, const std::vector<PeerView>& peers,
-                    Instant now) {
+/// With `state`, whose peers must be `peers`, it also considers pools and the time limit.
+static Explanation explain_over(const Requirement& requirement, const std::vector<PeerView>& peers,
+                                Instant now, const ClusterState* state,
+                                const std::optional<Duration>& time_limit) {
   Explanation explanation;
   for (const PeerView& peer : peers) {
     explanation.peers.push_back(answer_of(requirement, peer, now));
   }
+  if (state != nullptr) add_pool_answers(*state, requirement, time_limit, now, explanation.peers);
   std::vector<const PeerAnswer*> fitting;
   for (const PeerAnswer& peer : explanation.peers) {
     if (peer.fits == PeerAnswer::Fits::yes) fitting.push_back(&peer);
@@ -519,17 +532,28 @@ Explanation explain(const Requirement& requirement, const std::vector<PeerView>&
   return explanation;
 }
 
+Explanation explain(const Requirement& requirement, const std::vector<PeerView>& peers,
+                    Instant now) {
+  return explain_over(requirement, peers, now, nullptr, std::nullopt);
+}
+
 Explanation for_nodes(Explanation explanation, std::uint32_t nodes) {
   if (nodes == 1 || explanation.verdict == Verdict::never) return explanation;
   std::vector<std::string> now;
   std::vector<std::string> ever;
   std::vector<PeerAnswer> others;
+  std::size_t possible = 0;
   for (const PeerAnswer& peer : explanation.peers) {
     if (peer.fits == PeerAnswer::Fits::yes) now.push_back(peer.peer);
-    peer.fits == PeerAnswer::Fits::no ? others.push_back(peer) : ever.push_back(peer.peer);
+    if (peer.fits == PeerAnswer::Fits::no) {
+      others.push_back(peer);
+    } else if (const std::uint32_t count = peer.pool_workers->value_or(1); count > 0) {
+      ever.push_back((*peer.pool_workers ? counted(count, "new worker") + " of " : "") + peer.peer);
+      possible += count;
+    }
   }
   if (ever.empty() || now.size() >= nodes) return explanation;
-  if (ever.size() < nodes) {
+  if (possible < nodes) {
     explanation.verdict = Verdict::never;
     explanation.headline = "never: the job needs " + counted(nodes, "node") + ", but only " +
                            some_of(ever) + " can run it";
@@ -590,7 +614,8 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
     return result;
   }
   const std::vector<PeerView> views = all_views(state);
-  explanation = for_nodes(explain(asked_in_cluster(job->description->requirement), views, now),
+  explanation = for_nodes(explain_over(asked_in_cluster(job->description->requirement), views, now,
+                                       &state, job->description->spec.time_limit),
                           least_peers(job->description->shape));
   if (job->held) {
     explanation.verdict = Verdict::held;
@@ -621,9 +646,11 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
 }
 
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
-                        bool all_reported, Instant now, std::uint32_t nodes) {
-  Explanation explanation =
-      for_nodes(explain(asked_in_cluster(requirement), all_views(state), now), nodes);
+                        bool all_reported, Instant now, std::uint32_t nodes,
+                        std::optional<Duration> time_limit) {
+  Explanation explanation = for_nodes(
+      explain_over(asked_in_cluster(requirement), all_views(state), now, &state, time_limit),
+      nodes);
   if (explanation.verdict != Verdict::never || all_reported) return explanation;
   explanation.verdict = Verdict::waiting;
   explanation.headline = "waiting: some peers have not reported their resources yet";
@@ -652,6 +679,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
     return {JobReason::peer_unavailable, "waiting for a worker to run this notification"};
   if (std::string port = format_port_wait(state, job, now); !port.empty())
     return {JobReason::resources, std::move(port)};
+  if (std::optional<Wait> wait = wait_for_pool(state, *job.description, now))
+    return std::move(*wait);
   Wait wait = wait_for_room(state, job.description->requirement, now);
   if (const std::uint32_t nodes = least_peers(job.description->shape);
       nodes > 1 && wait.reason == JobReason::resources)

@@ -92,7 +92,10 @@ std::vector<command::Placing> Newcomer::place() {
 bool Newcomer::lets(std::size_t number, const Allocation& allocation) {
   if (!in_front_.empty() && search_.checks() >= most_checks) return false;
   Room& room = search_.rooms()[number];
-  if (!keeper_supports(state_.find_peer(room.peer())->offer, description_)) return false;
+  const PeerOffer& offer = state_.find_peer(room.peer())->offer;
+  if (!keeper_supports(offer, description_) ||
+      !has_time_for(offer, description_.spec.time_limit, now_))
+    return false;
   bool is_kept = false;
   for (const QueuePlace& job : in_front_) {
     const JobDescription& other = *state_.find_job(job.job)->description;

@@ -424,6 +424,8 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
   const PeerId peer = search_.rooms()[room].peer();
   if (!keeper_supports(state_->find_peer(peer)->offer, *job.description)) return true;
+  if (!has_time_for(state_->find_peer(peer)->offer, job.description->spec.time_limit, now_))
+    return true;
   if (const std::uint16_t port = fixed_port_of(*job.description);
       port != 0 && search_.rooms()[room].uses_port(port))
     return true;
@@ -604,8 +606,12 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     return kept;
   }
   // Other jobs with this requirement may still run on a peer that only this job must avoid.
-  wish.never_alone = kept.peers.empty() && record.refused_by.empty() && fixed_port_of(job) == 0 &&
-                     job.services->empty() && format_keeper_wait(*state_, job).empty();
+  const bool fits_lifetimes = std::ranges::all_of(search_.rooms(), [&](const Room& room) {
+    return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
+  });
+  wish.never_alone = kept.peers.empty() && fits_lifetimes && record.refused_by.empty() &&
+                     fixed_port_of(job) == 0 && job.services->empty() &&
+                     format_keeper_wait(*state_, job).empty();
   return std::nullopt;
 }
 

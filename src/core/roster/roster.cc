@@ -44,6 +44,11 @@ bool Roster::is_worker(PeerId peer) const {
   return machine != nullptr && machine->role == MemberRole::worker;
 }
 
+bool Roster::is_ephemeral(PeerId peer) const {
+  const MemberRecord* machine = find_machine(peer);
+  return machine != nullptr && *machine->is_ephemeral;
+}
+
 bool Roster::is_revoked(PeerId peer) const {
   const MemberRecord* machine = find_machine(peer);
   return machine != nullptr && machine->revoked_at;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "core/pool/pool_change.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
 
@@ -66,6 +67,7 @@ struct RosterEditor {
     if (Status free = check_peer_id(member); !free.ok()) return free;
     if (ticket.access_for) member.expires_at = event.at + *ticket.access_for;
     ticket.used_by = redeem.key;
+    member.is_ephemeral = *redeem.is_ephemeral && member.is_machine();
     event.by = member.name;
     if (Status added = add(member); !added.ok()) return added;
     return record("join",
@@ -233,12 +235,34 @@ Status apply(State& state, const command::ChangeRoster& request, Effect& effect)
   if (editor.event.action.empty()) return success();
   Roster& roster = editor.roster;
   if (Status valid = validate(roster); !valid.ok()) return valid;
+  replace_roster(state, std::move(roster));
+  // The workers of pools would displace all other events.
+  const auto* redeem = std::get_if<roster_change::Redeem>(&request.change);
+  if (redeem == nullptr || !pool_ticket_redeemed(state, *redeem))
+    append_to_audit_trail(state, std::move(editor.event));
+  effect.changed = true;
+  return success();
+}
+
+void replace_roster(State& state, Roster roster) {
   if (!roster.is_in_use()) roster.first_attempt = state.counters.next_attempt;
   roster.version = {state.counters.epoch, roster.version.changes + 1};
   state.roster = std::make_shared<const Roster>(std::move(roster));
-  append_to_audit_trail(state, std::move(editor.event));
-  effect.changed = true;
-  return success();
+}
+
+void end_ephemeral_membership(State& state, PeerId peer, Instant at) {
+  // The record keeps the leader from promoting the learner before it has removed it.
+  constexpr Duration kept_for = seconds(600);
+  if (!state.roster->is_ephemeral(peer)) return;
+  Roster roster = *state.roster;
+  MemberRecord& leaver = *std::ranges::find(roster.members, peer, &MemberRecord::peer);
+  if (!leaver.revoked_at) leaver.revoked_at = at;
+  const Instant cutoff = std::max(at, Instant{}) + milliseconds(-kept_for.count_ms);
+  std::erase_if(roster.members, [&](const MemberRecord& old) {
+    return *old.is_ephemeral && old.peer != peer && old.revoked_at && *old.revoked_at < cutoff &&
+           state.peers.find(old.peer) == nullptr;
+  });
+  replace_roster(state, std::move(roster));
 }
 
 Status apply(State& state, const command::RecordAction& action, Effect& effect) {

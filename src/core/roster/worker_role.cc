@@ -14,6 +14,7 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
   if (const auto* saved = std::get_if<command::Checkpoint>(&command)) return saved->attempt.attempt;
   if (const auto* ready = std::get_if<command::SetReadiness>(&command))
     return ready->attempt.attempt;
+  if (const auto* stop = std::get_if<command::Preempt>(&command)) return stop->placing.attempt;
   return std::nullopt;
 }
 
@@ -31,6 +32,8 @@ bool is_about_itself(const ClusterState& state, PeerId worker, const Command& co
       return placed.peer == worker &&
              common_tasks(placed.tasks, *cancel->tasks) == std::vector{*cancel->tasks};
     });
+  if (std::holds_alternative<command::Preempt>(command) && !state.roster().is_ephemeral(worker))
+    return false;
   const std::optional<AttemptId> id = reported_assignment(command);
   // A report about an assignment that has ended cannot change an outcome.
   return id && (state.find_placed(*id) == nullptr || state.find_placed(*id)->peer == worker);

@@ -33,7 +33,8 @@ Status apply(State& state, const command::Preempt& preempt, Effect& effect) {
   effect.changed = placed != nullptr && !*placed->is_preempted;
   if (!effect.changed) return success();
   const JobRecord& job = *state.jobs.find(placed->job);
-  if (!*job.description->preemptible)
+  if (!*job.description->preemptible &&
+      (!state.roster->is_ephemeral(placed->peer) || is_service(*job.description)))
     return Error{Code::invalid, name_of_job(job.id) + " is not preemptible"};
   const auto stop = [&](AttemptId id) { state.placed.write(id).is_preempted = true; };
   job.gang ? for_each_of(state.index.by_job, job.id, stop) : stop(preempt.placing.attempt);

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/pool/pool_change.h"
 #include "core/roster/roster_change.h"
 #include "core/state/account_change.h"
 #include "core/state/outcome_text.h"
@@ -453,11 +454,14 @@ Status apply(State& state, const command::PeerUp& up, Effect&) {
   if (up.was != (before != nullptr ? before->life : ""))
     return Error{Code::invalid,
                  "peer " + std::to_string(up.peer.value) + " has a newer incarnation"};
+  if (before == nullptr && *up.offer.ephemeral && state.roster->is_revoked(up.peer))
+    return Error{Code::denied, "an ephemeral worker cannot return after it was removed"};
   PeerRecord record{up.peer, up.life, up.offer, up.at, up.at, std::nullopt};
   if (before == nullptr) {
     state.index.loads.emplace(up.peer, PeerLoad{});
     ++state.index.peer_changes;
     state.peers.insert(std::move(record));
+    if (*up.offer.ephemeral) pool_worker_started(state, up.peer, up.offer);
     return success();
   }
   if (!before->down_at && before->life == up.life) record.up_at = before->up_at;
@@ -499,17 +503,25 @@ Status apply(State& state, const command::GiveUpPeer& wish, Effect& effect) {
 Status apply(State& state, const command::PeerForgotten& forgotten, Effect& effect) {
   const PeerRecord* peer = state.peers.find(forgotten.peer);
   if (peer == nullptr) return no_such_peer(forgotten.peer);
-  if (state.roster->is_in_use())
+  if (state.roster->is_in_use() && !state.roster->is_ephemeral(forgotten.peer))
     append_to_audit_trail(
         state, {AuditEvent::Kind::cluster, 0, {}, forgotten.at, "", "remove", peer->offer.name});
-  StateChange change(state, effect.applied, forgotten.at);
-  change.lose(parts_on(state, forgotten.peer, [](const JobDescription&) { return true; }),
-              outcome_text::peer_removed(state.counters.feature_level, peer->offer.name));
+  remove_peer(state, forgotten.peer,
+              {outcome_text::peer_removed(state.counters.feature_level, peer->offer.name)},
+              forgotten.at, effect);
+  return success();
+}
+
+void remove_peer(State& state, PeerId peer, const Lost& lost, Instant at, Effect& effect) {
+  StateChange change(state, effect.applied, at);
+  change.lose(parts_on(state, peer, [](const JobDescription&) { return true; }), lost.why,
+              *lost.is_gone);
   change.settle();
   ++state.index.peer_changes;
-  state.peers.erase(forgotten.peer);
-  state.index.loads.erase(forgotten.peer);
-  return success();
+  state.peers.erase(peer);
+  state.index.loads.erase(peer);
+  end_ephemeral_membership(state, peer, at);
+  remove_peer_from_pools(state, peer);
 }
 
 Status apply(State& state, const command::LeasesOver& over, Effect& effect) {

@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/pool/pool_change.h"
 #include "core/roster/roster_change.h"
 #include "core/state/account_change.h"
 #include "core/state/dependencies.h"
@@ -68,6 +69,10 @@ class Restoring {
       return damaged("its list of members is invalid");
     state_.roster = std::make_shared<const Roster>(std::move(part.roster));
     return success();
+  }
+  Status operator()(PoolsPart part) {
+    if (!std::ranges::all_of(part.pools, is_valid_pool)) return damaged("a pool is invalid");
+    return append(state_.pools, std::move(part.pools), "pools");
   }
   Status operator()(AccountsPart part) { return state_.accounts.restore(std::move(part)); }
 
@@ -415,6 +420,14 @@ PeerView ClusterState::view_of(PeerId id) const {
 
 FeatureLevel ClusterState::feature_level() const { return state_->counters.feature_level; }
 
+std::vector<const PoolRecord*> ClusterState::pools() const {
+  std::vector<const PoolRecord*> pools = all_pools(*state_);
+  std::ranges::sort(pools, {}, [](const PoolRecord* pool) { return pool->definition.name; });
+  return pools;
+}
+
+const PoolRecord* ClusterState::find_pool(std::uint64_t id) const { return state_->pools.find(id); }
+
 const Roster& ClusterState::roster() const { return *state_->roster; }
 
 std::vector<AuditEvent> ClusterState::audit_trail() const {
@@ -439,7 +452,8 @@ FrozenState ClusterState::freeze() const {
   return FrozenState(std::make_shared<const FrozenTables>(FrozenTables{
       state.counters, state.jobs.freeze(), state.waiting.freeze(), state.ended.freeze(),
       state.retried.freeze(), state.placed.freeze(), state.fenced.freeze(), state.peers.freeze(),
-      state.stored.freeze(), state.audit_trail.freeze(), state.roster, state.accounts.freeze()}));
+      state.stored.freeze(), state.audit_trail.freeze(), state.roster, state.accounts.freeze(),
+      state.pools.freeze()}));
 }
 
 FrozenState::FrozenState(std::shared_ptr<const FrozenTables> tables) : tables_(std::move(tables)) {}
@@ -448,7 +462,8 @@ std::size_t FrozenState::part_count() const {
   const FrozenTables& t = *tables_;
   return 1 + t.jobs.size() + t.waiting.size() + t.ended.size() + t.retried.size() +
          t.placed.size() + t.fenced.size() + t.peers.size() + t.stored.size() +
-         t.audit_trail.size() + (t.roster->is_in_use() ? 1 : 0) + t.accounts.size();
+         t.audit_trail.size() + t.pools.size() + (t.roster->is_in_use() ? 1 : 0) +
+         t.accounts.size();
 }
 
 namespace {
@@ -482,7 +497,8 @@ StatePart FrozenState::part(std::size_t index) const {
       take_part<PlacedPart>(t.placed, index, part) ||
       take_part<FencedPart>(t.fenced, index, part) || take_part<PeersPart>(t.peers, index, part) ||
       take_part<StoredPart>(t.stored, index, part) ||
-      take_part<AuditPart>(t.audit_trail, index, part);
+      take_part<AuditPart>(t.audit_trail, index, part) ||
+      take_part<PoolsPart>(t.pools, index, part);
   return part;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/ephemeral_life.h"
 #include "gpl/core/upgrade.h"
 
 namespace gpl {
@@ -88,7 +89,10 @@ void Coordinator::pass(const LeaderView& view) {
     // Tasks with a lease would be queued again at once, and may still be running.
     const MemberRecord* listed = view.state.roster().find_machine(peer);
     const bool is_excluded = listed != nullptr && !listed->is_current(view.clocks.at);
-    if ((view.state.find_peer(peer)->is_given_up || is_excluded) && !view.state.has_leases(peer))
+    const bool has_ended =
+        is_ephemeral_worker_gone(view.state, peer, now - heard_at(peer), view.clocks.at);
+    if ((view.state.find_peer(peer)->is_given_up || is_excluded || has_ended) &&
+        !view.state.has_leases(peer))
       proposals_.push_back(command::PeerForgotten{peer, view.clocks.at});
   }
 }

@@ -204,6 +204,7 @@ inline std::pair<AttemptId, TaskId> key_of(const FencedAttempt& attempt) {
   return {attempt.fence.attempt, attempt.fence.task};
 }
 inline PeerId key_of(const PeerRecord& peer) { return peer.id; }
+inline std::uint64_t key_of(const PoolRecord& pool) { return pool.id; }
 inline std::pair<AuditEvent::Kind, std::uint64_t> key_of(const AuditEvent& event) {
   return {event.kind, event.number};
 }
@@ -223,6 +224,7 @@ struct State {
   PartedTable<AuditEvent> audit_trail;
   std::shared_ptr<const Roster> roster = std::make_shared<const Roster>();  ///< replaced as a whole
   Accounts accounts;
+  PartedTable<PoolRecord> pools;
   StateIndex index;
 };
 
@@ -239,6 +241,7 @@ struct FrozenTables {
   PartedTable<AuditEvent>::Frozen audit_trail;
   std::shared_ptr<const Roster> roster;
   std::vector<AccountsPart> accounts;
+  PartedTable<PoolRecord>::Frozen pools;
 };
 
 /// Puts it into the index's queue if it has tasks to place and is neither held nor blocked, or

@@ -254,7 +254,8 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (is_service(*job->description) ? placed.tasks.front().first != placed.tasks.back().last
                                       : !placed.replica.is_default())
       return wrong(name + " is not a valid replica");
-    if (*placed.is_preempted && !*job->description->preemptible)
+    // An ephemeral worker, which may have left since, can hand back any job.
+    if (*placed.is_preempted && !*job->description->preemptible && !state.roster->is_in_use())
       return wrong(name + " is preempted, but its job is not preemptible");
     for (const TaskRange& range : placed.cancelled)
       if (common_tasks(placed.tasks, range) != std::vector{range})

@@ -518,13 +518,13 @@ void StateChange::lose_part(const Part& part, const Lost& lost) {
   queue_again(part, {});
 }
 
-void StateChange::lose(const std::vector<Part>& parts, const std::string& why) {
+void StateChange::lose(const std::vector<Part>& parts, const std::string& why, bool is_gone) {
   for (const Part& part : parts) {
     const PlacedTasks& placed = *state_.placed.find(part.placing);
     for (const TaskRange& range : common_tasks(placed.tasks, part.tasks))
       stored_tasks::record_attempts(state_, placed, range, {});
   }
-  lose_recorded(parts, Lost{why});
+  lose_recorded(parts, Lost{why, is_gone});
 }
 
 void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost) {

@@ -48,8 +48,8 @@ class StateChange {
   /// Of tasks that are under way, as their peer reports it.
   void take_end(const Part& part, const TasksEnd& end);
   /// Tasks of which no outcome will be known: by `on_loss`, each is queued again or ends as lost,
-  /// and a job that must not lose one ends.
-  void lose(const std::vector<Part>& parts, const std::string& why);
+  /// and a job that must not lose one ends. `is_gone` is as in Lost.
+  void lose(const std::vector<Part>& parts, const std::string& why, bool is_gone = false);
   /// So many more of them at a time, by how long these took.
   void adapt_batch(JobId job, std::uint64_t count, Duration took);
 
@@ -137,6 +137,9 @@ Status apply(State& state, const command::Copied& copied, Effect& effect);
 Status apply(State& state, const command::SetReadiness& report, Effect& effect);
 Status apply(State& state, const command::ReplaceReplicas& replace, Effect& effect);
 Status apply(State& state, const command::Wake& wake, Effect& effect);
+
+/// Removes a known peer. Its assignments are lost, as in StateChange::lose.
+void remove_peer(State& state, PeerId peer, const Lost& lost, Instant at, Effect& effect);
 
 /// Whether the tasks may be placed so.
 Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing);

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "gpl/core/notification.h"
 #include "gpl/core/service.h"
 #include "gpl/core/upgrade.h"
 
@@ -40,6 +41,19 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
   const auto* failed = std::get_if<FailedToStart>(&ended.outcome);
   if (failed == nullptr || ended.started_at || failed->exit != 125) return TasksEnd::Refusal::none;
   return failed->errno_value != 0 ? TasksEnd::Refusal::not_now : TasksEnd::Refusal::cannot;
+}
+
+/// The time that an engine may take to signal all processes of an allocation.
+constexpr Duration signal_spread = seconds(1);
+
+bool was_interrupted(const EndedAttempt& ended, const HandBack& hand_back) {
+  if (!ended.started_at) return false;
+  if (std::holds_alternative<Cancelled>(ended.outcome)) return true;
+  if (!hand_back.signalled_at || ended.at + signal_spread < *hand_back.signalled_at) return false;
+  // Training programs exit with 0 after saving a checkpoint. Short tasks finish all the time.
+  if (const auto* exited = std::get_if<Exited>(&ended.outcome))
+    return exited->code != 0 || ended.at - *ended.started_at >= signal_spread;
+  return std::holds_alternative<Signalled>(ended.outcome);
 }
 
 /// `end` comes behind those that there are.
@@ -178,6 +192,10 @@ void Worker::look(const WorkerView& view) {
   if (ask_at_ <= now) ask(now);
   wake_at_ = ask_at_;
   take_answers(view);
+  // Stopping cannot wait for the cluster, because the allocation does not.
+  if (hand_back_ && listed_)
+    for (auto& [fence, known] : known_)
+      if (!known.ended) end(now, fence, known);
   if (!listed_ || !is_current(now)) return;
   compare(view);
   if (told_current_ != current_) output_.current = told_current_ = current_;
@@ -246,6 +264,10 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   const JobRecord& job = *view.state.find_job(placed.job);
   const bool has_checkpoint = job.description->checkpoint.has_value();
   const bool reports_results = job.feature_level() >= decltype(TasksEnd::results)::added_in;
+  if (hand_back_ && !*placed.is_preempted && !is_service(*job.description)) {
+    report(command::Preempt{placed.name, view.clocks.at});
+    is_urgent_ = true;
+  }
   for (const TaskRange& range : placed.tasks) {
     auto next_known = known_.lower_bound(placed.attempt_at(range.first));
     for (TaskId task = range.first; task <= range.last;) {
@@ -254,7 +276,8 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
       if (is_of_it && known->first.task == task) {
         ++next_known;
         known->second.placed_at_look = looks_;
-        if (awaits_saving(known->first, known->second, has_checkpoint)) {
+        if (awaits_saving(known->first, known->second, has_checkpoint) ||
+            awaits_signal(view, known->second)) {
           is_saving_ = true;
           ++task.value;
           continue;
@@ -264,7 +287,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
         if (ended)
           add_end(ends,
                   {{task, task},
-                   outcome_for_log(ended->outcome),
+                   outcome_to_report(view.state, job, *ended),
                    ended->outlived_lease,
                    known->second.fails_everywhere ? TasksEnd::Refusal::none : refusal_of(*ended),
                    ended->started_at.has_value(),
@@ -287,6 +310,31 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   start(view, placed, next, under_way);
   if (row.last_kept && !next.empty()) wake(view.clocks.now + options_.ask_again);
   if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
+}
+
+/// When Slurm ends an allocation, its SIGTERM may reach an attempt before it reaches this process.
+bool Worker::awaits_signal(const WorkerView& view, Known& known) {
+  constexpr int terminated = 128 + 15;
+  if (!known.ended || hand_back_ || !offer_ || !*offer_->ephemeral ||
+      exit_status(known.ended->outcome) != terminated)
+    return false;
+  if (!known.held_until) known.held_until = view.clocks.now + signal_spread;
+  if (view.clocks.now >= *known.held_until) return false;
+  wake(*known.held_until);
+  return true;
+}
+
+Outcome Worker::outcome_to_report(const ClusterState& state, const JobRecord& job,
+                                  const EndedAttempt& ended) const {
+  if (!hand_back_ || !was_interrupted(ended, *hand_back_)) return outcome_for_log(ended.outcome);
+  const JobDescription& asked = *job.description;
+  const bool never_finishes = hand_back_->too_long &&
+                              ended.at - *ended.started_at >= *hand_back_->too_long &&
+                              !asked.checkpoint && !is_service(asked) &&
+                              state.try_of(job.id, ended.fence.task) >= HandBack::max_attempts;
+  // The input that an interactive job has read cannot be repeated.
+  if (never_finishes || (asked.spec.pass_stdin && !is_notification(asked))) return TimedOut{};
+  return cancelled_by(ended.outcome);
 }
 
 /// The keeper may not have it yet, or its guard may have had it just then.
@@ -420,7 +468,7 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       add_end(ends, {alike, Lost{lives ? "its keeper has no record of it"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
-    } else if (*placed.is_preempted) {
+    } else if (*placed.is_preempted || hand_back_) {
       add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
       next.push_back(alike);

@@ -18,6 +18,7 @@ struct LocalPeer {
   std::function<void(const std::string&)> note = [](const std::string&) {};
   /// Logs an ordinary event.
   std::function<void(const std::string&)> tell = [](const std::string&) {};
+  bool is_ephemeral = false;
 
   std::string attempts_folder() const { return state_folder + "/attempts"; }
 };

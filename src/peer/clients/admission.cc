@@ -77,8 +77,8 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
   if (may_place)
     placings = place_at_submit(state, job, now, away, submitter.peer, person_of(submitter, job));
   if (placings.empty() && !job.allow_pending) {
-    Explanation explanation =
-        explain_new(state, job.requirement, all_reported, now, least_peers(job.shape));
+    Explanation explanation = explain_new(state, job.requirement, all_reported, now,
+                                          least_peers(job.shape), job.spec.time_limit);
     if (explanation.verdict == Verdict::never) return never(std::move(explanation));
   }
   return command::Submit{asked.request, submitter, job, std::move(placings), now};

@@ -94,4 +94,12 @@ void recover_cluster(ClientSession& session, const OpenQuestion& question);
 void leave_cluster(ClientSession& session, const OpenQuestion& question,
                    const wire::LeaveCluster& asked);
 
+// pool_answer.cc
+void add_pool(ClientSession& session, const OpenQuestion& question, const wire::AddPool& asked);
+void control_pool(ClientSession& session, const OpenQuestion& question,
+                  const wire::ControlPool& asked);
+void list_pools(ClientSession& session, const OpenQuestion& question);
+void read_pool_log(ClientSession& session, const OpenQuestion& question,
+                   const wire::AskPoolLog& asked);
+
 }  // namespace gpl::peer

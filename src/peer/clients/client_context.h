@@ -10,6 +10,7 @@
 #include "peer/clients/lingering_followers.h"
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
+#include "peer/pools/pool_drivers.h"
 #include "peer/storage/storage.h"
 
 namespace gpl::peer {
@@ -37,6 +38,7 @@ struct ClientContext {
   std::function<bool()> is_settling = [] { return false; };
   LingeringFollowers lingering{local.loop};
   JobDeletion deletion{local, cluster, storage, execution};
+  PoolDrivers pools{local, cluster};
   Ticket ticket = {};  ///< guards work that continues after its session has ended
 };
 

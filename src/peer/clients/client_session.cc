@@ -410,6 +410,10 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
                                                                  asked.gang)}}});
           },
           [&](const wire::SetQuota& asked) { set_quota(*this, question, asked); },
+          [&](const wire::AddPool& asked) { add_pool(*this, question, asked); },
+          [&](const wire::ControlPool& asked) { control_pool(*this, question, asked); },
+          [&](const wire::AskPools&) { list_pools(*this, question); },
+          [&](const wire::AskPoolLog& asked) { read_pool_log(*this, question, asked); },
           [&](const wire::AskUsage&) { report_usage(*this, question); },
           [&](const wire::AskHealth&) { tell_health(*this, question); },
           [&](wire::DrainPeer& asked) { drain_peer(*this, question, asked); },

@@ -415,9 +415,9 @@ void tell_explanation(ClientSession& session, const OpenQuestion& question,
   }
   if (const Status valid = validate(asked.requirement); !valid.ok())
     return session.refuse(question, valid.error());
-  Explanation explanation =
-      explain_new(*state, asked.requirement,
-                  all_have_reported(session.context().cluster.consensus()), posix::wall_clock());
+  Explanation explanation = explain_new(*state, asked.requirement,
+                                        all_have_reported(session.context().cluster.consensus()),
+                                        posix::wall_clock(), 1, *asked.time_limit);
   explain_caps(session, *state, asked.requirement, explanation);
   session.answer(question, wire::Explained{std::move(explanation)});
 }

@@ -43,6 +43,7 @@ class Assignments {
     look_again();
     return worker_;
   }
+  bool is_current() const { return worker_.is_current(deps_.local.loop.now()); }
   /// Ends an attempt that never reached the keeper. See Worker::fails_everywhere for `everywhere`.
   void failed(const Fence& attempt, Outcome outcome, bool everywhere = false);
   /// See Worker::set_in_use.

@@ -146,6 +146,7 @@ PeerOffer Lender::offer_now() const {
   offer.feature_level = std::min(offer.feature_level, configuration_.max_feature_level);
   offer.version = GPL_VERSION;
   offer.retiring_keeper = deps_.keeper.outdated();
+  *offer.ephemeral = ephemeral_;
   offer.data = deps_.data.latest();
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = "out of disk space";

@@ -56,6 +56,8 @@ class Lender {
   std::optional<Moment> disk_full_since() const { return disk_full_since_; }
   /// Nothing new is taken, or again: the peer leaves its cluster.
   void set_leaving(bool leaving);
+  /// Call it before `start`.
+  void set_ephemeral(const EphemeralOffer& offer) { ephemeral_ = offer; }
   bool is_leaving() const { return leaving_; }
 
   /// All of the machine, and what of it is lent: nothing before it was looked at.
@@ -76,6 +78,7 @@ class Lender {
   std::function<void()> looked_;
   std::optional<PeerOffer> probed_;
   std::optional<PeerOffer> offered_;
+  Boxed<EphemeralOffer> ephemeral_;
   bool probing_ = false;
   bool stamping_ = false;
   std::int64_t stamp_ = 0;  ///< of the environments, when they were read

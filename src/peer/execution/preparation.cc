@@ -266,7 +266,8 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
   const bool followed = deps_.watch.is_attached(starting.order.job);
   if (const AttemptOrder& order = starting.order;
       (order.description.on_loss == OnLoss::restart || is_service(order.description) ||
-       *order.description.preemptible) &&
+       *order.description.preemptible ||
+       (deps_.local.is_ephemeral && order.description.retries == 0)) &&
       order.try_number > 1)
     starting.remark = std::string("gpl: restarting the ") +
                       (is_service(order.description)    ? "replica"

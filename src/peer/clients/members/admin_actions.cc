@@ -41,6 +41,19 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
                  [&](const wire::SetQuota& quota) {
                    return on_cluster("quota", format_quota_change(quota.change));
                  },
+                 [&](const wire::AddPool& add) {
+                   return add.definition ? on_cluster("add", "pool " + add.definition->name)
+                                         : Event();
+                 },
+                 [&](const wire::ControlPool& control) {
+                   const ClusterState* state = session.context().cluster.replicated().known_state();
+                   const PoolRecord* pool =
+                       state != nullptr ? state->find_pool(control.id) : nullptr;
+                   const auto action = std::min(control.action, wire::ControlPool::Action::remove);
+                   return pool != nullptr ? on_cluster(std::string(enumerator_name(action)),
+                                                       "pool " + pool->definition.name)
+                                          : Event();
+                 },
                  [&](const wire::RecoverCluster&) { return on_cluster("recover", ""); },
                  [&](const wire::AskData& data) {
                    return data.action == wire::AskData::Action::list

@@ -29,7 +29,7 @@ unsigned audience_of(const T& request) {
   if constexpr (is_one_of<T, Hello, Taken, SignalExec, TunnelData>)
     return ~0U;  // they only continue a request
   else if constexpr (is_one_of<T, ListJobs, AskCluster, AskExplanation, AskMembers,
-                               AskTrustedMachines, AskUsage>)
+                               AskTrustedMachines, AskUsage, AskPools>)
     return audience::members;
   else if constexpr (is_one_of<T, AskChunks, PutChunks, PutManifest, CommitTree, AskTree,
                                AskTransfers, FindEnvironment, SubmitJob, RerunJob, WithdrawJob,
@@ -50,10 +50,10 @@ unsigned audience_of(const T& request) {
     return audience::peer;
   else if constexpr (is_one_of<T, DrainPeer, ResumePeer, LeaveCluster, AskHealth>)
     return audience::admins | audience::worker_account;
-  else if constexpr (is_one_of<T, AskData, ForgetPeer, RecoverCluster>)
+  else if constexpr (is_one_of<T, AskData, ForgetPeer, RecoverCluster, AskPoolLog>)
     return audience::admins;
   else if constexpr (is_one_of<T, InviteMember, EnrolMachine, RevokeMember, RotateKey,
-                               AskAuditTrail, SetQuota>)
+                               AskAuditTrail, SetQuota, AddPool, ControlPool>)
     return audience::admin;
   else {
     static_assert(is_one_of<T, RedeemTicket>);

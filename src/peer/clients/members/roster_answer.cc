@@ -124,7 +124,8 @@ void redeem_ticket(ClientSession& session, const OpenQuestion& question,
                    const wire::RedeemTicket& asked) {
   const ClientContext& context = session.context();
   roster_change::Redeem redeem{auth::hash_ticket_secret(asked.secret), requester_key(session),
-                               asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer};
+                               asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer,
+                               *asked.is_ephemeral};
   // Checked here too, so that someone without a ticket cannot write to the log.
   const Result<const Invitation*> ticket =
       check_ticket(context.cluster.mesh().roster(), redeem.hash, redeem.key, posix::wall_clock());

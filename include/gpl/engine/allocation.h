@@ -1,0 +1,21 @@
+#pragma once
+
+#include <optional>
+
+#include "gpl/core/result.h"
+#include "gpl/core/time.h"
+#include "gpl/probe/configuration.h"
+
+/// The allocation in which this process runs. Call these functions before any thread starts.
+namespace gpl::engine {
+
+/// Reduces the resources to offer to those that were allocated.
+Result<probe::Lending> restrict_to_allocation(probe::Lending lending);
+
+/// Returns nothing outside Slurm, or if the allocation has no known limit.
+std::optional<Duration> allocation_time_left();
+
+/// Removes the variables of the allocation from the environment, so that no job inherits them.
+void remove_allocation_variables();
+
+}  // namespace gpl::engine
