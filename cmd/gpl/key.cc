@@ -47,9 +47,9 @@ Usage: gpl key show|new|set|rotate
                    Connected machines stay; everyone else needs a ticket
 
 Give client keys only to people you trust: their jobs can read the cluster key.
-This is because a job runs as the user who started the worker, and can read and
-change all of that user's files. For access that you can revoke, use
-'gpl invite'.
+Except under the system worker, a job runs as the user who started the worker,
+and can read and change all of that user's files. For access that you can
+revoke, use 'gpl invite'.
 )";
 
 constexpr std::size_t most_line_bytes = 4096;

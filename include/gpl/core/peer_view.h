@@ -93,6 +93,8 @@ struct EphemeralOffer {
 
 /// The value of PeerOffer::closed while the peer is draining.
 inline constexpr std::string_view draining_word = "draining";
+/// The same while it is leaving. For an ephemeral worker, this is final.
+inline constexpr std::string_view leaving_word = "leaving the cluster";
 
 /// What a peer lends the cluster, as it reports it: the part of a PeerView that goes into the log.
 struct PeerOffer {
@@ -112,6 +114,11 @@ struct PeerOffer {
   Hint<3, Boxed<EphemeralOffer>> ephemeral = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
+
+/// Whether this is an ephemeral worker that exits as soon as it has no assignments.
+inline bool is_departing(const PeerOffer& offer) {
+  return *offer.ephemeral && offer.closed == leaving_word;
+}
 
 /// Whether a task with this time limit would end before the worker does. A task without one fits.
 inline bool has_time_for(const PeerOffer& offer, const std::optional<Duration>& limit,

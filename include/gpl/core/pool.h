@@ -126,9 +126,9 @@ struct Observe {
   friend bool operator==(const Observe&, const Observe&) = default;
 };
 /// Has no effect while the allocation's worker has assignments.
-struct Release {
+struct ReleaseAllocation {
   std::uint64_t number = 0;
-  friend bool operator==(const Release&, const Release&) = default;
+  friend bool operator==(const ReleaseAllocation&, const ReleaseAllocation&) = default;
 };
 /// The engine no longer has the allocation.
 struct Finish {
@@ -145,9 +145,10 @@ struct SetEngineProblem {
 
 }  // namespace pool_change
 
-using PoolChange = std::variant<pool_change::Add, pool_change::SetPaused, pool_change::Remove,
-                                pool_change::Request, pool_change::Observe, pool_change::Release,
-                                pool_change::Finish, pool_change::SetEngineProblem>;
+using PoolChange =
+    std::variant<pool_change::Add, pool_change::SetPaused, pool_change::Remove,
+                 pool_change::Request, pool_change::Observe, pool_change::ReleaseAllocation,
+                 pool_change::Finish, pool_change::SetEngineProblem>;
 
 namespace command {
 

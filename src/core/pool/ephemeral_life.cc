@@ -59,8 +59,10 @@ EphemeralLife::Phase EphemeralLife::step(const Clocks& clocks, const ClusterStat
   const PeerRecord* record = state != nullptr ? state->find_peer(self_) : nullptr;
   const bool is_empty = state != nullptr ? state->placed_on(self_).empty() : !idle_since_;
   // An assignment may be on its way until the log has the closed offer.
-  if (is_empty && is_current && record != nullptr && !record->offer.closed.empty())
+  if (is_empty && is_current && record != nullptr && is_departing(record->offer))
     phase_ = Phase::leaving;
+  else if (state != nullptr && state->roster().is_revoked(self_))
+    abandon("the cluster has removed it");
   else if (is_empty && !is_current)
     abandon(reason_ + ", and the cluster is unreachable");
   else if (clocks.now >= deadline_)
@@ -74,7 +76,7 @@ void EphemeralLife::serve(const Clocks& clocks, const ClusterState* state, bool 
     return stop(clocks, "its time limit is near");
   const bool is_cut_off = now - current_at_ >= idle_contact_timeout;
   if (state == nullptr || state->find_peer(self_) == nullptr) {
-    if (state != nullptr && idle_since_)
+    if (state != nullptr && (idle_since_ || state->roster().is_revoked(self_)))
       abandon("the cluster has removed it");
     else if (is_cut_off)
       abandon("it cannot reach the cluster's leader");

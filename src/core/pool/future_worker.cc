@@ -85,8 +85,8 @@ Reason lack_of_time(Duration limit, Duration available) {
           .subject = "time",
           .asked = format_duration(limit),
           .has = left,
-          .remedies = {
-              {"--time is at most " + left, "the job requests " + format_duration(limit), 30}}};
+          .remedies = {{"--time-limit is at most " + left,
+                        "the job requests " + format_duration(limit), 30}}};
 }
 
 }  // namespace gpl

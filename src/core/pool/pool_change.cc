@@ -146,7 +146,7 @@ struct PoolEditor {
     return success();
   }
 
-  Status operator()(const pool_change::Release& release) {
+  Status operator()(const pool_change::ReleaseAllocation& release) {
     PoolAllocation* allocation = find(release.number);
     if (allocation == nullptr || allocation->is_released ||
         has_assignments(state, allocation->worker))

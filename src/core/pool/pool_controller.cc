@@ -113,7 +113,8 @@ void PoolController::follow_plan(const PoolRecord& pool, const PoolPlan& plan, M
     std::optional<Moment>& since = tracked.unneeded_since;
     since = std::ranges::count(plan.to_release, number) > 0 ? std::optional(since.value_or(now))
                                                             : std::nullopt;
-    if (since && now - *since >= delay) changes_.emplace_back(pool_change::Release{number});
+    if (since && now - *since >= delay)
+      changes_.emplace_back(pool_change::ReleaseAllocation{number});
   }
   if (plan.to_request == 0 || !changes_.empty() || is_engine_in_doubt_ || now < request_at_) return;
   pool_change::Request request{pool.next_number, {}};

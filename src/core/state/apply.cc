@@ -185,6 +185,7 @@ Status check_placing(const State& state, const JobRecord& job, const command::Pl
   const PeerRecord* peer = state.peers.find(placing.peer);
   if (peer == nullptr) return no_such_peer(placing.peer);
   if (peer->down_at) return Error{Code::busy, peer->offer.name + " is unreachable"};
+  if (is_departing(peer->offer)) return Error{Code::busy, peer->offer.name + " is leaving"};
   if (is_service(*job.description))
     if (Status fits = check_replica(state, job, placing); !fits.ok()) return fits;
   Status free = check_free(peer->offer, state.index.load_of(peer->id), placing.allocation);
@@ -454,8 +455,9 @@ Status apply(State& state, const command::PeerUp& up, Effect&) {
   if (up.was != (before != nullptr ? before->life : ""))
     return Error{Code::invalid,
                  "peer " + std::to_string(up.peer.value) + " has a newer incarnation"};
-  if (before == nullptr && *up.offer.ephemeral && state.roster->is_revoked(up.peer))
-    return Error{Code::denied, "an ephemeral worker cannot return after it was removed"};
+  if (before == nullptr ? *up.offer.ephemeral && state.roster->is_revoked(up.peer)
+                        : is_departing(before->offer) && !is_departing(up.offer))
+    return Error{Code::denied, "an ephemeral worker cannot return after it has started to leave"};
   PeerRecord record{up.peer, up.life, up.offer, up.at, up.at, std::nullopt};
   if (before == nullptr) {
     state.index.loads.emplace(up.peer, PeerLoad{});

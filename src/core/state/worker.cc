@@ -52,7 +52,8 @@ bool was_interrupted(const EndedAttempt& ended, const HandBack& hand_back) {
   if (!hand_back.signalled_at || ended.at + signal_spread < *hand_back.signalled_at) return false;
   // Training programs exit with 0 after saving a checkpoint. Short tasks finish all the time.
   if (const auto* exited = std::get_if<Exited>(&ended.outcome))
-    return exited->code != 0 || ended.at - *ended.started_at >= signal_spread;
+    return exited->code != 0 || (ended.at - *ended.started_at >= signal_spread &&
+                                 ended.at + milliseconds(250) >= *hand_back.signalled_at);
   return std::holds_alternative<Signalled>(ended.outcome);
 }
 

@@ -150,7 +150,7 @@ PeerOffer Lender::offer_now() const {
   offer.data = deps_.data.latest();
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = "out of disk space";
-  if (leaving_ && offer.closed.empty()) offer.closed = "leaving the cluster";
+  if (leaving_ && (offer.closed.empty() || ephemeral_)) offer.closed = leaving_word;
   return offer;
 }
 
