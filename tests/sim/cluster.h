@@ -34,7 +34,7 @@ class Cluster {
   Network& network() { return network_; }
   const Setup& setup() const { return setup_; }
   ConsensusChecker& consensus() { return consensus_; }
-  const ProcessChecker& processes() const { return processes_; }
+  ProcessChecker& processes() { return processes_; }
 
   std::size_t size() const { return machines_.size(); }
   Machine& machine(std::size_t number) { return *machines_[number]; }

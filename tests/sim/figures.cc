@@ -107,6 +107,18 @@ std::string_view name_of(Figure figure) {
       return "caps reached";
     case Figure::preemptions:
       return "preemptions";
+    case Figure::allocations:
+      return "allocations";
+    case Figure::ambiguous_submits:
+      return "ambiguous submits";
+    case Figure::failed_starts:
+      return "failed starts";
+    case Figure::hand_backs:
+      return "hand-backs";
+    case Figure::clean_departures:
+      return "clean departures";
+    case Figure::killed_workers:
+      return "killed workers";
     case Figure::updates:
       return "updates";
     case Figure::rollbacks:
@@ -145,6 +157,7 @@ std::string Figures::table() const {
       {"jobs", Figure::jobs_submitted, Figure::overlaps_reported},
       {"services", Figure::updates, Figure::unused_replicas},
       {"fair share", Figure::caps_reached, Figure::preemptions},
+      {"pools", Figure::allocations, Figure::killed_workers},
   };
   std::string text;
   for (const auto& row : rows) {

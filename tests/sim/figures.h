@@ -72,6 +72,13 @@ enum class Figure : std::size_t {
   // Fair share.
   caps_reached,
   preemptions,
+  // Pools.
+  allocations,
+  ambiguous_submits,
+  failed_starts,
+  hand_backs,
+  clean_departures,
+  killed_workers,
   count_of_figures,
 };
 std::string_view name_of(Figure figure);

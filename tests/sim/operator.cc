@@ -14,8 +14,7 @@ void Operator::start() {
     if (cluster_.machine(i).is_member()) voters_.insert(cluster_.machine(i).id());
   for (std::size_t i = voters_.size(); i < cluster_.setup().voters; ++i) add_voter(i);
   const Setup& setup = cluster_.setup();
-  for (std::size_t i = setup.voters + setup.spares; i < cluster_.size(); ++i)
-    readers_.insert(*learners_.insert(cluster_.join(i, {})).first);
+  for (std::size_t i = setup.voters + setup.spares; i < cluster_.size(); ++i) add_reader(i);
   tick();
 }
 
@@ -51,6 +50,10 @@ void Operator::machine_lost(std::size_t number) {
 }
 
 void Operator::add_learner(std::size_t spare) { learners_.insert(cluster_.join(spare, {})); }
+
+void Operator::add_reader(std::size_t spare) {
+  readers_.insert(*learners_.insert(cluster_.join(spare, {})).first);
+}
 
 bool Operator::settled() const {
   const auto leader = cluster_.leader();
@@ -161,6 +164,7 @@ void Operator::retire_removed(std::size_t leader) {
 
 /// A member that is none any more has left its record, and perhaps attempts.
 void Operator::look_after_peers(std::size_t leader) {
+  if (cluster_.setup().has_pool()) return;
   const auto& state = cluster_.machine(leader).replica().replica().state();
   std::vector<PeerId> gone;
   for (const PeerId peer : state.peers()) {

@@ -26,6 +26,8 @@ class Operator {
   void remove_voter(std::size_t number);
   void add_voter(std::size_t spare);
   void add_learner(std::size_t spare);
+  /// A learner that stays until `machine_lost`.
+  void add_reader(std::size_t spare);
   /// Those that only vote no more; readers stay.
   void drop_learners();
   /// The machine is gone for good.

@@ -28,6 +28,7 @@ void ProcessChecker::began(const ProcessKey& key, const AttemptOrder& order) {
   world_.count(Figure::attempts_run);
   if (!begun_.insert(key.fence).second) return world_.violate(name_of(key) + " is started twice");
   ProcessKey& last = last_runs_[{job, task}];
+  if (forbids_repeats_ && last.peer != PeerId{}) check_repeat(last, order);
   if (const auto former = former_ids_.find(key.peer); last.fence < key.fence)
     last = {former != former_ids_.end() ? former->second : key.peer, key.fence};
   const bool is_replaceable =
@@ -36,6 +37,24 @@ void ProcessChecker::began(const ProcessKey& key, const AttemptOrder& order) {
       running_.emplace(key, Process{job, task, order.allocation, is_replaceable}).first;
   for (const auto& [other_key, other] : running_)
     if (other_key != key) beside(key, place->second, other_key, other);
+}
+
+void ProcessChecker::check_repeat(const ProcessKey& last, const AttemptOrder& order) {
+  const JobDescription& job = order.description;
+  // A gang's node also runs again because of the others.
+  if (is_gang(job) || job.on_loss == OnLoss::retry || job.on_loss == OnLoss::restart) return;
+  if (const auto end = ends_.find(last); end != ends_.end()) {
+    const Outcome& outcome = end->second.second;
+    const bool may_retry = job.retries > 0 && outcome != Outcome{Exited{0}};
+    if (!std::holds_alternative<Lost>(outcome) && (may_retry || interrupted_.contains(last.fence)))
+      return;
+  }
+  world_.violate("the task of " + name_of(last) + " runs again, which its job does not allow");
+}
+
+void ProcessChecker::signalled(PeerId peer) {
+  for (const auto& [key, end] : ends_)
+    if (key.peer == peer && world_.now() - end.first < millis(1100)) interrupted_.insert(key.fence);
 }
 
 void ProcessChecker::beside(const ProcessKey& key, const Process& process,
@@ -71,6 +90,7 @@ bool ProcessChecker::locked(PeerId peer, const Allocation& allocation) const {
 
 void ProcessChecker::ended(const ProcessKey& key, const Outcome& outcome) {
   running_.erase(key);
+  if (forbids_repeats_) ends_.try_emplace(key, world_.now(), outcome);
   if (const auto* exited = std::get_if<Exited>(&outcome)) exits_[key.fence] = exited->code;
 }
 
@@ -103,6 +123,7 @@ void ProcessChecker::lease_over(const PlacingName& placing) {
 }
 
 void ProcessChecker::ending(const ProcessKey& key) {
+  interrupted_.insert(key.fence);
   if (const auto found = running_.find(key); found != running_.end()) found->second.ending = true;
 }
 

@@ -47,6 +47,11 @@ class ProcessChecker {
 
   /// It was told to end, and whoever wants its device waits for the lock that its guard has.
   void ending(const ProcessKey& process);
+  /// From now on, a task may start again only after a failure, an interruption, or as its loss
+  /// policy allows.
+  void forbid_repeats() { forbids_repeats_ = true; }
+  /// The peer cannot tell whether a signal ended the processes that were gone a moment before it.
+  void signalled(PeerId peer);
   /// Whether a process that is ending, or excused, still has one of the devices.
   bool locked(PeerId peer, const Allocation& allocation) const;
   /// The task's process of the latest assignment, or null if it never had one.
@@ -72,6 +77,7 @@ class ProcessChecker {
     TaskId task;
   };
 
+  void check_repeat(const ProcessKey& last, const AttemptOrder& order);
   void beside(const ProcessKey& key, const Process& process, const ProcessKey& other_key,
               const Process& other);
 
@@ -80,6 +86,9 @@ class ProcessChecker {
   std::set<Fence> begun_;       ///< ever
   std::map<Fence, int> exits_;  ///< codes
   std::map<std::pair<JobId, TaskId>, ProcessKey> last_runs_;
+  bool forbids_repeats_ = false;
+  std::set<Fence> interrupted_;
+  std::map<ProcessKey, std::pair<Micros, Outcome>> ends_;
   std::vector<Overlap> overlaps_;
   std::set<PeerId> nobodies_;
   std::map<PeerId, PeerId> former_ids_;  ///< of the keepers that were left behind

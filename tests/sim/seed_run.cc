@@ -5,6 +5,7 @@
 #include "sim/cluster.h"
 #include "sim/faults.h"
 #include "sim/operator.h"
+#include "sim/sim_pool.h"
 
 namespace gpl::sim {
 
@@ -47,7 +48,7 @@ void cancel_services(World& world, Cluster& cluster) {
 
 /// Nothing fails any more: within bounded time somebody leads, all have caught up, the membership
 /// is as it should be, and every job has ended.
-void settle(World& world, Cluster& cluster, Operator& operator_) {
+void settle(World& world, Cluster& cluster, Operator& operator_, std::optional<SimPool>& pool) {
   if (cluster.setup().has_services()) {
     if (!await_convergence(world, cluster)) return;
     cancel_services(world, cluster);
@@ -55,7 +56,7 @@ void settle(World& world, Cluster& cluster, Operator& operator_) {
   const auto open = [&]() -> std::optional<std::string> {
     auto unsettled = cluster.unsettled();
     if (!unsettled && !operator_.settled()) unsettled = "the membership is not as it should be";
-    return unsettled;
+    return unsettled || !pool ? unsettled : pool->unsettled();
   };
   const Micros mended_at = world.now();
   const Micros end = mended_at + cluster.setup().settle_limit;
@@ -72,6 +73,7 @@ void settle(World& world, Cluster& cluster, Operator& operator_) {
     world.violate("nothing fails any more, and at the end of " +
                   std::to_string((world.now() - mended_at) / 1'000'000) + " s: " + *unsettled);
   } else {
+    if (pool) pool->check_outcomes();
     cluster.check_settled();
   }
 }
@@ -89,10 +91,12 @@ SeedResult run_seed(Campaign campaign, std::uint64_t seed, PlantedBug bug, Trace
   cluster.start();
   operator_.start();
   faults.start();
+  std::optional<SimPool> pool;
+  if (setup.has_pool()) pool.emplace(cluster, operator_);
   if (world.run_until(setup.faults_until)) {
     faults.stop();
     for (auto& client : cluster.clients()) client->stop();
-    settle(world, cluster, operator_);
+    settle(world, cluster, operator_, pool);
   }
   world.count(Figure::virtual_ms, static_cast<std::uint64_t>(world.now() / 1000));
   return {world.violation(), world.trace().recent(), world.figures()};

@@ -26,6 +26,8 @@ std::string_view name_of(Campaign campaign) {
       return "services";
     case Campaign::fair_share:
       return "fair-share";
+    case Campaign::pools:
+      return "pools";
   }
   return "";
 }
@@ -131,6 +133,15 @@ FaultMix mix_of(Campaign campaign) {
                      {Fault::split, 1},
                      {Fault::slow_network, 1},
                      {Fault::disk_loss, 1}});
+    case Campaign::pools:
+      return mix_of({{Fault::pause, 1},
+                     {Fault::isolate, 2},
+                     {Fault::split, 1},
+                     {Fault::one_way, 1},
+                     {Fault::slow_network, 1},
+                     {Fault::kill, 2},
+                     {Fault::power_loss, 1},
+                     {Fault::transfer, 1}});
     case Campaign::jobs:
     case Campaign::fair_share:
     case Campaign::services:
@@ -264,6 +275,17 @@ Setup draw_setup(Campaign campaign, std::uint64_t seed, PlantedBug bug) {
     setup.clients = 3;
     setup.think_high = secs(2);
     setup.settle_limit = secs(7200);
+  }
+  if (setup.has_pool()) {
+    setup.voters = dice.one_in(2) ? 1 : 3;
+    setup.spares = 4;
+    setup.readers = 0;
+    setup.workers = setup.voters + setup.spares;
+    setup.think_high = secs(12);
+    setup.faults.pause_high = secs(30);
+    setup.faults_until = secs(static_cast<std::int64_t>(dice.between(80, 200)));
+    setup.settle_limit = secs(7200);
+    setup.still_limit = secs(700);
   }
   draw_network(setup, dice);
   draw_disk(setup, dice);

@@ -18,10 +18,20 @@
 
 namespace gpl::sim {
 
-enum class Campaign { mixed, partition, crash, disk, membership, jobs, services, fair_share };
+enum class Campaign {
+  mixed,
+  partition,
+  crash,
+  disk,
+  membership,
+  jobs,
+  services,
+  fair_share,
+  pools
+};
 inline constexpr std::array campaigns{Campaign::mixed,    Campaign::partition,  Campaign::crash,
                                       Campaign::disk,     Campaign::membership, Campaign::jobs,
-                                      Campaign::services, Campaign::fair_share};
+                                      Campaign::services, Campaign::fair_share, Campaign::pools};
 std::string_view name_of(Campaign campaign);
 std::optional<Campaign> campaign_named(std::string_view name);
 
@@ -131,7 +141,9 @@ struct Setup {
 
   bool has_services() const { return campaign == Campaign::services; }
   bool has_quotas() const { return campaign == Campaign::fair_share; }
-  bool uses_real_scheduler() const { return has_services() || has_quotas(); }
+  /// The voters then run no jobs, and the spares are the nodes of an engine.
+  bool has_pool() const { return campaign == Campaign::pools; }
+  bool uses_real_scheduler() const { return has_services() || has_quotas() || has_pool(); }
   /// A time that would do with an election timeout of a second, for the one that is.
   Micros scaled(Micros time) const { return time * election_timeout.count_ms / 1000; }
   /// Often as far off as clocks may be.

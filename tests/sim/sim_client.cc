@@ -190,6 +190,7 @@ JobDescription SimClient::draw_job() {
   if (dice_.one_in(2)) job.on_loss = OnLoss::retry;
   job.lease = seconds(static_cast<std::int64_t>(dice_.between(1, 70)));
   job.retries = static_cast<std::uint32_t>(dice_.below(3));
+  if (setup_.has_pool() && dice_.one_in(4)) job.spec.time_limit = seconds(30);
   job.held = dice_.one_in(20);
   if (!jobs_.empty() && dice_.one_in(10))
     job.after.push_back({jobs_.back(), static_cast<After>(dice_.below(3))});

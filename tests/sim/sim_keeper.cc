@@ -347,6 +347,15 @@ void SimKeeper::lose_power() {
   processes_.clear();
 }
 
+void SimKeeper::signal_processes() {
+  for (const auto& [fence, process] : processes_) {
+    if (!process.begun || process.term_sent) continue;
+    checker_.ending(key(fence));
+    end_after(fence, draw(dice_, 10, millis(5)),
+              dice_.one_in(2) ? Outcome{Signalled{sigterm, false}} : Exited{128 + sigterm});
+  }
+}
+
 void SimKeeper::lose_disk() {
   kept_.clear();
   begun_.clear();

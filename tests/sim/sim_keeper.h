@@ -53,8 +53,9 @@ class SimKeeper {
   // Faults.
   void stop();  ///< SIGSTOP: nothing is seen or done until it wakes; processes run on
   void wake();
-  void kill();        ///< the guards end their attempts
-  void lose_power();  ///< the machine: no process is left
+  void kill();              ///< the guards end their attempts
+  void lose_power();        ///< the machine: no process is left
+  void signal_processes();  ///< an engine sends SIGTERM to all of them
   void lose_disk();
   /// Its peer goes on with another keeper, elsewhere: `nobody` has what runs here.
   void stay_behind(PeerId nobody);

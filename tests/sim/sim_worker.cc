@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/members.h"
+#include "gpl/core/text.h"
 #include "sim/results_checker.h"
 
 namespace gpl::sim {
@@ -146,17 +148,73 @@ void SimWorker::begin() {
   if (setup_.uses_real_scheduler() || (setup_.upgrades && !release_dice_.one_in(3)))
     installed_ = newest_feature_level;
   own_->level = installed_;
-  PeerOffer offer = machine_offer(machine_.name(), number_);
-  offer.feature_level = installed_;
-  if (installed_ > first_feature_level) offer.version = "newest";
-  own_->worker.offers(std::move(offer));
+  if (ephemeral_) life_.emplace(self(), *ephemeral_, Clocks{now(), machine_.clock().wall()});
+  own_->worker.offers(offer());
   // A keeper that is touched before the state is current: the planted bug.
   if (setup_.planted_bug == PlantedBug::stale_state)
     own_->worker.renewed({{number, now()}, {}, 0, replica.state().epoch()});
   connect();
 }
 
+PeerOffer SimWorker::offer() const {
+  // The nodes of an engine all have two GPUs.
+  PeerOffer offer = machine_offer(machine_.name(), life_ ? 2 * number_ : number_);
+  offer.feature_level = installed_;
+  if (installed_ > first_feature_level) offer.version = "newest";
+  if (phase_ != EphemeralLife::Phase::serving) offer.closed = leaving_word;
+  if (life_) {
+    *offer.ephemeral = life_->offer();
+  } else if (setup_.has_pool()) {
+    offer.host.cpus = 0;
+    offer.accelerators.clear();
+  }
+  return offer;
+}
+
+void SimWorker::become_ephemeral(const EphemeralOptions& options) {
+  ephemeral_ = options;
+  phase_ = EphemeralLife::Phase::serving;
+  gone_ = false;
+}
+
+void SimWorker::signal(bool hits_jobs) {
+  if (!own_) return;
+  if (hits_jobs) {
+    keeper_->signal_processes();
+    checker_.signalled(peer_);
+  }
+  world_.after(draw(dice_, 1, millis(50)), [this, process = process_, hits_jobs] {
+    if (process != process_) return;
+    life_->signalled({now(), machine_.clock().wall()}, hits_jobs);
+    look_soon();
+  });
+}
+
+void SimWorker::step_life() {
+  const auto before = std::exchange(
+      phase_, life_->step({now(), machine_.clock().wall()}, &machine_.replica().replica().state(),
+                          own_->worker.is_current(now())));
+  if (phase_ == before) return;
+  world_.tell(name_, [&] {
+    return "is " + std::string(enumerator_name(phase_)) + " because " + life_->reason();
+  });
+  own_->worker.hand_back(life_->hand_back());
+  own_->worker.offers(offer());
+  own_->worker.leaves(phase_ == EphemeralLife::Phase::leaving);
+}
+
+bool SimWorker::propose(std::vector<Command> commands, peer::Proposals::Done done) {
+  if (!own_) return false;
+  own_->proposals.add(now(), std::move(commands), std::move(done));
+  look_soon();
+  return true;
+}
+
 void SimWorker::down() {
+  if (ephemeral_) {
+    gone_ = true;
+    keeper_->lose_power();
+  }
   own_.reset();
   ++process_;
   ++connection_;
@@ -231,6 +289,7 @@ void SimWorker::look() {
   run_proposals();
   if (!own_) return;
   const auto& replica = machine_.replica().replica();
+  if (life_) step_life();
   own_->worker.look({{now(), machine_.clock().wall()}, replica.state(), replica.applied_index()});
   perform(own_->worker.take_output());
   if (own_) arm_timer();
@@ -411,6 +470,9 @@ std::string describe(const Command& command) {
   if (const auto* replace = std::get_if<command::ReplaceReplicas>(&command))
     text += " for job " + std::to_string(replace->job.value) + " on " +
             std::to_string(replace->placing.peer.value);
+  if (const auto* pool = std::get_if<command::ChangePool>(&command))
+    text +=
+        ": " + std::visit([]<class T>(const T&) { return words_of(type_name<T>); }, pool->change);
   if (const auto* up = std::get_if<command::PeerUp>(&command))
     text += " " + std::to_string(up->peer.value) + " as " + up->life;
   return text;

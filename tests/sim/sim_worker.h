@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/ephemeral_life.h"
 #include "gpl/core/worker.h"
 #include "gpl/wire/link_message.h"
 #include "peer/cluster/log/proposals.h"
@@ -54,6 +55,15 @@ class SimWorker {
   /// The machine never comes back.
   void leave() { gone_ = true; }
 
+  /// The machine's next process is an ephemeral worker. When it ends, its jobs end too.
+  void become_ephemeral(const EphemeralOptions& options);
+  void signal(bool hits_jobs);
+  EphemeralLife::Phase phase() const { return phase_; }
+  /// Changes whenever the peer's process ends.
+  std::uint64_t process() const { return process_; }
+  /// Returns false if the peer is down. `done` is dropped with the process.
+  bool propose(std::vector<Command> commands, peer::Proposals::Done done);
+
  private:
   /// What lives as long as the machine's process.
   struct Peer {
@@ -71,6 +81,8 @@ class SimWorker {
   SimKeeper::Told keeper_told();
   std::unique_ptr<SimKeeper> make_keeper();
   void begin();
+  PeerOffer offer() const;
+  void step_life();
   void connect();
   void look_soon();
   void look();
@@ -104,6 +116,9 @@ class SimWorker {
   std::unique_ptr<SimKeeper> keeper_;
   PeerId peer_;
   bool gone_ = false;
+  std::optional<EphemeralOptions> ephemeral_;
+  std::optional<EphemeralLife> life_;
+  EphemeralLife::Phase phase_ = EphemeralLife::Phase::serving;
   std::optional<Peer> own_;
   std::uint64_t connection_ = 0;  ///< another one after either end was gone
   std::uint64_t process_ = 0;     ///< changes whenever the peer's process ends
