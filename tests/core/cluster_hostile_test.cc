@@ -44,6 +44,7 @@ class Vandal {
   void operator()(RetriedPart& part) { run(one_of(part.tasks)); }
   void operator()(AuditPart& part) { pick({&one_of(part.events).number}); }
   void operator()(RosterPart& part) { pick({&part.roster.version.changes}); }
+  void operator()(PoolsPart& part) { part.pools.clear(); }
   void operator()(AccountsPart& part) { part.clock.elapsed_ms = 0; }
   void operator()(StoredPart& part) {
     StoredTasks& row = one_of(part.tasks);

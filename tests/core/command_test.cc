@@ -36,7 +36,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "set readiness",  "replace replicas",
                                           "wake",           "set quota",
                                           "usage tick",     "preempt",
-                                          "change roster",  "record action"};
+                                          "change roster",  "record action",
+                                          "change pool"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

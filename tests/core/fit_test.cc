@@ -477,7 +477,9 @@ TEST_CASE("the names of reasons stay as they are: programs go by them") {
                                                "environment_interpreter",
                                                "framework_driver",
                                                "framework_architecture",
-                                               "gpu_integrated"};
+                                               "gpu_integrated",
+                                               "time_left",
+                                               "pool"};
   REQUIRE(names.size() == enumerator_count<ReasonCode>);
   for (std::size_t i = 0; i < names.size(); ++i)
     CHECK(name_of(static_cast<ReasonCode>(i)) == names[i]);

@@ -48,6 +48,7 @@ struct Records {
   void take(AuditPart&) {}
   void take(RosterPart&) {}
   void take(AccountsPart&) {}
+  void take(PoolsPart&) {}
   void take(DescriptionsPart&) { FAIL("no part of a state"); }
 };
 

@@ -83,6 +83,46 @@ TEST_CASE("a worker asks at once, then every two seconds, and more often without
   CHECK(scene.worker.wake_at() == scene.now() + seconds(2));
 }
 
+TEST_CASE("a worker that hands back its tasks reports interrupted ones as cancelled") {
+  Scene scene;
+  scene.begin();
+  JobDescription description = one_task();
+  description.retries = 9;
+  const Instant signal{100'000};
+  HandBack how{signal, std::nullopt};
+  EndedAttempt ended{{}, Instant{10'000}, Exited{0}, signal};
+  Outcome reported = Cancelled{};
+  std::uint32_t attempt = 1;
+  SUBCASE("it exited with 0 on the engine's signal") {}
+  SUBCASE("it ended before the signal") {
+    ended.at = Instant{98'000};
+    reported = Exited{0};
+  }
+  SUBCASE("a short task succeeded") {
+    ended.started_at = Instant{99'990};
+    reported = Exited{0};
+  }
+  SUBCASE("it is interactive") {
+    description.retries = 0;
+    description.spec.pass_stdin = true;
+    reported = TimedOut{};
+  }
+  SUBCASE("it is too long for any allocation") {
+    how.too_long = seconds(50);
+    attempt = HandBack::max_attempts;
+    reported = TimedOut{};
+  }
+  const JobId job = scene.cluster.add(description);
+  while (--attempt > 0) scene.cluster.end(job, Exited{1});
+  ended.fence = scene.cluster.run(job);
+  scene.worker.ended(ended);
+  scene.worker.hand_back(how);
+  scene.look();
+  REQUIRE(scene.out.report.size() == 2);
+  CHECK(std::holds_alternative<command::Preempt>(scene.out.report.front()));
+  CHECK(std::get<command::Report>(scene.out.report.back()).ends.front().outcome == reported);
+}
+
 TEST_CASE("nothing is touched before the state is current, and the keeper is known") {
   Scene scene;
   const JobId job = scene.cluster.add(one_task());

@@ -227,7 +227,7 @@ JSON_SOURCES = {
                "jobs_json", "service_json", "replica_json"],
     "serve": ["serve.cc"], "forward": ["forward.cc"], "usage": ["usage.cc"], "quota": ["quota.cc"],
     "get": ["get.cc"], "history": ["history.cc"], "match": ["match.cc"], "rerun": ["rerun.cc"],
-    "doctor": ["doctor.cc"], "wait": ["wait.cc"]}
+    "doctor": ["doctor.cc"], "wait": ["wait.cc"], "pool": ["pool_output.cc"]}
 
 
 @pytest.mark.parametrize("command", JSON_SOURCES)

@@ -118,6 +118,10 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {AskAuditTrail{}, "A"},
       {SetQuota{}, "A"},
       {AskUsage{}, "AUXOP"},
+      {AskPools{}, "AUXOP"},
+      {AddPool{}, "A"},
+      {ControlPool{}, "A"},
+      {AskPoolLog{}, "AP"},
       {RedeemTicket{}, "J"},
       // These act only on the caller's own connection.
       {Taken{}, all_roles},

@@ -155,6 +155,7 @@ inline std::vector<Command> sample_commands() {
                             roster_change::Invite{"hash", "bob", MemberRole::user, seconds(1), {}},
                             at},
       command::RecordAction{{AuditEvent::Kind::cluster, 0, {1, 2}, at, "ana", "drain", "lab2"}, at},
+      command::ChangePool{1, pool_change::ReleaseAllocation{2}, at},
   };
 }
 
