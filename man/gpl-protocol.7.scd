@@ -108,7 +108,7 @@ Level 2 is not used. A link uses the lower of the levels in its two hellos.
 Level 3 adds the versions and levels of peers and keepers, typed status fields, the
 submitter's name and umask, inputs from other jobs, batch scripts, long commands,
 task-by-task dependencies, services, tunnels, quotas, usage, preemption, members, notifications,
-limits, job accounts,
+limits, job accounts, pools, ephemeral workers,
 and a record of the peers that hold each
 task's results. It also changes three rules of the state machine:
 the wording of the messages in outcomes,
@@ -278,7 +278,7 @@ The connection identifies the caller and determines its permissions:
 :  the files, secrets, inputs, checkpoints and services of its assigned jobs
 
 An observer may send *list jobs*, *ask cluster*, *ask explanation*, *ask members*, *ask
-trusted machines* and *ask usage*. On a peer with the role worker, local callers are
+trusted machines*, *ask usage* and *ask pools*. On a peer with the role worker, local callers are
 observers. Its owner may also drain, resume and remove that peer.
 
 A client may submit jobs; change, follow, fetch and connect to its own jobs; read all
@@ -427,7 +427,7 @@ Final response
 *10 ask cluster* ()
 	Response: cluster status.
 
-*11 ask explanation* (job?, requirement)
+*11 ask explanation* (job?, requirement, time limit?@3)
 	Asks why a job is waiting, or where a job with _requirement_ would run. Response:
 	explained.
 
@@ -599,7 +599,7 @@ Final response
 *48 invite member* (request, invitation)
 	Level 3, as are 49 to 56. Response: invited.
 
-*49 redeem ticket* (request, secret, host, peer)
+*49 redeem ticket* (request, secret, host, peer, is ephemeral@3)
 	Registers the connection's static key. _Peer_ is 0 unless the ticket is a worker's.
 	Response: members.
 
@@ -629,6 +629,19 @@ Final response
 
 *58 ask usage* ()
 	Level 3. Observers may send it too. Response: usage report.
+
+*59 add pool* (id, definition?)
+	Level 3. The peer makes a dry run, and will drive the pool. _Id_ is random, and a
+	repeated request adds nothing. Response: pool text, with a note for the user.
+
+*60 control pool* (id, action)
+	Level 3. Actions: pause, resume, remove, force remove. Response: done.
+
+*61 ask pools* ()
+	Level 3. Response: pools.
+
+*62 ask pool log* (id)
+	Level 3. Relayed to the pool's peer. Response: pool text.
 
 # PEER RESPONSES
 
@@ -769,6 +782,12 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 
 *34 usage report* (defaults, people...)
 	Level 3. _Defaults_ is a quota. _People_ has a person usage for each name, in order.
+
+*35 pools* (pools...)
+	Level 3. A pool summary for each pool, by name.
+
+*36 pool text* (text)
+	Level 3.
 
 # FLOW CONTROL
 
@@ -1193,7 +1212,8 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	while any usage remains.
 
 *25 preempt* (placing, at)
-	Level 3. Stops an assignment of a preemptible job, or all nodes of its gang. The
+	Level 3. Stops an assignment of a preemptible job or on an ephemeral worker, or all
+	nodes of its gang. The
 	tasks are queued again without using a retry.
 
 *26 change roster* (request, by, by key, change, at)
@@ -1202,6 +1222,10 @@ encoded like a message. The field _at_ is the time at which the command was crea
 
 *27 record action* (event, at)
 	Level 3. Adds an audit event.
+
+*28 change pool* (pool, change, at)
+	Level 3. The alternatives of _change_ are add, set paused, remove, request, observe,
+	release allocation, finish and set engine problem.
 
 # FUNCTIONS
 
@@ -1440,7 +1464,8 @@ failure?, replicas..., last lines...)
 
 *roster version* (epoch, changes)
 
-*member record* (name, role, key, host, peer, added at, expires at?, revoked at?, device)
+*member record* (name, role, key, host, peer, added at, expires at?, revoked at?, device,
+is ephemeral@3)
 	Roles: observer, user, admin, worker. _Peer_ is 0 for a person's device.
 
 *invitation* (hash, name, role, invited by, expires at, access for?, used by, is cancelled)
@@ -1448,7 +1473,7 @@ failure?, replicas..., last lines...)
 *invite* (hash, name, role, valid for, access for?)
 	The alternatives of a roster change are invite, redeem, enrol and revoke.
 
-*redeem* (hash, key, host, peer)
+*redeem* (hash, key, host, peer, is ephemeral@3)
 
 *enrol* (members..., retires key)
 
@@ -1506,7 +1531,7 @@ submitted at level@3, service?@3) _(+)_
 
 	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
 	resources, lost contact, max failures, service, idle, update, quota, fair share,
-	preempted. For the last six, see
+	preempted, pool. For the last seven, see
 	*gpl-status*(1). Retry delay means that the next attempt is
 	not due yet. Keeper upgrade means that the running keepers do not support an
 	option of the job. Peer unavailable means that the job's possible peers are
@@ -1554,8 +1579,9 @@ data...)
 *person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost)
 	_Decayed cost_ is the recent usage of *gpl-usage*(1), in CPU-milliseconds.
 
-*peer answer* (peer, fits, fit, report age?, environment, why)
-	Fits: yes, soon, no.
+*peer answer* (peer, fits, fit, report age?, environment, why, pool workers?@3)
+	Fits: yes, soon, no. _Pool workers_ marks the answer of a pool, and counts the workers
+	that it could add.
 
 *fit* (placement?, reasons..., free by?)
 
@@ -1571,7 +1597,7 @@ data...)
 	unknown, gpu held, gpu memory used, environment missing, environment without
 	python, framework missing, framework version, framework backend, framework device,
 	environment stayed, environment architecture, environment libc, environment interpreter,
-	framework driver@3, framework architecture@3, gpu integrated@3.
+	framework driver@3, framework architecture@3, gpu integrated@3, time left@3, pool@3.
 
 *remedy* (change, now, effort)
 
@@ -1601,8 +1627,50 @@ data...)
 	Levels: ok, warn, fail.
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
-feature level, closed, data..., others?, version@3, retiring keeper?@3)
+feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3)
 	_Feature level_ is the highest level that this peer allows the cluster to reach.
+
+*ephemeral offer* (ends at?, lifetime?)
+	The worker hands back its jobs at _ends at_, by the clock of the peer that admitted it.
+
+*pool definition* (name, engine, min workers, max workers, idle timeout, time limit?,
+poll interval, size, address, program, scratch dir, sbatch options..., kubernetes)
+	Engines: slurm, kubernetes.
+
+*worker size* (cpus?, memory?, gpus?)
+
+*kubernetes options* (image, name space, context, pod template, gpl image, gpu resource)
+
+*pool record* (id, definition, expected, driver, sample?, allocations..., next number,
+is paused, is removed, failures, round start, last event, last error, engine problem)
+	_Sample_ is the first offer of the latest worker.
+
+*pool allocation* (number, ticket, engine id, status, worker, has started, is released)
+	_Ticket_ is the hash of the worker's ticket.
+
+*pool summary* (record, driver, is driver up, allocations...)
+	The record lacks the sample, the allocations and the options for the engine.
+
+*allocation summary* (number, engine id, state, status, worker)
+	States: queued, up, unreachable, stopping.
+
+*add* (definition?, expected, driver)
+
+*set paused* (is paused)
+
+*remove* (force)
+
+*request* (first, tickets...)
+	Adds an allocation and an invitation for each hash, numbered from _first_.
+
+*observe* (number, engine id, status)
+
+*release allocation* (number)
+
+*finish* (number, is confirmed, status, error)
+	If the end is confirmed, the worker is removed and its assignments are lost.
+
+*set engine problem* (problem)
 
 *retiring keeper* (version, feature level)
 	A keeper of a different release than its peer. Jobs that need a higher level are

@@ -192,7 +192,7 @@ has the list *jobs*. Otherwise it has these keys:
 	held, dependency, retry_delay, keeper_upgrade, peer_unavailable, resources,
 	lost_contact, max_failures, service (a *--service* is not ready), idle, update
 	(resources are passing between two versions of a service), quota (a cap of its owner),
-	fair_share (another person goes first), preempted or null. Later releases may
+	fair_share (another person goes first), preempted, pool (see *gpl-pool*(1)) or null. Later releases may
 	add values. A peer of gpl 0.1.0 reports only lost_contact and max_failures.
 
 *why*

@@ -40,7 +40,7 @@ If the state directory already belongs to a cluster, the worker rejoins it. Othe
 	Also contacts the listed peers. Use this where multicast is blocked.
 
 Peers listen on TCP port 7457. If it is taken, they use another port, unless *--listen* or
-the configuration specifies one. Every peer keeps a connection to every other. It uses the
+the configuration specifies one. Every permanent peer keeps a connection to every other. It uses the
 addresses that their connections come from, and never an address that is valid only on the
 other machine.
 
@@ -50,6 +50,31 @@ without a battery, with a wired connection and with the longest uptime are prefe
 cluster operates while a majority of the voters is reachable, so three peers tolerate the
 loss of any one. A peer that is asked to stop first transfers leadership and gives up its
 vote.
+
+# EPHEMERAL WORKERS
+
+*gpl worker --ephemeral* serves one batch job, container or spot machine. *gpl-pool*(1)
+starts such workers automatically.
+
+It joins with a single-use ticket for the role worker, and never votes. It tries to reach
+the cluster for its idle timeout, but for at least 10 and at most 60 seconds.
+
+It offers only its allocation: the GPUs in *CUDA_VISIBLE_DEVICES* or its equivalent, and
+the CPUs and memory that its cpuset, its cgroup and Slurm's variables allow. Jobs do not
+inherit the engine's variables. It ignores the settings of *gpl.toml*(5) for resources,
+hours and networking, because a shared home directory may have those of another machine.
+
+Its state is in a new directory, which it deletes at exit. Several can run on one machine.
+It reports the end of a task only after a permanent peer has stored the task's log and
+output files.
+
+A job with a time limit is assigned to it only if that limit ends before the handover. The
+handover begins a tenth of *--time-limit* before the end: at least 20 seconds and at most
+5 minutes, but no more than half of the limit. SIGTERM, SIGUSR1, SIGINT and SIGHUP also
+begin it. The worker then stops its jobs, saves their checkpoints, requeues them and
+leaves the cluster. It gives up after 10 minutes, or at a second SIGINT.
+
+*gpl worker stop* and *restart* do not apply to an ephemeral worker.
 
 # COPIED STATE DIRECTORIES
 
@@ -164,6 +189,25 @@ SIGUSR1
 	Allow each task this many processes and threads, at most 4194304. 0 means no limit.
 	Default: 16384.
 
+*--ephemeral*
+	See EPHEMERAL WORKERS. The next four options need it.
+
+*--ticket-file* _FILE_
+	Read the output of *gpl invite* _NAME_ *--role worker* from _FILE_, or from standard
+	input if it is *-*. By default, the worker requests a ticket with this account's key,
+	from the peers in *--join* if there are any. If that fails, it reads standard input.
+
+*--time-limit* _DUR_
+	Hand back the jobs before _DUR_ has passed. At least 1s. Slurm's limit applies if it is
+	shorter. Default: Slurm's limit, or none.
+
+*--idle-timeout* _DUR_
+	Leave after _DUR_ without jobs. At least 1s. Default: 5m.
+
+*--scratch-dir* _DIR_
+	Create the state directory in _DIR_. Default: *SLURM_TMPDIR* or *TMPDIR* if it is on a
+	local file system, or else _/tmp_.
+
 *--join*[=_HOST_[:_PORT_],...]
 	Join the cluster on the local network, or that of the listed peers. Install the
 	cluster key first with *gpl key set*. The worker searches until it finds the cluster,
@@ -197,7 +241,8 @@ The option *--system* is reserved, and this version rejects it.
 *1*
 	The worker cannot run, for example because another one is running, the log file cannot
 	be opened, or a cluster with this key exists and *--join* was not given. For *stop*
-	and *restart*, no worker is running or the operation failed.
+	and *restart*, no worker is running or the operation failed. An ephemeral worker could
+	not join, was removed, or left without reaching its cluster.
 
 *2*
 	The usage is invalid, *--join* was given without a cluster key, or the offer exceeds
@@ -224,6 +269,9 @@ _mirrors/_
 _copies/_
 	Second copies of the output files of jobs that ran on other machines.
 
+_pools/_
+	The tickets and logs of the workers of the pools that this peer drives.
+
 _store/_
 	The staged input files of jobs.
 
@@ -249,4 +297,4 @@ gpl worker --offer cuda:0 --cpus 8 --memory 24Gi
 # SEE ALSO
 
 *gpl*(1), *gpl-coordinator*(1), *gpl-key*(1), *gpl-status*(1), *gpl-peers*(1),
-*gpl-leave*(1), *gpl-doctor*(1), *gpl.toml*(5)
+*gpl-pool*(1), *gpl-leave*(1), *gpl-doctor*(1), *gpl.toml*(5)

@@ -119,6 +119,9 @@ first argument.
 *peers*
 	List, drain, resume or remove peers, or recover a cluster. See *gpl-peers*(1).
 
+*pool*
+	Start workers on Slurm or Kubernetes while jobs need them. See *gpl-pool*(1).
+
 *leave*
 	Remove this machine from its cluster. See *gpl-leave*(1).
 
