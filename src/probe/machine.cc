@@ -42,14 +42,18 @@ int allowed_cpus() {
   return 1;
 }
 
-// The folders of this process's control group and of those above it, the innermost first.
-std::vector<std::string> group_folders(const SystemRoot& root) {
-  const std::string mount = "/sys/fs/cgroup";
+// The directories of this process's cgroup and its ancestors, innermost first. `controller` names a
+// version 1 hierarchy, or is empty for version 2.
+std::vector<std::string> group_folders(const SystemRoot& root, const std::string& controller = "") {
+  const std::string mount = "/sys/fs/cgroup" + (controller.empty() ? "" : "/" + controller);
   std::vector<std::string> folders;
   const std::string text = sysfs_text(root, "/proc/self/cgroup").value_or("");
   for (const std::string_view line : lines_with_text(text)) {
-    if (!line.starts_with("0::/")) continue;
-    std::string path(line.substr(3));
+    const std::vector<std::string_view> fields = split(line, ':');
+    if (fields.size() < 3 || !fields[2].starts_with('/') ||
+        std::ranges::count(split(fields[1], ','), controller) == 0)
+      continue;
+    std::string path(line.substr(fields[0].size() + fields[1].size() + 2));
     // Of a namespace that this process has left, the mount shows another part.
     if (path.find("/..") != std::string::npos) path = "/";
     for (; path.size() > 1; path.resize(path.rfind('/'))) folders.push_back(mount + path);
@@ -213,13 +217,22 @@ HostFacts host_facts(const SystemRoot& root) {
   }
   facts.cpus = allowed_cpus();
   facts.memory_bytes = parse_meminfo(sysfs_text(root, "/proc/meminfo").value_or("")).value_or(0);
-  for (const std::string& folder : group_folders(root)) {
-    const std::optional<int> quota = parse_cpu_quota(sysfs_word(root, folder + "/cpu.max"));
-    if (quota) facts.cpus = std::min(facts.cpus, *quota);
-    const std::optional<std::uint64_t> limit =
-        sysfs_number(root, folder + "/memory.max");  // or "max"
+  const auto limit_cpus = [&](const std::string& quota_and_period) {
+    facts.cpus = std::min(facts.cpus, parse_cpu_quota(quota_and_period).value_or(facts.cpus));
+  };
+  const auto limit_memory = [&](const std::string& path) {
+    const std::optional<std::uint64_t> limit = sysfs_number(root, path);  // or "max"
     if (limit && *limit > 0) facts.memory_bytes = std::min(facts.memory_bytes, *limit);
+  };
+  for (const std::string& folder : group_folders(root)) {
+    limit_cpus(sysfs_word(root, folder + "/cpu.max"));
+    limit_memory(folder + "/memory.max");
   }
+  for (const std::string& folder : group_folders(root, "cpu"))
+    limit_cpus(sysfs_word(root, folder + "/cpu.cfs_quota_us") + " " +
+               sysfs_word(root, folder + "/cpu.cfs_period_us"));
+  for (const std::string& folder : group_folders(root, "memory"))
+    limit_memory(folder + "/memory.limit_in_bytes");
   return facts;
 }
 

@@ -17,7 +17,7 @@ namespace gpl::probe {
 
 /// What the owner lets others have of this machine. What is not said is lent whole.
 struct Lending {
-  /// Ids ("cuda:0") and kinds ("rocm"). Nothing: all; empty: none.
+  /// Ids ("cuda:0"), kinds ("rocm") and UUIDs of MIG slices. Nothing: all; empty: none.
   std::optional<std::vector<std::string>> devices;
   std::optional<int> cpus;                    ///< from 0
   std::optional<std::uint64_t> memory_bytes;  ///< from 1

@@ -72,7 +72,7 @@ bool is_wireless(const SystemRoot& root);
 
 /// This machine, as this process may use it: the processors of its affinity mask, no more than its
 /// control groups' CPU quota (rounded up); the memory of the machine, or of the tightest control
-/// group. Control groups of version 2 (the kernel's cgroup-v2.rst).
+/// group. Both version 1 and version 2 of control groups count.
 HostFacts host_facts(const SystemRoot& root);
 
 /// The bytes of /proc/meminfo's MemTotal; nothing when it does not say.

@@ -21,12 +21,22 @@ namespace gpl::peer {
 namespace {
 
 bool names(const std::string& word, const Accelerator& device) {
-  return word == device.id || word == name_of(device.kind);
+  return word == device.id || word == name_of(device.kind) ||
+         std::ranges::count(device.partitions, word, &Partition::uuid) > 0;
 }
 
 bool is_lent(const Lending& lending, const Accelerator& device) {
   return !lending.devices || std::any_of(lending.devices->begin(), lending.devices->end(),
                                          [&](const auto& word) { return names(word, device); });
+}
+
+/// An allocation can hold only some MIG slices of a card.
+void keep_named_slices(const std::vector<std::string>& words, Accelerator& device) {
+  const auto is_unnamed = [&](const Partition& slice) {
+    return std::ranges::count(words, slice.uuid) == 0;
+  };
+  if (!std::ranges::all_of(device.partitions, is_unnamed))
+    std::erase_if(device.partitions, is_unnamed);
 }
 
 std::string device_ids(const std::vector<Accelerator>& devices) {
@@ -204,6 +214,8 @@ Lending lend_nothing() {
 PeerOffer apply_limits(PeerOffer probed, const Lending& lending, int minute_of_day, bool draining) {
   PeerOffer offer = std::move(probed);
   std::erase_if(offer.accelerators, [&](const auto& device) { return !is_lent(lending, device); });
+  if (lending.devices)
+    for (Accelerator& device : offer.accelerators) keep_named_slices(*lending.devices, device);
   if (lending.cpus) offer.host.cpus = std::min(offer.host.cpus, *lending.cpus);
   if (lending.memory_bytes) {
     // Where the machine does not say what it has, its owner's word is all there is.
