@@ -1,0 +1,46 @@
+#include "engine/variables.h"
+
+#include <algorithm>
+
+#include "gpl/core/text.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/probe/configuration.h"
+
+namespace gpl::engine {
+namespace {
+
+bool matches_any(std::string_view globs, std::string_view name) {
+  return std::ranges::any_of(split(globs, ' '),
+                             [&](std::string_view glob) { return probe::matches(glob, name); });
+}
+
+}  // namespace
+
+bool is_in_slurm_job(const Variables& environment) {
+  return !posix::value_in(environment, "SLURM_JOB_ID").value_or("").empty();
+}
+
+bool is_allocation_variable(std::string_view name) {
+  return !matches_any("SLURM_CONF SLURM_CONF_SERVER", name) &&
+         matches_any(
+             "SLURM_* SLURMD_* SBATCH_* SRUN_* SALLOC_* PMI_* PMIX_* HYDRA_BOOTSTRAP "
+             "HYDRA_LAUNCHER_EXTRA_ARGS I_MPI_HYDRA_BOOTSTRAP* *_MCA_plm_slurm_args "
+             "CUDA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES HIP_VISIBLE_DEVICES GPU_DEVICE_ORDINAL "
+             "ZE_AFFINITY_MASK KUBERNETES_SERVICE_* KUBERNETES_PORT* GPL_POD_*",
+             name);
+}
+
+Variables tool_environment(Variables environment) {
+  const bool is_nested = is_in_slurm_job(environment);
+  std::erase_if(environment, [&](std::string_view entry) {
+    const std::string_view name = entry.substr(0, entry.find('='));
+    // The programs need these to reach their servers.
+    if (matches_any("KUBERNETES_* SLURM_JWT SLURM_CLUSTERS", name)) return false;
+    return is_allocation_variable(name) || (is_nested && name == "TMPDIR") ||
+           matches_any("GPL_* SQUEUE_* SCANCEL_* SACCT_* SINFO_* XDG_RUNTIME_DIR NOTIFY_SOCKET",
+                       name);
+  });
+  return environment;
+}
+
+}  // namespace gpl::engine
