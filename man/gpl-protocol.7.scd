@@ -818,6 +818,24 @@ the new one.
 - _exec in task_ is not repeated. The command ended with the connection.
 - _open tunnel_ is not repeated. The tunnel was reset with the connection.
 
+# SSH
+
+For an ssh:// address, the client runs the internal command *gpl ssh-relay* on the host.
+The client discards up to 1 MiB of output before the marker "gpl-ssh-1:". The rest of that
+line is a status:
+
+- "ready": the relay has connected to the Unix socket of the account's peer. From now on it
+  copies bytes between that socket and its standard input and output.
+- "error _MESSAGE_": it could not connect.
+- "missing" or "old _PATH_": the client's shell script found no *gpl*, or only one that
+  exits with 2 because it has no relay.
+
+The client sends nothing before the status. Its hello has a _user_, which other clients of
+the Unix socket omit. The peer then compresses files as for a client on the network.
+
+*gpl ssh-relay --peer-id* prints the ID of the account's peer as 16 hexadecimal digits, or
+zeros if there is none.
+
 # KEEPER PROTOCOL
 
 Each message is a variant, without a request number. The keeper outlives the peer and may

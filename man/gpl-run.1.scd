@@ -335,6 +335,12 @@ These options need a cluster. See *gpl-launcher*(5).
 	or an address. Put an IPv6 address in brackets if a port follows. The default port is
 	7457. Requires a key; see *gpl-key*(1). Overrides *GPL_PEERS*.
 
+	An entry ssh://[_USER_@]_HOST_[:_PORT_], of at most 512 bytes, needs no key. It runs
+	*gpl* on _HOST_ with *ssh*(1) and your ssh configuration, and uses that account's peer
+	with that account's rights. *gpl* must be on the PATH there, or in _~/.local/bin_.
+	Unless you have set _ControlPath_, commands share a private connection that stays open
+	for 10 minutes after the last one. These entries are tried after the others.
+
 *--explain*
 	Show where the job would run now, and why each machine can or cannot run it. Nothing
 	is run. The exit code is 0 if the job could start now, and 1 otherwise.
@@ -361,6 +367,8 @@ These options need a cluster. See *gpl-launcher*(5).
 . The peers in *--peers*, or else in *GPL_PEERS*. If either is set, no others are tried.
 . This machine's peer. If the machine belongs to a cluster, *gpl* waits up to 10 seconds
   for it.
+. If you have no peer here and the _peers_ in *gpl.toml*(5) include an ssh:// entry, those
+  peers and no others.
 . The system worker, if you are in the group _gpl_ and have no peer of your own.
 . With a key, the _peers_ in *gpl.toml*(5).
 . With a key, any peer found by mDNS on the local network within 2 seconds.

@@ -77,6 +77,10 @@ These keys take effect only with a key; see *gpl-key*(1).
 	a name or an address. Put an IPv6 address in brackets if a port follows. The default
 	port is 7457. *--peers* and *GPL_PEERS* override this key. Default: none.
 
+	An entry may also be ssh://[_USER_@]_HOST_[:_PORT_]; see *--peers* in *gpl-run*(1).
+	*gpl worker* ignores such entries, and so do all commands if you have a peer on this
+	machine.
+
 *listen* = "_ADDR_:_PORT_"
 	The numeric address and port on which *gpl worker* accepts connections. *--listen*
 	overrides this key. Default: "[::]:7457", which is every IPv4 and IPv6 address.

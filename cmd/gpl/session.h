@@ -19,10 +19,10 @@
 namespace gpl::cmd {
 
 /// The rows of the options that say which cluster: for the tables of commands that ask one.
-inline constexpr OptionRow peers_row = {"peers", OptionRow::Kind::value, "HOST[:PORT],...",
-                                        "Connection:",
-                                        "connect through these peers (default: $GPL_PEERS, or else "
-                                        "the local worker or a peer found on the network)"};
+inline constexpr OptionRow peers_row = {
+    "peers", OptionRow::Kind::value, "HOST[:PORT],...", "Connection:",
+    "connect through these peers, or through ssh://[USER@]HOST (default: $GPL_PEERS, or else "
+    "the local worker or a peer found on the network)"};
 
 /// The row of `--everyone`, for the tables of commands that take JOB words.
 inline constexpr OptionRow everyone_row = {"everyone", OptionRow::Kind::flag, "", "Options:",

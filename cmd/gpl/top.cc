@@ -57,6 +57,7 @@ int top(Call& call) {
                              [&](int number) { (number == SIGWINCH ? is_due : leaves) = true; });
   std::optional<client::RawKeys> raw(std::in_place);
   const auto keys = loop.watch_shared(STDIN_FILENO, posix::Ready::read, [&] {
+    if (client::yield_terminal_to_ssh(STDIN_FILENO)) return;
     char key = 'q';
     if (::read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == CINTR || key == CEOF)
       leaves = true;

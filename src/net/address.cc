@@ -23,6 +23,8 @@ Error not_an_address(std::string_view text, std::string_view why) {
 }
 
 Result<PeerAddress> parse_address(std::string_view text, std::uint16_t lowest_port) {
+  if (text.starts_with("ssh://"))
+    return not_an_address(text, "joining a cluster needs a direct connection, not ssh");
   std::string_view host = text;
   std::string_view after;
   if (text.starts_with('[')) {

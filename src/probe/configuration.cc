@@ -122,7 +122,9 @@ void read_meeting(TomlTable& table, Meeting& meeting) {
       table.refuse("peers", Code::invalid,
                    "'peers' has the invalid entry " + in_quotes(peer) +
                        ". Each entry must be one HOST or HOST:PORT");
+    if (peer.starts_with("ssh://")) meeting.ssh_peers.push_back(peer);
   }
+  for (const std::string& peer : meeting.ssh_peers) std::erase(meeting.peers, peer);
   if (auto listen = table.string("listen", "for example, \"10.0.0.7:7457\"")) {
     if (trimmed(*listen).empty())
       table.refuse("listen", Code::invalid, "'listen' is empty. Use ADDR:PORT");

@@ -203,18 +203,26 @@ Status use_state_folder(const std::string& path, const Machine& machine) {
   return posix::replace_file_at(folder.value().get(), machine_file, record.encode());
 }
 
+std::vector<OtherPeer> other_peers(const std::string& path) {
+  const std::string root = path.substr(0, path.rfind('/') + 1);
+  std::vector<OtherPeer> peers;
+  for (const std::string& name : folders_in(root)) {
+    const std::string other = root + name;
+    if (other != path && posix::exists_at(AT_FDCWD, other + "/peer/identity").value_or(false))
+      peers.push_back({other, last_user_of(other).name});
+  }
+  return peers;
+}
+
 std::string words_on_other_peers(const std::string& path) {
   const std::string root = path.substr(0, path.rfind('/'));
   const std::string own = path.substr(root.size() + 1);
   std::string named;
   std::size_t count = 0;
-  for (const std::string& name : folders_in(root)) {
-    std::string other = root;
-    other.append("/").append(name);
-    const Result<bool> has_peer = posix::exists_at(AT_FDCWD, other + "/peer/identity");
-    if (name == own || !has_peer.ok() || !has_peer.value() || ++count > most_named) continue;
-    const std::string user = last_user_of(other).name;
-    named += (named.empty() ? "" : ", ") + name + (user.empty() ? "" : " (" + user + ")");
+  for (const auto& [state, host] : other_peers(path)) {
+    if (++count > most_named) continue;
+    named += (named.empty() ? "" : ", ") + name_of_folder(state) +
+             (host.empty() ? "" : " (" + host + ")");
   }
   if (count == 0) return "";
   if (count > most_named) named += " and " + std::to_string(count - most_named) + " more";

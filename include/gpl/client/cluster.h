@@ -18,6 +18,8 @@ struct ClusterChoice {
   bool only_here = false;
   /// Use this machine's peer even if it has the role worker.
   bool prefers_here = false;
+  /// If false, ssh:// works only over a shared connection that is already open.
+  bool may_log_in = true;
 };
 
 /// A session with a peer; null: there is no cluster, and the embedded peer is to do it. In order:
@@ -27,7 +29,8 @@ struct ClusterChoice {
 /// few access(2). A machine that belongs to a cluster (its identity file, or a cluster key) never
 /// runs a job by itself in silence: when nobody answers this is Code::not_found, with what was
 /// tried. Code::denied for a key that is missing (of named peers), is none, or is refused;
-/// Code::invalid for what is no HOST:PORT.
+/// Code::invalid for what is no HOST:PORT. The ssh:// entries of gpl.toml apply if the user has no
+/// peer on this machine.
 Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
                                               const probe::Folders& folders, const Voice& voice);
 

@@ -43,11 +43,15 @@ class PortForward {
   void connect(PeerId peer, const net::Connection::Told& told, const net::FarSessions::Made& made);
   void connect_through_peer(Path& path, const net::Connection::Told& told,
                             const net::FarSessions::Made& made);
+  void connect_through_ssh(const net::Connection::Told& told, const net::FarSessions::Made& made);
 
   Session& session_;
   const Voice& voice_;
   probe::Folders folders_;
   std::map<PeerId, Path> paths_;
+  std::optional<SshChannel> ssh_;
+  std::optional<Error> ssh_failure_;
+  Moment ssh_retry_at_;
   net::Forwarder forwarder_;
   std::optional<Error> refusal_;
   Asked routes_;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "client/session/places.h"
+#include "gpl/client/ssh_channel.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
@@ -109,7 +110,9 @@ class Session {
   /// The version of the peer, and the level agreed with it, as of the latest connection.
   const std::string& peer_version() const { return peer_version_; }
   FeatureLevel level() const { return level_; }
-  bool crosses_network() const { return greeted_ && connection_->crosses_network(); }
+  bool crosses_network() const { return greeted_ && (ssh() || connection_->crosses_network()); }
+  /// Set if the session runs through ssh. No other peer can be reached then.
+  const std::optional<SshHost>& ssh() const { return place_.ssh; }
   /// Names the job in what is said while the peer is away.
   void set_job(JobId job) { job_ = job; }
   /// Never gives up reconnecting from now on.
@@ -159,6 +162,7 @@ class Session {
   const Voice& voice_;
   std::optional<net::Dialer> dialer_;
   std::optional<net::SecureDialer> secure_dialer_;
+  std::optional<SshChannel> ssh_channel_;
   std::optional<net::Connection> connection_;
   posix::Timer retry_;
   posix::Timer hello_deadline_;

@@ -32,6 +32,8 @@ class Forwarder {
   ForwardListener& listener() { return listener_; }
   /// See OpenTunnel::port.
   void set_remote_port(std::uint16_t port) { remote_port_ = port; }
+  /// Sends the tunnels to all workers over one connection, for which `connect` is given this ID.
+  void use_single_relay(PeerId relay) { relay_ = relay; }
   void set_routes(wire::Routes routes);
   const wire::Routes& routes() const { return routes_; }
   /// Whether an open connection has not yet been given the end of the job's data.
@@ -69,6 +71,7 @@ class Forwarder {
   posix::Loop& loop_;
   std::function<void(JobId)> wake_;
   FarSessions peers_;
+  std::optional<PeerId> relay_;
   wire::Routes routes_;
   std::map<Fence, RouteUse> uses_;
   std::map<ClientId, Client> clients_;

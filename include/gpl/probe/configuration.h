@@ -35,6 +35,8 @@ struct Meeting {
   std::vector<std::string> peers;  ///< HOST:PORT of some of the cluster
   std::string listen;              ///< ADDR:PORT; empty: not said
   bool mdns = true;                ///< look on the local network, and be seen there
+  /// The ssh:// entries of `peers`. Only client commands use them.
+  std::vector<std::string> ssh_peers = {};
   friend bool operator==(const Meeting&, const Meeting&) = default;
 };
 

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "gpl/auth/key.h"
 #include "gpl/core/result.h"
@@ -38,6 +39,13 @@ bool may_be_shared(const std::string& root);
 
 /// Makes the folder when it is missing, and takes down that this machine uses it.
 Status use_state_folder(const std::string& path, const Machine& machine = this_machine());
+
+struct OtherPeer {
+  std::string state;  ///< its state directory
+  std::string host;   ///< the machine that last used it; "" if unknown
+};
+/// The peers whose state directories are beside `path`, as in a shared home directory.
+std::vector<OtherPeer> other_peers(const std::string& path);
 
 /// For who begins a new state folder beside those of other peers, one of which may have been this
 /// machine's: says which there are, and what to do then. Empty without any.

@@ -162,7 +162,9 @@ Status settle_python(Session& session, SubmissionRequest& request) {
   const auto found = session.ask_for<wire::EnvironmentFound>(wire::FindEnvironment{
       own.environment.root, own.environment.packages, own.environment.contents});
   if (!found.ok()) return found.error();
-  if (found.value().is_askers || !own.has_sources) own.peer = found.value().peer;
+  // A peer takes every client on its Unix socket for a local one.
+  if ((found.value().is_askers && !session.ssh()) || !own.has_sources)
+    own.peer = found.value().peer;
   const Result<bool> is_lacked = is_only_lack(session, asked, ReasonCode::environment_stayed);
   if (!is_lacked.ok()) return is_lacked.error();
   if (!is_lacked.value() && !request.job.allow_pending) return success();

@@ -121,6 +121,7 @@ void InputFeed::pump() {
 
 void InputFeed::read_some() {
   readable_ = false;
+  if (yield_terminal_to_ssh(source_)) return;
   std::string piece(piece_bytes, '\0');
   ssize_t got = 0;
   do {

@@ -7,6 +7,7 @@
 #include <csignal>
 
 #include "gpl/attempt/terminal.h"
+#include "gpl/client/ssh_channel.h"
 #include "gpl/posix/file.h"
 
 namespace gpl::client {
@@ -70,6 +71,7 @@ void LocalTerminal::reset_screen() const {
 }
 
 void LocalTerminal::read_keys() {
+  if (yield_terminal_to_ssh(STDIN_FILENO)) return;
   char bytes[4096];
   const ssize_t got = ::read(STDIN_FILENO, bytes, sizeof bytes);
   if (got > 0) return send(attempt::encode_keys({bytes, static_cast<std::size_t>(got)}));

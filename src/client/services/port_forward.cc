@@ -32,7 +32,10 @@ PortForward::PortForward(Session& session, const probe::Folders& folders, const 
            [this](JobId job) {
              wake_ = session_.ask(wire::WakeService{job}, [](wire::Answer&&) {});
            },
-           [this](const std::string& text) { voice_.say(text); }}) {}
+           [this](const std::string& text) { voice_.say(text); }}) {
+  // sshd allows only 10 sessions on a connection by default, so workers cannot have one each.
+  if (session.ssh()) forwarder_.use_single_relay(PeerId{1});
+}
 
 Status PortForward::listen(const net::PeerAddress& address) {
   if (session_.level() < wire::OpenTunnel::added_in)
@@ -64,6 +67,7 @@ void PortForward::finish() {
 
 void PortForward::connect(PeerId peer, const net::Connection::Told& told,
                           const net::FarSessions::Made& made) {
+  if (session_.ssh()) return connect_through_ssh(told, made);
   Path& path = paths_[peer];
   const std::vector<wire::Route>& routes = forwarder_.routes().routes;
   const auto route = std::ranges::find(routes, peer, &wire::Route::peer);
@@ -94,6 +98,22 @@ void PortForward::connect_through_peer(Path& path, const net::Connection::Told& 
     path.relay.emplace(loop, std::get<net::PeerAddress>(session_.peer_place()),
                        session_.proof()->call(), tunnel_dial_timeout,
                        net::adopt_for<net::SecureSocket>(loop, told, made));
+}
+
+void PortForward::connect_through_ssh(const net::Connection::Told& told,
+                                      const net::FarSessions::Made& made) {
+  // The session logs in first, so that there is only one prompt.
+  if (!session_.connected()) return made(Error{Code::not_found, "ssh is reconnecting"});
+  if (ssh_failure_ && session_.loop().now() < ssh_retry_at_) return made(*ssh_failure_);
+  ssh_.emplace(
+      session_.loop(), *session_.ssh(), false, [this, told, made](Result<posix::Fd> socket) {
+        if (!socket.ok()) {
+          ssh_failure_ = socket.error();
+          ssh_retry_at_ =
+              session_.loop().now() + seconds(ssh_failure_->code == Code::denied ? 300 : 2);
+        }
+        net::adopt_for<posix::Fd>(session_.loop(), told, made)(std::move(socket));
+      });
 }
 
 Status listen_for_user(net::ForwardListener& listener, const net::PeerAddress& address,

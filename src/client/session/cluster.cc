@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "client/session/places.h"
+#include "gpl/core/user_text.h"
 #include "gpl/net/address.h"
 #include "gpl/net/mdns.h"
 #include "gpl/net/secure_socket.h"
@@ -144,6 +145,7 @@ using Found = Result<std::unique_ptr<Session>>;
 constexpr Duration own_patience = seconds(10);
 constexpr Duration far_patience = seconds(2);
 constexpr Duration look_limit = seconds(2);
+constexpr std::size_t max_configuration_bytes = std::size_t{1024} * 1024;
 
 bool path_exists(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
 
@@ -170,7 +172,24 @@ class Search {
       return Error{Code::invalid,
                    "this command applies only to the peer on this machine. Remove --peers or unset "
                    "GPL_PEERS"};
-    if (!choice_.peers.empty()) return ask_named();
+    if (!choice_.peers.empty()) return ask_listed();
+    if (is_member_ || choice_.only_here) return find_without_ssh();
+    const std::string file = folders_.configuration + "/gpl.toml";
+    // An error in the file must not stop a command that does not depend on it.
+    const std::string text =
+        posix::read_file_at(AT_FDCWD, file, max_configuration_bytes).value_or("");
+    if (decode_text(text).value_or(text).find(SshAddress::scheme) == std::string::npos)
+      return find_without_ssh();
+    const Result<probe::Configuration> configuration = probe::read_configuration(file);
+    if (!configuration.ok()) return configuration.error();
+    const probe::Meeting& meeting = configuration.value().meeting;
+    if (meeting.ssh_peers.empty()) return find_without_ssh();
+    Found found = ask_with_ssh(meeting.peers, meeting.ssh_peers);
+    if (found.ok() || found.error().code != Code::invalid) return found;
+    return Error{Code::invalid, file + ": 'peers': " + found.error().message};
+  }
+
+  Found find_without_ssh() {
     if (probe::uses_system_worker(folders_)) return ask_system_worker();
     if (is_person_on_worker())
       is_member_ = false;
@@ -213,15 +232,46 @@ class Search {
     return found.ok() ? found.value() != nullptr : !is_nobody(found);
   }
 
-  Found ask_named() {
-    Result<std::vector<net::PeerAddress>> addresses = net::parse_peer_addresses(choice_.peers);
+  Found ask_listed() {
+    std::vector<std::string> direct;
+    std::vector<std::string> urls;
+    for (const std::string_view entry : split(choice_.peers, ','))
+      (entry.starts_with(SshAddress::scheme) ? urls : direct).emplace_back(entry);
+    return urls.empty() ? ask_named(choice_.peers) : ask_with_ssh(direct, urls);
+  }
+
+  /// Direct addresses come first, because they never prompt.
+  Found ask_with_ssh(const std::vector<std::string>& direct, const std::vector<std::string>& urls) {
+    std::vector<SshAddress> addresses;
+    for (const std::string& url : urls) {
+      Result<SshAddress> address = SshAddress::parse(url);
+      if (!address.ok()) return std::move(address).error();
+      addresses.push_back(std::move(address).value());
+    }
+    if (!direct.empty() && has_key_)
+      if (Found found = noted(ask_named(joined(direct, ","))); found_or_wrong(found)) return found;
+    for (const SshAddress& address : addresses)
+      if (Found found = noted(ask_through_ssh(address)); found.ok()) return found;
+    return Error{Code::not_found, tried_};
+  }
+
+  Found ask_through_ssh(const SshAddress& address) const {
+    Result<SshHost> host = SshHost::configure(address, folders_.state, choice_.may_log_in);
+    if (!host.ok()) return std::move(host).error();
+    PeerPlace place;
+    place.ssh = std::move(host).value();
+    place.patience = {};
+    return Session::connect(std::move(place), voice_);
+  }
+
+  Found ask_named(const std::string& peers) {
+    Result<std::vector<net::PeerAddress>> addresses = net::parse_peer_addresses(peers);
     if (!addresses.ok()) return std::move(addresses).error();
     Result<std::optional<Proof>> proof = read_proof(folders_);
     if (!proof.ok()) return std::move(proof).error();
     if (!proof.value()) {
       return Error{Code::denied,
-                   "cannot connect to " + choice_.peers + ": this machine has no cluster key (" +
-                       key_ +
+                   "cannot connect to " + peers + ": this machine has no cluster key (" + key_ +
                        "). Run 'gpl key show' on a machine of the cluster and pipe it into 'gpl "
                        "key set' here, or pass --local to run without a cluster"};
     }
@@ -230,7 +280,7 @@ class Search {
         learn_machines(*proof.value()))
       found = ask(addresses.value(), *proof.value());
     if (!is_nobody(found) && !(!found.ok() && found.error().code == Code::invalid)) return found;
-    return Error{Code::not_found, "cannot reach the cluster at " + choice_.peers + ": " +
+    return Error{Code::not_found, "cannot reach the cluster at " + peers + ": " +
                                       found.error().message +
                                       ". Pass --local to run without a cluster"};
   }

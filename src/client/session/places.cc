@@ -66,8 +66,9 @@ std::optional<Proof> listed_machine_proof(const std::string& state, const auth::
 
 }  // namespace
 
-Places::Places(std::vector<std::string> sockets, std::vector<net::PeerAddress> addresses)
-    : sockets_(std::move(sockets)), addresses_(std::move(addresses)) {}
+Places::Places(std::vector<std::string> sockets, std::vector<net::PeerAddress> addresses,
+               std::optional<SshAddress> ssh)
+    : sockets_(std::move(sockets)), addresses_(std::move(addresses)), ssh_(std::move(ssh)) {}
 
 std::optional<Places::Place> Places::next() {
   if (std::exchange(over_, false)) {
@@ -75,6 +76,7 @@ std::optional<Places::Place> Places::next() {
     numeric_.clear();
     tried_.clear();
     reasons_.clear();
+    if (ssh_) return current_ = *ssh_;
   }
   if (next_socket_ < sockets_.size()) return current_ = sockets_[next_socket_++];
   while (numeric_.empty() && next_address_ < addresses_.size()) {
@@ -112,6 +114,7 @@ void Places::settled() {
   over_ = true;
   failures_ = refusals_ = 0;
   reasons_.clear();
+  if (ssh_) return;
   if (at_socket()) {
     only_socket_ = true;
     sockets_ = {std::get<std::string>(current_)};
@@ -133,6 +136,7 @@ void Places::learn(const std::vector<net::PeerAddress>& addresses) {
 }
 
 std::string Places::name() const {
+  if (ssh_) return ssh_->url();
   if (const auto* address = std::get_if<net::PeerAddress>(&current_)) return net::to_text(*address);
   return std::get<std::string>(current_);
 }

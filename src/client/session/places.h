@@ -12,6 +12,7 @@
 #include "gpl/auth/handshake.h"
 #include "gpl/auth/key.h"
 #include "gpl/client/known_machines.h"
+#include "gpl/client/ssh_host.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/net/address.h"
@@ -54,15 +55,18 @@ struct PeerPlace {
   Duration listen_every = seconds(5);  ///< whether a peer still says something
   /// A session over TCP that lasts longer asks its peer where else it could go on.
   Duration before_learning = seconds(2);
+  std::optional<SshHost> ssh = {};  ///< instead of sockets and addresses
 };
 
 /// The places of a PeerPlace in rounds, each tried once a round, and what came of each. Names are
 /// resolved anew in every round, to all of their addresses.
 class Places {
  public:
-  using Place = std::variant<std::string, net::PeerAddress>;  ///< a socket, a numeric address
+  /// A socket, a numeric address, or a host that ssh reaches.
+  using Place = std::variant<std::string, net::PeerAddress, SshAddress>;
 
-  Places(std::vector<std::string> sockets, std::vector<net::PeerAddress> addresses);
+  Places(std::vector<std::string> sockets, std::vector<net::PeerAddress> addresses,
+         std::optional<SshAddress> ssh = {});
 
   /// The round's next one; nothing: it is over, and the next call begins another. Blocks for as
   /// long as the name servers take.
@@ -94,6 +98,7 @@ class Places {
 
   std::vector<std::string> sockets_;
   std::vector<net::PeerAddress> addresses_;
+  std::optional<SshAddress> ssh_;
   bool only_socket_ = false;
   Place current_;
   bool over_ = true;

@@ -18,6 +18,8 @@ namespace {
 
 constexpr Duration first_backoff = milliseconds(20);
 constexpr Duration longest_backoff = milliseconds(500);
+/// Sites ban addresses that connect to sshd too often.
+constexpr Duration longest_ssh_backoff = seconds(10);
 constexpr Duration dial_limit = seconds(2);
 constexpr Duration hello_limit = seconds(10);
 constexpr Duration silence = seconds(1);  // of waiting that is not worth a word
@@ -81,7 +83,8 @@ void Asked::give_up() {
 Session::Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice)
     : loop_(std::move(loop)),
       place_(std::move(place)),
-      places_(place_.sockets, place_.addresses),
+      places_(place_.sockets, place_.addresses,
+              place_.ssh ? std::optional(place_.ssh->address()) : std::nullopt),
       voice_(voice),
       backoff_(first_backoff) {
   assert(place_.addresses.empty() || place_.proof);
@@ -192,6 +195,11 @@ void Session::dial() {
   const std::optional<Places::Place> place = places_.next();
   if (!place) return try_later();
   dialed_at_ = loop_->now();
+  if (place_.ssh) {
+    ssh_channel_.emplace(*loop_, *place_.ssh, connections_ == 0,
+                         [this](Result<posix::Fd> made) { dialed(std::move(made)); });
+    return;
+  }
   if (const auto* socket = std::get_if<std::string>(&*place)) {
     dialer_ = net::Dialer::unix_socket(*loop_, *socket, dial_limit,
                                        [this](Result<posix::Fd> made) { dialed(std::move(made)); });
@@ -205,7 +213,8 @@ void Session::dial() {
 template <class Socket>
 void Session::dialed(Result<Socket> socket) {
   if (!socket.ok()) {
-    waited_ = sum(waited_, std::min(dial_limit, loop_->now() - dialed_at_));
+    waited_ =
+        sum(waited_, std::min(ssh() ? SshChannel::timeout : dial_limit, loop_->now() - dialed_at_));
     return try_next(std::move(socket).error());
   }
   net::Connection::Told told;
@@ -224,7 +233,8 @@ void Session::dialed(Result<Socket> socket) {
     try_next(Error{Code::not_found, places_.name() + ": connected, but received no response"});
   });
   wire::Hello hello = wire::own_hello();
-  // On the Unix socket, the peer gets the user from the kernel.
+  // On the Unix socket, the peer gets the user from the kernel. There, this field marks an ssh
+  // client.
   if (!places_.at_socket())
     hello.user = (probe::current_user().name + "@" + probe::host_name())
                      .substr(0, JobDescription::max_submitted_by_bytes);
@@ -248,12 +258,18 @@ void Session::refused(Error why) {
 
 void Session::try_later() {
   const Duration patience = connections_ == 0 ? place_.patience : place_.patience_again;
+  if (ssh() && job_ && places_.refused())
+    return give_up({places_.why().code, places_.why().message + ". Reconnect to " +
+                                            name_of_job(*job_) + " with 'gpl attach " +
+                                            std::to_string(job_->value) + "'"});
   if (connections_ == 0 ? places_.refused() : places_.all_refused()) return give_up(places_.why());
   if (waited_ >= patience) return give_up(gone());
   waited_ = sum(waited_, backoff_);
   if (waited_ > silence) say_waiting();
   retry_ = loop_->after(backoff_, [this] { dial(); });
-  backoff_ = std::min(longest_backoff, milliseconds(backoff_.count_ms * 2));
+  const Duration doubled = milliseconds(backoff_.count_ms * 2);
+  backoff_ = ssh() ? std::clamp(doubled, longest_backoff, longest_ssh_backoff)
+                   : std::min(longest_backoff, doubled);
 }
 
 void Session::say_waiting() {
@@ -361,12 +377,12 @@ void Session::greet(wire::Answer& answer) {
   backoff_ = first_backoff;
   said_waiting_ = false;
   places_.settled();
-  if (!places_.at_socket() && connections_ == 1 && !place_.proof->machines) {
+  const bool uses_tcp = std::holds_alternative<net::PeerAddress>(places_.current());
+  if (uses_tcp && connections_ == 1 && !place_.proof->machines) {
     learning_ = loop_->after(place_.before_learning, [this] { learn_peers(); });
   }
   for (const auto& [number, asked] : outstanding_) ask_anew(number);
-  if (!places_.at_socket() && place_.proof->machines &&
-      place_.proof->purpose == auth::Purpose::client)
+  if (uses_tcp && place_.proof->machines && place_.proof->purpose == auth::Purpose::client)
     learn_machines();
   silent_looks_ = 0;
   listen();

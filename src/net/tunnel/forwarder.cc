@@ -72,7 +72,7 @@ void Forwarder::dispatch() {
     client.route = *route;
     client.routed_at = now;
     client.request = peers_.ask(
-        route->peer, wire::OpenTunnel{route->attempt, route->peer, remote_port_},
+        relay_.value_or(route->peer), wire::OpenTunnel{route->attempt, route->peer, remote_port_},
         [this, id](Result<wire::Answer> response) { on_response(id, std::move(response)); });
   }
   if (!waiting_.empty() && routes_.idle_job != JobId{} && next_wake_ <= now) {

@@ -294,6 +294,7 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
   if (!level) return connection_->close_after_writing();
   level_ = *level;
   if (!came_from_here()) user_name_ = hello.user->substr(0, JobDescription::max_submitted_by_bytes);
+  is_through_ssh_ = !caller_.remote && !hello.user->empty();
   greeted_ = true;
   hello_deadline_.cancel();
   if (caller_.rights == Caller::Rights::joining) {

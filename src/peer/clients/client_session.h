@@ -86,7 +86,7 @@ class ClientSession {
   std::optional<PeerId> worker_of(JobId job, std::optional<TaskId> task) const;
   /// The client takes what it is told too slowly for more.
   bool is_full() const;
-  bool crosses_network() const { return connection_->crosses_network(); }
+  bool crosses_network() const { return is_through_ssh_ || connection_->crosses_network(); }
   void close_after_writing() { connection_->close_after_writing(); }
   /// Its connection is: it may come back by another one.
   bool is_gone() const { return !ticket_.is_held(); }
@@ -127,6 +127,7 @@ class ClientSession {
   std::function<void()> closed_;
   std::optional<net::Connection> connection_;
   bool greeted_ = false;
+  bool is_through_ssh_ = false;
   FeatureLevel level_ = first_feature_level;  ///< agreed with the client; replies are reduced to it
   bool hello_is_due_ = false;                 ///< by a deadline
   posix::Timer hello_deadline_;
