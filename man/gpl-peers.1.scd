@@ -2,11 +2,12 @@ gpl-peers(1)
 
 # NAME
 
-gpl-peers - list, drain, resume or remove peers, or recover a cluster
+gpl-peers - list, add, drain, resume or remove peers, or recover a cluster
 
 # SYNOPSIS
 
 *gpl peers* [_OPTIONS_]++
+*gpl peers* [_OPTIONS_] *add* ssh://[_USER_@]_HOST_[:_PORT_]++
 *gpl peers* [_OPTIONS_] *drain*|*resume* [_PEER_]++
 *gpl peers* [_OPTIONS_] *forget* _PEER_++
 *gpl peers* [_OPTIONS_] *recover*
@@ -31,9 +32,25 @@ versions of unreachable peers and of other machines' keepers are not known eithe
 
 _PEER_ is a name, or an ID if several peers have that name. The default is the queried
 peer: this machine's, or else the one that *gpl-run*(1) would connect to. The subcommands
-require the cluster key or ownership of the queried peer.
+require the cluster key or ownership of the queried peer. With *--peers* ssh://_HOST_,
+_PEER_ has no default.
 
 # COMMANDS
+
+*add*
+	Make _HOST_ a worker of the cluster, using *ssh*(1). Only administrators can add a
+	machine. _HOST_ must be able to connect to the queried peer's port.
+
+	If _HOST_ has no *gpl* 0.2.0 or newer on its PATH or in _~/.local/bin_, this binary is
+	copied to _~/.local/bin/gpl_. That requires the same operating system and architecture.
+	The copy is checked with *sha256sum*(1) and then renamed. An existing file is not
+	replaced.
+
+	The machine joins under its host name with the role worker, so it never votes and does
+	not get the cluster key; see *gpl-invite*(1). Its ticket is valid for 10 minutes and is
+	passed on standard input. The command then runs *gpl worker --detach* there, and waits
+	up to 30 seconds for the peer to be up. A machine that is already a peer keeps its
+	role, and its worker is started if it is down.
 
 *drain*
 	Stop starting jobs on the peer, and wait until none is running there. Use it before
@@ -112,7 +129,7 @@ Recovery can discard accepted jobs and can run jobs twice.
 
 *1*
 	The peer does not exist, permission was denied, or the peer was resumed while *drain*
-	was waiting.
+	was waiting. For *add*, one of its steps failed.
 
 *2*
 	Usage error.
@@ -124,6 +141,7 @@ Recovery can discard accepted jobs and can run jobs twice.
 
 ```
 gpl peers
+gpl peers add ssh://ana@lab2
 gpl peers drain && sudo reboot
 gpl peers resume
 gpl peers forget old-desktop

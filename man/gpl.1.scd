@@ -117,7 +117,7 @@ first argument.
 	Start a cluster member that runs no jobs. See *gpl-coordinator*(1).
 
 *peers*
-	List, drain, resume or remove peers, or recover a cluster. See *gpl-peers*(1).
+	List, add, drain, resume or remove peers, or recover a cluster. See *gpl-peers*(1).
 
 *leave*
 	Remove this machine from its cluster. See *gpl-leave*(1).
@@ -449,7 +449,8 @@ These variables affect *gpl* itself. For the variables that a job receives, such
 
 *GPL_PEERS*
 	Peers to connect to instead of this machine's, as _HOST_[:_PORT_],... It requires a
-	key. *--peers* overrides it.
+	key, except for entries of the form ssh://[_USER_@]_HOST_[:_PORT_]. *--peers* overrides
+	it.
 
 *NO_COLOR*
 	Disables colour when it is set and not empty.

@@ -184,7 +184,9 @@ Response query_cluster(const wire::Question& request) {
   static const client::Voice silent(true);
   const Result<probe::Folders> folders = probe::user_folders();
   if (!folders.ok()) return {};
-  const auto session = client::find_cluster(cluster_choice({}), folders.value(), silent);
+  client::ClusterChoice choice = cluster_choice({});
+  choice.may_log_in = false;
+  const auto session = client::find_cluster(choice, folders.value(), silent);
   if (!session.ok() || session.value() == nullptr) return {};
   return session.value()->ask_for<Response>(request).value_or({});
 }
@@ -293,7 +295,9 @@ void add_words(Candidates& to, Takes takes, Words before) {
     case Takes::job_and_command:
       return add_jobs(to, false);
     case Takes::peer_word:
-      return before.empty() ? to.add_all({"drain", "resume", "forget", "recover"}) : add_peers(to);
+      if (!before.empty() && before.back() == "add") return;
+      return before.empty() ? to.add_all({"add", "drain", "resume", "forget", "recover"})
+                            : add_peers(to);
     case Takes::function:
       return to.ask_shell("files");
     case Takes::stop_word:

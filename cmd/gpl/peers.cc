@@ -4,6 +4,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/wire/status_fields.h"
 #include "json.h"
+#include "peer_addition.h"
 
 namespace gpl::cmd {
 namespace {
@@ -19,13 +20,16 @@ constexpr const char* peers_help_head =
     R"(List the cluster's machines (peers), or change their membership.
 
   gpl peers
+  gpl peers add ssh://lab2          make lab2 a worker of this cluster
   gpl peers drain lab2              prepare lab2 for a reboot
   gpl peers forget lab3             remove lab3, which is permanently down
 
 Usage: gpl peers [OPTIONS] [drain|resume [PEER]]
+       gpl peers [OPTIONS] add ssh://[USER@]HOST[:PORT]
        gpl peers [OPTIONS] forget PEER
        gpl peers [OPTIONS] recover
 
+  add       copy gpl to HOST if it is missing, enrol HOST and start a worker
   drain     start no new jobs on PEER, and wait until its running jobs end
   resume    let a drained PEER start jobs again
   forget    remove an unreachable PEER. Its running jobs are lost, and so are
@@ -62,8 +66,12 @@ std::string peers_fault(const ParsedOptions& options) {
     return words.size() == 1
                ? ""
                : "recover takes no argument. Run it on the machine that should become the leader";
-  if (words.front() != "drain" && words.front() != "resume" && words.front() != "forget")
-    return "unknown action '" + words.front() + "'. Expected drain, resume, forget or recover";
+  if (words.front() == "add") {
+    if (words.size() != 2) return "add needs one machine, as in 'gpl peers add ssh://lab2'";
+    if (const auto address = client::SshAddress::parse(words[1]); !address.ok())
+      return address.error().message;
+  } else if (words.front() != "drain" && words.front() != "resume" && words.front() != "forget")
+    return "unknown action '" + words.front() + "'. Expected add, drain, resume, forget or recover";
   if (words.front() == "forget" && words.size() < 2)
     return "forget needs the name of the peer to remove";
   if (words.size() > 2) return "expected only one peer: " + shell_words(words);
@@ -85,6 +93,14 @@ int do_peers(Call& call) {
   const ParsedOptions& options = call.options;
   if (options.rest.empty()) return list_peers(*call.session, options);
   const std::string peer = options.rest.size() > 1 ? options.rest.back() : "";
+  if (options.rest.front() == "add") {
+    const Status added =
+        add_peer(*call.session, client::SshAddress::parse(peer).value(), call.voice);
+    return added.ok() ? 0 : complain_of_answer(added.error(), *call.session);
+  }
+  if (call.session->ssh() && peer.empty() && options.rest.front() != "recover")
+    return usage_error("peers",
+                       "with ssh://, name the peer that you mean ('gpl peers' lists them)");
   posix::Timer word;
   wire::Question question = wire::ResumePeer{peer};
   std::optional<client::NotTaken> not_taken;
@@ -122,7 +138,7 @@ int do_peers(Call& call) {
 }  // namespace
 
 const Command peers_command = {.name = "peers",
-                               .summary = "list machines, or drain, resume or forget one",
+                               .summary = "list machines, or add, drain, resume or forget one",
                                .run = do_peers,
                                .options = peers_rows,
                                .help = peers_help_head,

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+
+#include "gpl/client/ssh_host.h"
+#include "gpl/client/voice.h"
+
+namespace gpl::cmd {
+
+struct RemoteInstallation {
+  std::string host_name;  ///< as the machine reports it, without the domain
+  std::string program;    ///< the path of gpl there
+};
+
+/// Finds a gpl that supports ssh:// on the host, or else copies this binary to ~/.local/bin/gpl.
+/// It never replaces a file. Code::unsupported if the host has another system or architecture.
+Result<RemoteInstallation> ensure_installed(const client::SshHost& host,
+                                            const client::Voice& voice);
+
+}  // namespace gpl::cmd
