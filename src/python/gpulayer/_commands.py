@@ -52,6 +52,10 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
     return words
 
 
+def peers_option(peers: str | None) -> list[str]:
+    return [f"--peers={peers}"] if peers else []
+
+
 def _gpl(*words: Any) -> str:
     done = subprocess.run([program(), *map(str, words)], env=variables(), stdin=subprocess.DEVNULL, capture_output=True,
                           text=True, errors="replace")
@@ -75,30 +79,36 @@ class Job:
 
     def __init__(self, id: int) -> None:
         self.id = id
+        self._options: list[str] = []
+
+    def _through(self, peers: str | None) -> Job:
+        self._options = peers_option(peers)
+        return self
 
     def __repr__(self) -> str:
         return f"gpulayer.job({self.id})"
 
     def status(self) -> dict[str, Any]:
         """Return the job's object from gpl status --json."""
-        return json.loads(_gpl("status", "--json", self.id))["jobs"][0]
+        return json.loads(_gpl("status", "--json", *self._options, self.id))["jobs"][0]
 
     def wait(self, timeout: float | None = None) -> int:
         """Wait for the job and return its exit code. Raises subprocess.TimeoutExpired after `timeout` seconds."""
-        return subprocess.run([program(), "wait", str(self.id)], env=variables(), timeout=timeout).returncode
+        words = [program(), "wait", *self._options, str(self.id)]
+        return subprocess.run(words, env=variables(), timeout=timeout).returncode
 
     def logs(self, stream: str = "stdout") -> str:
         """Return the job's "stdout" or "stderr". Anything a Python function prints is in "stderr"."""
-        words = [program(), "logs", "--" + stream, str(self.id)]
+        words = [program(), "logs", "--" + stream, *self._options, str(self.id)]
         return subprocess.check_output(words, env=variables(), stderr=subprocess.STDOUT, text=True, errors="replace")
 
     def cancel(self) -> None:
         """Cancel the job without waiting for it to end."""
-        _gpl("cancel", self.id)
+        _gpl("cancel", *self._options, self.id)
 
     def get(self, *patterns: str, into: str = ".") -> None:
         """Download the output files that match `patterns` (default: all) into the directory `into`."""
-        _gpl("get", "--into", into, self.id, *patterns)
+        _gpl("get", "--into", into, *self._options, self.id, *patterns)
 
 
 def job(id: int | str) -> Job:

@@ -14,7 +14,7 @@ import sys
 import threading
 from typing import TYPE_CHECKING, Any, Generator, Generic, TypeVar
 
-from . import _commands, _pickling
+from . import _commands, _pickling, _ssh
 from ._errors import Error, RemoteError, RemoteTraceback, SerializationError
 
 T = TypeVar("T")
@@ -177,6 +177,8 @@ def link_for(options):
         _lone[:] = [link for link in _lone if link.lives]
         if len(_lone) >= max(os.cpu_count() or 1, 2):
             _lone.pop(0).process.wait()
+        if not options.get("local"):
+            _ssh.log_in(options.get("peers"))
         link = Link(words, _commands.variables())
         if link.has_cluster:
             _links[key] = link

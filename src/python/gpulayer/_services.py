@@ -11,8 +11,9 @@ import tempfile
 import warnings
 from typing import Any, Iterator, Sequence
 
-from ._commands import Job, program, variables, words_of
+from ._commands import Job, peers_option, program, variables, words_of
 from ._errors import Error
+from ._ssh import log_in
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,6 +42,7 @@ def forward(target: str | int | Job, port: int | str = 0, *, remote_port: int | 
                if value is not None]
     command = [program(), "forward", "--json", "--quiet", "--until-eof", *options, "--",
                str(target.id if isinstance(target, Job) else target), str(port)]
+    log_in(peers)
     # The new session keeps Ctrl-C away from the forward, and the pipe ends it if this program is killed.
     with tempfile.TemporaryFile() as errors, subprocess.Popen(command, env=variables(), stdin=subprocess.PIPE,
                                                               stdout=subprocess.PIPE, stderr=errors,
@@ -52,7 +54,7 @@ def forward(target: str | int | Job, port: int | str = 0, *, remote_port: int | 
                 errors.seek(0)
                 raise Error(errors.read().decode(errors="replace").strip())
             bound = json.loads(line)
-            yield Endpoint(bound["host"], bound["port"], Job(bound["job"]))
+            yield Endpoint(bound["host"], bound["port"], Job(bound["job"])._through(peers))
         finally:
             process.kill()
 
@@ -103,5 +105,5 @@ def serve(command: Sequence[Any], *, name: str, local_port: int | str = 0, keep:
             yield endpoint
     finally:
         if job is not None and not keep:
-            subprocess.run([program(), "cancel", "--quiet", *([f"--peers={peers}"] if peers else []), str(job)],
+            subprocess.run([program(), "cancel", "--quiet", *peers_option(peers), str(job)],
                            env=variables(), stdin=subprocess.DEVNULL)
