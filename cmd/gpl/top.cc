@@ -4,6 +4,7 @@
 
 #include "commands.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/client/ssh_channel.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/text.h"
