@@ -4,6 +4,7 @@
 
 #include "commands.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/client/ssh_channel.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/text.h"
@@ -57,6 +58,7 @@ int top(Call& call) {
                              [&](int number) { (number == SIGWINCH ? is_due : leaves) = true; });
   std::optional<client::RawKeys> raw(std::in_place);
   const auto keys = loop.watch_shared(STDIN_FILENO, posix::Ready::read, [&] {
+    if (client::yield_terminal_to_ssh(STDIN_FILENO)) return;
     char key = 'q';
     if (::read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == CINTR || key == CEOF)
       leaves = true;
