@@ -71,6 +71,14 @@ TEST_CASE("without limits all is lent") {
   CHECK(apply_limits(lab(), {}, noon, false) == lab());
 }
 
+TEST_CASE("a named MIG slice is offered without the other slices of its card") {
+  PeerOffer probed = lab();
+  probed.accelerators[1].partitions = {{"MIG-a", "1g.10gb", {}, 1}, {"MIG-b", "1g.10gb", {}, 2}};
+  const PeerOffer offer = apply_limits(probed, of_devices({"MIG-b"}), noon, false);
+  REQUIRE(offer.accelerators.size() == 1);
+  CHECK(offer.accelerators[0].partitions == std::vector{probed.accelerators[1].partitions[1]});
+}
+
 TEST_CASE("devices are lent by id and by kind") {
   CHECK(lent(of_devices({"cuda:1", "rocm"})) == std::vector<std::string>{"cuda:1", "rocm:0"});
   CHECK(lent(of_devices({"cuda"})) == std::vector<std::string>{"cuda:0", "cuda:1"});

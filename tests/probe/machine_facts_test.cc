@@ -90,4 +90,16 @@ TEST_CASE("MemTotal is read in its unit, and from nothing else") {
   }
 }
 
+TEST_CASE("the limits of version 1 control groups apply") {
+  const TemporaryFolder root;
+  root.write("proc/meminfo", "MemTotal: 16777216 kB\n");
+  root.write("proc/self/cgroup", "4:memory:/job/step\n3:cpu,cpuacct:/job\n0::/\n");
+  root.write("sys/fs/cgroup/memory/job/step/memory.limit_in_bytes", "9223372036854771712\n");
+  root.write("sys/fs/cgroup/memory/job/memory.limit_in_bytes", "1073741824\n");
+  root.write("sys/fs/cgroup/cpu/job/cpu.cfs_quota_us", "50000\n");
+  root.write("sys/fs/cgroup/cpu/job/cpu.cfs_period_us", "100000\n");
+  CHECK(facts(root).memory_bytes == gibi);
+  CHECK(facts(root).cpus == 1);
+}
+
 }  // TEST_SUITE("host facts")
