@@ -187,7 +187,16 @@ def test_a_pending_allocation_is_explained_and_cancelled_with_its_job(site):
 
 def test_the_dry_run_refuses_what_cannot_work(site):
     for option, message in (("-pmissing", "invalid partition"), ("--gres=gpu:3", "not available"),
-                            ("--bogus", "unrecognized option"), ("--array=1-3", "--max"), ("-t601", "time limit")):
+                            ("--bogus", "unrecognized option"), ("--array=1-3", "--max")):
         done = site.login("pool", "add", "slurm", "--", option)
         assert done.returncode != 0 and message in done.stderr.decode(), option
     assert not site.login.told("pool", "list")["pools"] and not site.allocations("%i", "-t", "all")
+
+
+def test_a_pool_pauses_if_its_time_exceeds_the_limit_of_the_partition(site):
+    # Without EnforcePartLimits, Slurm accepts such a job and never starts it.
+    site.add_pool("--time", "11h")
+    ok(site.login, "submit", "--", "true")
+    eventually(lambda: site.pool()["state"] == "paused", 120)
+    assert "PartitionTimeLimit" in site.pool()["last_error"]
+    site.wait_until_empty()
