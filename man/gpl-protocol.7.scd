@@ -630,6 +630,11 @@ Final response
 *58 ask usage* ()
 	Level 3. Observers may send it too. Response: usage report.
 
+*63 hand over* (job, attempts...)
+	Level 3. Only from an ephemeral worker, for at most 500 ended attempts that are assigned
+	to it. The receiver fetches their output and all their output files, and keeps them as
+	the originals. Response: done once they are durable, or refused.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
@@ -1290,10 +1295,15 @@ carry no known answers.
 	now, given back. Refused tasks never started, and may run on another peer.
 	_Results_ is set only for jobs that were submitted at level 3 or later.
 
-*task results* (has output, has files, has declared files)
+*handed attempt* (attempt, output bytes, has files)
+	_Output bytes_ counts both streams. _Has files_ means that the attempt has a manifest.
+
+*task results* (has output, has files, has declared files, holder@3)
 	What an attempt left on its peer. The files are durable there before the end is
 	reported. The state records these flags, the assignment and the peer for the last
 	attempt of each task that started or was lost.
+	_Holder_ is the peer that accepted an ephemeral worker's hand over. The state records
+	it in place of that worker.
 
 *position* (task, attempt, stream, offset)
 	_Attempt_ is an attempt number. Streams: out, err.

@@ -16,6 +16,10 @@ namespace gpl {
 /// is no such peer.
 std::optional<PeerId> copy_holder(const ClusterState& state, const JobRecord& job, PeerId worker);
 
+/// Whether an ephemeral worker may hand over its results to this peer: a member without the role
+/// worker.
+bool can_adopt_results(const ClusterState& state, PeerId peer);
+
 /// The smallest number of members that hold what any one ended task left.
 struct CopyCounts {
   std::uint32_t output = 0;

@@ -347,6 +347,21 @@ struct AskKeptJobs {
   std::vector<JobId> jobs;
 };
 
+/// An ended attempt in a HandOver.
+struct HandedAttempt {
+  Fence attempt;
+  std::uint64_t output_bytes = 0;  ///< of standard output and standard error
+  bool has_files = false;          ///< it has a manifest
+};
+/// From an ephemeral worker: fetch and keep the output and all output files of these attempts.
+/// Answered with Done once they are durable, or Refused.
+struct HandOver {
+  static constexpr FeatureLevel added_in = 3;
+  static constexpr std::size_t max_attempts = 500;
+  JobId job;
+  std::vector<HandedAttempt> attempts;
+};
+
 struct Questions
     : Alternatives<Hello, AskChunks, PutChunks, PutManifest, CommitTree, SubmitJob, Follow, Taken,
                    WaitFor, ListJobs, AskCluster, AskExplanation, CancelJob, HoldJob, ReleaseJob,
@@ -357,7 +372,7 @@ struct Questions
                    ModifyJob, WithdrawJob, ForgetJob, AskKeptJobs, WatchRoutes, WakeService,
                    OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
-                   AskUsage, AddPool, ControlPool, AskPools, AskPoolLog> {};
+                   AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;

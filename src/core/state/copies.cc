@@ -32,6 +32,10 @@ std::optional<PeerId> copy_holder(const ClusterState& state, const JobRecord& jo
   return best;
 }
 
+bool can_adopt_results(const ClusterState& state, PeerId peer) {
+  return state.find_peer(peer) != nullptr && !state.roster().is_worker(peer);
+}
+
 std::optional<CopyCounts> count_copies(const ClusterState& state, const JobRecord& job) {
   CopyCounts counts;
   const auto members = [&](PeerId peer) { return state.find_peer(peer) != nullptr ? 1U : 0U; };

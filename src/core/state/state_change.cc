@@ -427,7 +427,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const PlacedTasks placed = *state_.placed.find(part.placing);
   if (end.began || has_run(end.outcome)) note_run(placed.job, part.tasks, part.placing);
   if (const std::optional<TaskRange> started = started_among(placed, part.tasks, end))
-    stored_tasks::record_attempts(state_, placed, *started, *end.results);
+    stored_tasks::record_end(state_, placed, *started, end);
   if (state_.jobs.find(placed.job)->gang) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
     // A node may fail because another one was preempted a moment earlier.

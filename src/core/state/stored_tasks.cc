@@ -53,23 +53,42 @@ void replace_rows(State& state, const StoredTasks& row) {
   add_run(state.stored, row);
 }
 
+void add_attempt_peer(State& state, JobId id, PeerId peer) {
+  const JobRecord& job = *state.jobs.find(id);
+  if (!has_stored_tasks(job)) return;
+  const auto at = std::ranges::lower_bound(*job.attempt_peers, peer, {}, &JobWorker::id);
+  if (at != job.attempt_peers->end() && at->id == peer) return;
+  const auto position = at - job.attempt_peers->begin();
+  std::vector<JobWorker>& peers = *state.jobs.write(id).attempt_peers;
+  peers.insert(peers.begin() + position, {peer, state.peers.find(peer)->offer.name});
+}
+
 }  // namespace
 
 namespace stored_tasks {
 
 void record_peer(State& state, const PlacedTasks& placed) {
-  const JobRecord& job = *state.jobs.find(placed.job);
-  if (!has_stored_tasks(job)) return;
-  const auto at = std::ranges::lower_bound(*job.attempt_peers, placed.peer, {}, &JobWorker::id);
-  if (at != job.attempt_peers->end() && at->id == placed.peer) return;
-  const auto position = at - job.attempt_peers->begin();
-  std::vector<JobWorker>& peers = *state.jobs.write(placed.job).attempt_peers;
-  peers.insert(peers.begin() + position, {placed.peer, state.peers.find(placed.peer)->offer.name});
+  add_attempt_peer(state, placed.job, placed.peer);
+}
+
+void record_end(State& state, const PlacedTasks& placed, TaskRange tasks, const TasksEnd& end) {
+  TaskResults results = *end.results;
+  // Readers ask the row's peer whether a cancelled task left output, so that must be one that
+  // stays.
+  if (results == TaskResults{} && std::holds_alternative<Cancelled>(end.outcome))
+    results.holder = state.jobs.find(placed.job)->submitter.peer;
+  if (*results.holder != PeerId{} &&
+      (!state.roster->is_ephemeral(placed.peer) || state.peers.find(*results.holder) == nullptr ||
+       state.roster->is_worker(*results.holder)))
+    results.holder = PeerId{};
+  record_attempts(state, placed, tasks, results);
 }
 
 void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
                      TaskResults results) {
   record_peer(state, placed);
+  const PeerId holder = *results.holder != PeerId{} ? *results.holder : placed.peer;
+  add_attempt_peer(state, placed.job, holder);
   const JobRecord& job = *state.jobs.find(placed.job);
   if (!has_stored_tasks(job)) return;
   // An earlier attempt of a gang may have had nodes that this one lacks.
@@ -77,7 +96,7 @@ void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
     if (const StoredTasks* first = run_from(state.stored, job.id, TaskId{});
         first != nullptr && first->placing < job.gang->name)
       erase(state, job);
-  const StoredTasks row{job.id, tasks, placed.name, placed.peer, results};
+  const StoredTasks row{job.id, tasks, placed.name, holder, results};
   replace_rows(state, row);
   index(state, row);
 }

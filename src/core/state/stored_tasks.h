@@ -17,6 +17,10 @@ void record_peer(State& state, const PlacedTasks& placed);
 /// Records that the attempts at `tasks` are over and left `results`. Replaces earlier attempts.
 void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks, TaskResults results);
 
+/// The same for an end that the worker has reported. If an ephemeral worker names a valid holder,
+/// that peer takes its place in the rows.
+void record_end(State& state, const PlacedTasks& placed, TaskRange tasks, const TasksEnd& end);
+
 /// Removes the rows of a job that is being pruned.
 void erase(State& state, const JobRecord& job);
 

@@ -41,6 +41,10 @@ void open_tunnel(ClientSession& session, const OpenQuestion& question,
 void tell_results(ClientSession& session, const OpenQuestion& question, wire::AskResults& asked);
 void tell_kept_jobs(ClientSession& session, const OpenQuestion& question, wire::AskKeptJobs& asked);
 
+// handover_answer.cc: the results of ephemeral workers.
+void adopt_results(ClientSession& session, const OpenQuestion& question,
+                   const wire::HandOver& asked);
+
 // download_answer.cc: the content of output files.
 /// Requires `asked.results`.
 void fetch_result_chunks(ClientSession& session, const OpenQuestion& question,

@@ -363,6 +363,7 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](const wire::AskData& asked) { tell_data(*this, question, asked); },
           [&](const wire::FindEnvironment& asked) { find_environment(*this, question, asked); },
           [&](const wire::KeepCopy& asked) { keep_copy(*this, question, asked); },
+          [&](const wire::HandOver& asked) { adopt_results(*this, question, asked); },
           [&](const wire::AskSecrets& asked) { tell_secrets(*this, question, asked); },
           [&](wire::SubmitJob& asked) { submit_job(*this, question, asked); },
           [&](const wire::RerunJob& asked) { rerun_job(*this, question, asked); },

@@ -110,6 +110,7 @@ class FollowAnswer : public Answering {
   bool is_authorized_;
   bool has_seen_job_ = false;
   bool confirms_ = false;
+  bool has_verified_ = false;
   bool awaits_notes_ = false;
   bool has_sent_end_ = false;
 };
@@ -208,6 +209,11 @@ void FollowAnswer::route_spread_job(const ClusterState& state, const JobRecord& 
 
   try_read({self_, self_}, true);
   for (const PeerId worker : workers) {
+    if (!busy.contains(worker) && has_output_rows(job) && state.roster().is_ephemeral(worker)) {
+      // The holder has its output. Waiting for a worker that has vanished would only delay the end.
+      if (expected_ && request_.live && !has_verified_) reads_.cancel({worker, worker});
+      continue;
+    }
     const Read* read = reads_.find({worker, worker});
     const bool is_drained = read != nullptr && read->status == Read::Status::drained;
     // A drained worker may have been resumed. After the end, its remaining output is read once.
@@ -276,6 +282,7 @@ void FollowAnswer::expect_workers(const ClusterState& state, const JobRecord& jo
 }
 
 void FollowAnswer::verify(const ClusterState& state, const JobRecord& job) {
+  has_verified_ = true;
   std::vector<OutputGap> gaps;
   bool has_started_read = false;
   for (const ExpectedOutput& expected : *expected_) {
@@ -348,7 +355,9 @@ void FollowAnswer::finish(const ClusterState& state, const JobRecord& job) {
     const std::vector<StoredTasks> rows = state.stored(job.id);
     const StoredTasks row = rows.empty() ? StoredTasks{} : rows.front();
     answer(wire::TaskEnded{job.id, TaskId{}, row.placing.attempt, end.outcome,
-                           context().cluster.names().of(row.worker, job)});
+                           *row.results.holder != PeerId{}
+                               ? job.ran_on
+                               : context().cluster.names().of(row.worker, job)});
   }
   has_sent_end_ = true;
   answer(end);

@@ -88,6 +88,9 @@ class ForgetJobAnswer : public Answering {
     if (state == nullptr) return;
     std::vector<PeerId> others = state->peers();
     std::erase(others, context().local.identity.peer);
+    // They have handed over what they had, and may leave at any moment.
+    const auto is_ephemeral = [&](PeerId peer) { return state->roster().is_ephemeral(peer); };
+    std::erase_if(others, is_ephemeral);
     ask_each(
         context().cluster.mesh().up(), asked_, forget_timeout, [this, others](const Said& said) {
           for (const PeerId peer : others) {

@@ -381,10 +381,10 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
     // The state does not record that a worker has deleted its files.
     const auto is_down = [&](const JobWorker& worker) {
       const PeerRecord* peer = state.find_peer(worker.id);
-      return peer == nullptr || peer->down_at.has_value();
+      return (peer == nullptr || peer->down_at) && !state.roster().is_ephemeral(worker.id);
     };
-    const bool were_deleted =
-        !*notes.stores_files && std::ranges::none_of(*job->attempt_peers, is_down);
+    const bool were_deleted = !*notes.stores_files && counts->files > 0 &&
+                              std::ranges::none_of(*job->attempt_peers, is_down);
     if (counts->left.has_files && !were_deleted) copies.files = counts->files;
     if (!copies.output && !copies.files) summary.copies->reset();
   }

@@ -16,6 +16,18 @@ OutputLedger::Progress& OutputLedger::advance(const wire::Position& position) {
   return progress;
 }
 
+bool OutputLedger::trim(wire::Output& output) const {
+  const auto known = attempts_.find({output.at.attempt, output.at.task});
+  if (known == attempts_.end() || *output.ends_attempt) return true;
+  const std::uint64_t sent = known->second.offsets.at(static_cast<std::size_t>(output.at.stream));
+  if (output.at.offset < sent) {
+    output.data.erase(0, sent - output.at.offset);
+    output.at.offset = sent;
+  }
+  output.skipped_bytes = std::min(output.skipped_bytes, output.at.offset - sent);
+  return !output.data.empty() || output.skipped_bytes > 0;
+}
+
 void OutputLedger::record(const wire::Output& output, PeerId worker) {
   wire::Position end = output.at;
   end.offset += output.data.size();

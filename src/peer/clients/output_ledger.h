@@ -18,6 +18,8 @@ class OutputLedger {
   /// `from` are the positions that the client had before its request.
   explicit OutputLedger(const std::vector<wire::Position>& from);
 
+  /// Removes the part of `output` that has been recorded before. Returns false if nothing is left.
+  bool trim(wire::Output& output) const;
   /// `worker` ran the attempt. It is PeerId{} if unknown.
   void record(const wire::Output& output, PeerId worker);
   /// Returns the positions of the attempts that may have run on `worker`, or all for PeerId{}.

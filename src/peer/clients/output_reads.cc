@@ -24,6 +24,13 @@ void OutputReads::open(const Key& key, wire::Follow request) {
   entry.follower->start();
 }
 
+void OutputReads::cancel(const Key& key) {
+  const auto entry = entries_.find(key);
+  if (entry == entries_.end() || entry->second.read.status != Read::Status::open) return;
+  if (!entry->second.follower) far_.forget(entry->second.request);
+  entries_.erase(entry);
+}
+
 void OutputReads::clear() {
   for (const auto& [key, entry] : entries_)
     if (entry.read.status == Read::Status::open && !entry.follower) far_.forget(entry.request);
@@ -35,6 +42,14 @@ void OutputReads::receive(const Key& key, Result<wire::Answer> response) {
   Read& read = entry.read;
   wire::Answer* body = response.ok() ? &response.value() : nullptr;
   if (auto* output = std::get_if<wire::Output>(body)) {
+    const std::size_t received = output->data.size();
+    const bool is_new = ledger_.trim(*output);
+    if (output->data.size() < received) {
+      unacknowledged_.push_back({key, entry.serial, received - output->data.size(), true});
+      if (!acknowledge_dropped_.pending())
+        acknowledge_dropped_ = sources_.local.loop.after({}, [this] { taken(0); });
+    }
+    if (!is_new) return;
     ledger_.record(*output, key.worker);
     if (*output->ends_attempt) return;
     if (!output->data.empty()) unacknowledged_.push_back({key, entry.serial, output->data.size()});
@@ -57,12 +72,12 @@ void OutputReads::receive(const Key& key, Result<wire::Answer> response) {
 
 void OutputReads::taken(std::uint64_t bytes) {
   std::map<Key, std::uint64_t> shares;
-  while (bytes > 0 && !unacknowledged_.empty()) {
+  while (!unacknowledged_.empty() && (bytes > 0 || unacknowledged_.front().is_dropped)) {
     Unacknowledged& piece = unacknowledged_.front();
-    const std::uint64_t share = std::min(bytes, piece.bytes);
+    const std::uint64_t share = piece.is_dropped ? piece.bytes : std::min(bytes, piece.bytes);
     const auto entry = entries_.find(piece.key);
     if (entry != entries_.end() && entry->second.serial == piece.serial) shares[piece.key] += share;
-    bytes -= share;
+    if (!piece.is_dropped) bytes -= share;
     piece.bytes -= share;
     if (piece.bytes == 0) unacknowledged_.pop_front();
   }

@@ -12,6 +12,7 @@
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
+#include "gpl/posix/loop.h"
 #include "gpl/wire/client_message.h"
 #include "peer/clients/output_ledger.h"
 #include "peer/cluster/links/far_sessions.h"
@@ -22,8 +23,8 @@ namespace gpl::peer {
 
 /// The Follow requests, to this peer and to others, that serve one client. It merges their output,
 /// and passes the client's acknowledgements back. At most one read of a worker's attempts is open
-/// at a time, and each starts where the previous one stopped, so no byte is sent twice. Used on the
-/// loop's thread.
+/// at a time, and each starts where the previous one stopped. An ephemeral worker and its holder
+/// both send an attempt, and the repeated bytes are dropped. Used on the loop's thread.
 class OutputReads {
  public:
   struct Key {
@@ -60,6 +61,8 @@ class OutputReads {
   /// Starts a read, or repeats a closed one. Replaces `request.from`. Requires that no read of
   /// `key.worker` is open.
   void open(const Key& key, wire::Follow request);
+  /// Cancels and forgets a read, if it is open.
+  void cancel(const Key& key);
   /// Cancels and forgets all reads. The ledger stays.
   void clear();
   /// The client has acknowledged this many more bytes.
@@ -83,6 +86,7 @@ class OutputReads {
     Key key;
     std::uint64_t serial = 0;
     std::uint64_t bytes = 0;
+    bool is_dropped = false;  ///< it counts as acknowledged once all earlier pieces are
   };
 
   void receive(const Key& key, Result<wire::Answer> response);
@@ -94,6 +98,7 @@ class OutputReads {
   std::map<Key, Entry> entries_;
   std::deque<Unacknowledged> unacknowledged_;  ///< in the order sent
   std::uint64_t last_serial_ = 0;
+  posix::Timer acknowledge_dropped_;
 };
 
 }  // namespace gpl::peer

@@ -146,7 +146,8 @@ std::set<PeerId> peers_with_notes(const ClusterState& state, const JobRecord& jo
     if (row.results.has_files) peers.insert({row.worker, row.files_copy});
   const bool was_retried = !is_spread(*job.description) && job.attempt_peers->size() > 1;
   if (is_close_look || was_retried)
-    for (const JobWorker& worker : *job.attempt_peers) peers.insert(worker.id);
+    for (const JobWorker& worker : *job.attempt_peers)
+      if (!state.roster().is_ephemeral(worker.id)) peers.insert(worker.id);
   if (!is_close_look) return peers;
   peers.insert(job.submitter.peer);
   for (const AttemptId id : state.placed_of(job.id)) peers.insert(state.find_placed(id)->peer);

@@ -17,6 +17,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/privileges.h"
+#include "peer/execution/handover/handover.h"
 #include "peer/storage/tree_intake.h"
 
 namespace gpl::peer {
@@ -256,9 +257,10 @@ void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
       std::any_of(before->holders.begin(), before->holders.end(), [&](PeerId peer) {
         return peer != self && deps_.replicated.known_state()->find_peer(peer) != nullptr;
       });
+  const PeerId first_holder =
+      deps_.local.is_ephemeral ? job->submitter.peer : deps_.replicated.consensus().facts().leader;
   deps_.far.ask_in_turn<wire::Done>(
-      deps_.mesh.trusted(before != nullptr ? before->holders.back()
-                                           : deps_.replicated.consensus().facts().leader),
+      deps_.mesh.trusted(before != nullptr ? before->holders.back() : first_holder),
       wire::KeepCopy{job->request, self, {tree}, {}},
       ticket_.guard(
           [this, was_safe,
@@ -270,12 +272,27 @@ void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
             if (kept.ok()) made.holders.push_back(peer);
             // While the job runs this machine has the newest anyway: the old copy elsewhere is
             // worth more.
-            if (kept.ok() || !was_safe || (saving.is_last && made.tree != made.was))
-              return record(made);
-            free_unless_needed(saving.job, made.tree);
-            finish(made.attempt,
-                   Error{Code::io, "cannot copy it to a second peer: " + kept.error().message});
+            const bool suffices_here = !deps_.local.is_ephemeral &&
+                                       (!was_safe || (saving.is_last && made.tree != made.was));
+            kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
           }));
+}
+
+/// The last checkpoint on an ephemeral worker holds up the outcome until a permanent peer has it.
+void Checkpoints::copy_failed(const command::Checkpoint& checkpoint, const Error& error) {
+  const Fence& attempt = checkpoint.attempt;
+  Saving& saving = saving_.at(attempt);
+  const ClusterState* state = deps_.replicated.known_state();
+  if (!deps_.local.is_ephemeral || !saving.is_last ||
+      (state != nullptr && may_skip_handover(*state, attempt))) {
+    free_unless_needed(saving.job, checkpoint.tree);
+    return finish(attempt, Error{Code::io, "cannot copy it to a second peer: " + error.message});
+  }
+  if (!std::exchange(saving.awaits_holder, true))
+    deps_.local.note("cannot hand over the checkpoint of " + name_of_job(saving.job) +
+                     ", so its outcome waits: " + error.message);
+  troubles_[saving.job] = error.message;
+  save_after(attempt, save_again_after);
 }
 
 /// What was not seen to be applied may be so later: it is said until that is known.

@@ -61,11 +61,13 @@ class Checkpoints {
     bool is_last = false;  ///< the one under way was begun after the end
     /// By path, in how many of these times; the pool's while one is under way.
     std::shared_ptr<std::map<std::string, int>> written = {};
+    bool awaits_holder = false;  ///< the last one, on an ephemeral worker
   };
 
   void save_after(const Fence& attempt, Duration pause);
   void take(const Fence& attempt);
   void copy(const Fence& attempt, const ContentId& tree);
+  void copy_failed(const command::Checkpoint& checkpoint, const Error& error);
   void record(command::Checkpoint checkpoint);
   void finish(const Fence& attempt, const Status& how);
   void free_unless_needed(JobId job, const ContentId& tree);

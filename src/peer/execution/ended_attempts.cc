@@ -65,8 +65,13 @@ void EndedAttempts::look_at(const Fence& fence) {
       discard(fence);
     return;
   }
-  if (!attempt->outcome || is_copy) return;
+  if (!attempt->outcome) return;
   const JobRecord* job = state->find_job(attempt->job);
+  if (attempt->is_adopted && job != nullptr && is_service(*job->description))
+    drop_old_replicas(job->id, fence.task);
+  if (is_copy) return;
+  if (attempt->outcome_taken && deps_.handover.is_adopted(fence))
+    return deps_.watch.is_watched(fence) ? static_cast<void>(later_.insert(fence)) : discard(fence);
   if (job == nullptr || !attempt->collected) later_.insert(fence);
   if (job == nullptr) return;
   if (awaits_checkpoint(*attempt, *job)) return;
@@ -85,13 +90,19 @@ void EndedAttempts::drop_old_replicas(JobId job, TaskId task) {
   constexpr std::size_t kept_attempts = 5;
   std::vector<Fence> ended = deps_.attempts.of(job);
   std::erase_if(ended, [&](const Fence& fence) {
-    return fence.task != task || !deps_.attempts.find(fence)->outcome_taken;
+    const LocalAttempt& attempt = *deps_.attempts.find(fence);
+    return fence.task != task ||
+           !(attempt.outcome_taken || (attempt.is_adopted && attempt.outcome));
   });
   ended.resize(ended.size() - std::min(ended.size(), kept_attempts));
   if (ended.empty()) return;
   const std::set<Fence> needed = deps_.results.with_newest_files(job, task);
-  for (const Fence& fence : ended)
-    if (deps_.attempts.find(fence)->collected && !needed.contains(fence)) discard(fence);
+  for (const Fence& fence : ended) {
+    const LocalAttempt& attempt = *deps_.attempts.find(fence);
+    if (!attempt.collected || needed.contains(fence)) continue;
+    if (attempt.is_adopted) deps_.results.remove(job, fence);
+    discard(fence);
+  }
 }
 
 /// There may be millions of tasks that write and make nothing: all of them is in the state.
@@ -209,20 +220,38 @@ void EndedAttempts::finish(const Fence& fence, const Status& status) {
 
 void EndedAttempts::report(const Fence& fence) {
   const LocalAttempt* attempt = deps_.attempts.find(fence);
-  if (attempt != nullptr && !attempt->outcome_taken) deps_.saved(fence, results_of(*attempt));
+  if (attempt == nullptr || attempt->outcome_taken) return;
+  const TaskResults results = results_of(*attempt);
+  if (!deps_.local.is_ephemeral || (results == TaskResults{} && !deps_.handover.has(fence)))
+    return deps_.saved(fence, results);
+  // Files that are collected after the report would never be handed over.
+  const ClusterState* state = deps_.replicated.known_state();
+  if (!attempt->collected && (state == nullptr || !may_skip_handover(*state, fence))) return;
+  const bool has_manifest = deps_.results.find(attempt->job, fence) != nullptr;
+  deps_.handover.add(attempt->job, {fence, output_bytes(*attempt), has_manifest}, results);
+}
+
+void EndedAttempts::handed_over(const Fence& fence, TaskResults results) {
+  // No listing may name this worker as a holder once it is free to leave.
+  if (const LocalAttempt* attempt = deps_.attempts.find(fence);
+      attempt != nullptr && *results.holder != PeerId{})
+    deps_.results.remove(attempt->job, fence);
+  deps_.saved(fence, results);
+}
+
+std::uint64_t EndedAttempts::output_bytes(const LocalAttempt& attempt) const {
+  if (attempt.output_complete) return attempt.out_bytes + attempt.err_bytes;
+  // The keeper has not sent the final sizes.
+  const auto folder = attempt::AttemptFolder::open(
+      attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), attempt.fence));
+  if (!folder.ok()) return 0;
+  return folder.value().output_bytes("stdout") + folder.value().output_bytes("stderr");
 }
 
 TaskResults EndedAttempts::results_of(const LocalAttempt& attempt) const {
   const Fence& fence = attempt.fence;
   TaskResults left;
-  left.has_output = attempt.out_bytes + attempt.err_bytes > 0;
-  if (!attempt.output_complete) {  // the keeper has not sent the final sizes
-    const auto folder = attempt::AttemptFolder::open(
-        attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence));
-    left.has_output =
-        folder.ok() &&
-        folder.value().output_bytes("stdout") + folder.value().output_bytes("stderr") > 0;
-  }
+  left.has_output = output_bytes(attempt) > 0;
   if (const AttemptResults* results = deps_.results.find(attempt.job, fence)) {
     left.has_files = true;
     left.has_declared_files = std::ranges::any_of(results->files, [](const wire::ResultFile& file) {
@@ -248,6 +277,7 @@ void EndedAttempts::discard(const Fence& fence) {
   checkpointed_.erase(fence);
   if (const LocalAttempt* attempt = deps_.attempts.find(fence))
     deps_.results.remove(attempt->job, fence);
+  deps_.handover.forget(fence);
   deps_.keeper.send(wire::to_keeper::Discard{fence});
   deps_.attempts.discarded(fence);
 }
@@ -273,7 +303,8 @@ void EndedAttempts::discard_expired() {
     expired_.pop_front();
     const LocalAttempt* attempt = deps_.attempts.find(fence);
     if (attempt != nullptr && attempt->collected && !deps_.watch.is_watched(fence) &&
-        (attempt->ran_on != PeerId{} || deps_.results.find(attempt->job, fence) == nullptr))
+        ((attempt->ran_on != PeerId{} && !attempt->is_adopted) ||
+         deps_.results.find(attempt->job, fence) == nullptr))
       discard(fence);
   }
   if (!expired_.empty()) next_expiry_ = deps_.local.loop.after({}, [this] { discard_expired(); });

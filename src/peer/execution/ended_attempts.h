@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <set>
@@ -15,6 +16,7 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/execution/handover/handover.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/output/mirrors.h"
 #include "peer/execution/output/output_feed.h"
@@ -39,6 +41,7 @@ class EndedAttempts {
     OutputWatch& watch;
     Mirrors& mirrors;
     OutputReplication& replication;
+    Handover& handover;
     /// The attempt's files are durable, or cannot be synced now, and its end may be reported.
     std::function<void(const Fence&, TaskResults)> saved;
   };
@@ -61,6 +64,8 @@ class EndedAttempts {
   void checkpoint_saved(const Fence& fence);
   /// Whether this or an earlier process has moved files out of the attempt's work directory.
   bool has_begun_collecting(const Fence& fence) const;
+  /// See Handover::Dependencies::finished.
+  void handed_over(const Fence& fence, TaskResults results);
   /// An attached client has received all the job's output from this peer.
   void delivered(JobId job);
   /// Deletes the job's attempts and copies on this peer.
@@ -74,6 +79,7 @@ class EndedAttempts {
   void collect(const LocalAttempt& attempt, const JobRecord& job);
   std::string doubt_about(const LocalAttempt& attempt) const;
   void report(const Fence& fence);
+  std::uint64_t output_bytes(const LocalAttempt& attempt) const;
   void drop_if_empty(const Fence& fence);
   void drop_old_replicas(JobId job, TaskId task);
   void seal(ManifestRequest request, bool needs_manifest);

@@ -38,7 +38,9 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                 .has_room =
                     [&local](std::uint64_t bytes) {
                       return DiskSpace::of(local.state_folder).has_room_for_copy(bytes);
-                    }},
+                    },
+                .has_room_to_adopt =
+                    [&storage](std::uint64_t bytes) { return !storage.disk().lacks_room(bytes); }},
                cluster.events()),
       output_replication_(
           {.local = local,
@@ -107,6 +109,20 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                                options.configuration.enforce_limits.value_or(false)},
                     .isolates_jobs = options.configuration.isolate_jobs.value_or(false)},
                    options.configuration.overlay),
+      adoptions_({.local = local,
+                  .replicated = cluster.replicated(),
+                  .disk = storage.disk(),
+                  .mirrors = mirrors_,
+                  .results = storage.results(),
+                  .download = storage.download_dependencies()},
+                 cluster.events()),
+      handover_(
+          {.local = local,
+           .replicated = cluster.replicated(),
+           .mesh = cluster.mesh(),
+           .far = cluster.far(),
+           .finished = [this](const Fence& attempt,
+                              TaskResults results) { ended_.handed_over(attempt, results); }}),
       ended_({.local = local,
               .replicated = cluster.replicated(),
               .attempts = storage.attempts(),
@@ -116,6 +132,7 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
               .watch = watch_,
               .mirrors = mirrors_,
               .replication = output_replication_,
+              .handover = handover_,
               .saved =
                   [this](const Fence& attempt, TaskResults results) {
                     assignments_.tell_worker().saved(attempt, results);

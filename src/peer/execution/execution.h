@@ -13,6 +13,8 @@
 #include "peer/execution/assignments.h"
 #include "peer/execution/checkpoints.h"
 #include "peer/execution/ended_attempts.h"
+#include "peer/execution/handover/adoptions.h"
+#include "peer/execution/handover/handover.h"
 #include "peer/execution/housekeeping.h"
 #include "peer/execution/job_inputs.h"
 #include "peer/execution/job_pythons.h"
@@ -68,6 +70,7 @@ class Execution {
   Lender& lender() { return lender_; }
   JobPythons& pythons() { return pythons_; }
   Preparation& preparation() { return preparation_; }
+  Adoptions& adoptions() { return adoptions_; }
   EndedAttempts& ended() { return ended_; }
   Checkpoints& checkpoints() { return checkpoints_; }
   Assignments& assignments() { return assignments_; }
@@ -87,6 +90,8 @@ class Execution {
   JobPythons pythons_;
   JobInputs inputs_;
   Preparation preparation_;
+  Adoptions adoptions_;
+  Handover handover_;
   EndedAttempts ended_;
   Checkpoints checkpoints_;
   Assignments assignments_;

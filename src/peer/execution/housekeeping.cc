@@ -109,9 +109,15 @@ void Housekeeping::spare_kept(PeerId peer, const Result<wire::Answer>& said) {
   const std::string name = deps_.names.of(peer);
   std::erase_if(pruning_->jobs, [&](JobId id) {
     const JobRecord* job = deps_.replicated.known_job(id);
-    return job == nullptr || (!ages_.is_old(id) &&
-                              (job->ran_on == name || std::ranges::count(job->workers, peer) > 0 ||
-                               (job->gang && std::ranges::count(job->gang->peers, name) > 0)));
+    const auto has_adopted = [&] {
+      return std::ranges::any_of(
+          deps_.replicated.known_state()->stored(id),
+          [&](const StoredTasks& row) { return *row.results.holder == peer; });
+    };
+    return job == nullptr ||
+           (!ages_.is_old(id) &&
+            (job->ran_on == name || has_adopted() || std::ranges::count(job->workers, peer) > 0 ||
+             (job->gang && std::ranges::count(job->gang->peers, name) > 0)));
   });
 }
 

@@ -86,7 +86,7 @@ void InputResolution::listed(Result<MergedResults> merged) {
   wire::MissingFiles away{{}, wire::MissingFiles::Cause::unreachable, ""};
   const auto may_return = [&](PeerId peer) {
     return peer != deps_.local.identity.peer && state->find_peer(peer) != nullptr &&
-           !deps_.mesh.is_up(peer);
+           !deps_.mesh.is_up(peer) && !state->roster().is_ephemeral(peer);
   };
   for (const StoredTasks& row : state->stored(input().job))
     if (may_return(row.worker) || may_return(row.files_copy)) away.tasks.push_back(row.tasks);

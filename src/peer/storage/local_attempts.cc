@@ -72,9 +72,11 @@ void LocalAttempts::keeper_lost() {
 }
 
 /// What it made is elsewhere: there is nothing to collect.
-void LocalAttempts::take_mirror(const Fence& fence, JobId job, TaskId task, PeerId ran_on) {
+void LocalAttempts::take_mirror(const Fence& fence, JobId job, TaskId task, PeerId ran_on,
+                                bool is_adopted) {
   LocalAttempt& attempt = known(fence, job, task);
   attempt.ran_on = ran_on;
+  attempt.is_adopted = is_adopted;
   attempt.collected = true;
   changed_(job);
 }

@@ -27,7 +27,8 @@ struct LocalAttempt {
   Fence fence;
   JobId job;
   TaskId task;
-  PeerId ran_on;  ///< 0: here, and its folder with what it made is here too
+  PeerId ran_on;            ///< 0: here, and its folder with what it made is here too
+  bool is_adopted = false;  ///< it ran on an ephemeral worker, and this copy counts as the original
   bool running = false;
   std::uint64_t out_bytes = 0;  ///< of its files, as far as the keeper has told
   std::uint64_t err_bytes = 0;
@@ -63,7 +64,8 @@ class LocalAttempts {
   void keeper_lost();
 
   // What the copies of others' output tell; told with Grew and Ended as by the keeper.
-  void take_mirror(const Fence& fence, JobId job, TaskId task, PeerId ran_on);
+  void take_mirror(const Fence& fence, JobId job, TaskId task, PeerId ran_on,
+                   bool is_adopted = false);
   void misses(const Fence& fence, Missing what);
 
   void collected(const Fence& fence, bool made_nothing = false);

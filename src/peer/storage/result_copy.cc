@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <map>
 #include <string>
 #include <utility>
 #include <variant>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -19,12 +19,24 @@ namespace gpl::peer {
 namespace {
 
 constexpr Duration copy_source_timeout = seconds(60);
+constexpr std::uint64_t max_copy_listing_bytes = std::uint64_t{2} << 30U;
+
+bool is_valid_listing(const AttemptResults& copy) {
+  const auto is_valid = [&](const wire::ResultFile& file) {
+    return file.task == copy.attempt.task && lies_in_a_folder(file.path) &&
+           file.size_bytes <= max_output_file_bytes;
+  };
+  return std::ranges::all_of(copy.files, is_valid) &&
+         std::ranges::adjacent_find(copy.files, std::greater_equal<>(), &wire::ResultFile::path) ==
+             copy.files.end();
+}
 
 }  // namespace
 
-ResultCopy::ResultCopy(Dependencies dependencies, JobId job, PeerId worker,
+ResultCopy::ResultCopy(Dependencies dependencies, Kind kind, JobId job, PeerId worker,
                        std::set<Fence> attempts, Done done)
     : deps_(std::move(dependencies)),
+      kind_(kind),
       job_(job),
       worker_(worker),
       attempts_(std::move(attempts)),
@@ -46,7 +58,17 @@ ResultCopy::~ResultCopy() {
 void ResultCopy::take(Result<wire::Answer> response) {
   auto* page = response.ok() ? std::get_if<wire::Results>(&response.value()) : nullptr;
   if (page == nullptr) return finish(Error{Code::busy, "the worker did not list its files"});
-  std::ranges::move(page->files, std::back_inserter(listed_));
+  for (wire::ResultFile& file : page->files) {
+    if (!attempts_.contains(file.attempt) || !*file.stored ||
+        file.stored->value().is_from_checkpoint)
+      continue;
+    listed_bytes_ += sizeof file + file.path.size() + file.stored->value().content.size();
+    listed_.push_back(std::move(file));
+  }
+  if (listed_bytes_ > max_copy_listing_bytes) {
+    deps_.download.bulk.forget(listing_);
+    return finish(Error{Code::too_large, "the list of files exceeds the limit of 2 GiB"});
+  }
   if (*page->has_more) return;
   plan(*page);
   if (copies_.empty()) return finish(status_);
@@ -57,47 +79,67 @@ void ResultCopy::take(Result<wire::Answer> response) {
   deps_.results.after_removals(ticket_.guard([this] { download(); }));
 }
 
-void ResultCopy::plan(const wire::Results& last_page) {
+std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results& last_page) {
   std::map<Fence, AttemptResults> by_attempt;
-  std::set<Fence> incomplete;
   for (wire::ResultFile& file : std::exchange(listed_, {})) {
-    if (!attempts_.contains(file.attempt) || !*file.stored ||
-        file.stored->value().is_from_checkpoint)
-      continue;
     wire::StoredFile& stored = file.stored->value();
-    if (stored.is_declared && stored.holders.empty()) incomplete.insert(file.attempt);
+    AttemptResults& copy = by_attempt[file.attempt];
+    if (kind_ == Kind::second_copy && !stored.is_declared)
+      copy.presence.push_back(FilePresence::not_copied);
+    else
+      copy.presence.push_back(stored.holders.empty() ? FilePresence::damaged
+                                                     : FilePresence::stored);
     stored.holders.clear();
     stored.unavailable.clear();
-    AttemptResults& copy = by_attempt[file.attempt];
-    copy.presence.push_back(stored.is_declared ? FilePresence::stored : FilePresence::not_copied);
     copy.files.push_back(std::move(file));
   }
-  const DiskSpace space = deps_.space();
-  // An expired copy would be evicted again at once.
-  if (space.is_short() && last_page.kept_until && *last_page.kept_until < posix::wall_clock())
-    return;
+  for (const wire::MissingFiles& problem : *last_page.missing)
+    if (problem.attempt && attempts_.contains(*problem.attempt))
+      by_attempt[*problem.attempt].problems.push_back(problem);
+  for (auto& [attempt, copy] : by_attempt) {
+    copy.job = job_;
+    copy.attempt = attempt;
+    copy.is_adopted = kind_ == Kind::adoption;
+    copy.worker = copy.is_adopted ? PeerId{} : worker_;
+    copy.kept_until = last_page.kept_until.value_or(Instant{});
+    copy.has_manifest = true;
+  }
+  return by_attempt;
+}
+
+bool ResultCopy::has_room(std::uint64_t bytes) const {
+  if (kind_ == Kind::adoption) return !deps_.disk.lacks_room(bytes);
+  return DiskSpace::of(deps_.download.local.state_folder).has_room_for_copy(bytes);
+}
+
+void ResultCopy::plan(const wire::Results& last_page) {
+  std::map<Fence, AttemptResults> by_attempt = group_by_attempt(last_page);
+  if (kind_ == Kind::second_copy) {
+    // An expired copy would be evicted again at once.
+    if (last_page.kept_until && *last_page.kept_until < posix::wall_clock() &&
+        DiskSpace::of(deps_.download.local.state_folder).is_short())
+      return;
+    std::erase_if(by_attempt, [](const auto& each) {
+      return std::ranges::count(each.second.presence, FilePresence::damaged) > 0 ||
+             std::ranges::count(each.second.presence, FilePresence::stored) == 0;
+    });
+  } else if (by_attempt.size() != attempts_.size()) {
+    status_ = Error{Code::not_found, "the worker did not list the files of every attempt"};
+  }
   std::uint64_t planned_bytes = 0;
   for (auto& [attempt, copy] : by_attempt) {
     std::uint64_t bytes = 0;
-    for (const wire::ResultFile& file : copy.files)
-      if (file.stored->value().is_declared) bytes += file.size_bytes;
-    if (incomplete.contains(attempt) ||
-        std::ranges::count(copy.presence, FilePresence::stored) == 0)
-      continue;
-    if (!space.has_room_for_copy(planned_bytes + bytes)) {
+    for (std::size_t file = 0; file < copy.files.size(); ++file)
+      if (copy.presence[file] == FilePresence::stored) bytes += copy.files[file].size_bytes;
+    if (!is_valid_listing(copy)) {
+      status_ = Error{Code::invalid, "the worker sent an invalid list of files"};
+    } else if (!has_room(planned_bytes + bytes)) {
       status_ = Error{Code::too_large,
                       "there is not enough free disk space for " + format_file_size(bytes)};
-      continue;
+    } else {
+      planned_bytes += bytes;
+      copies_.push_back(std::move(copy));
     }
-    planned_bytes += bytes;
-    copy.job = job_;
-    copy.attempt = attempt;
-    copy.worker = worker_;
-    copy.kept_until = last_page.kept_until.value_or(Instant{});
-    copy.has_manifest = true;
-    for (const wire::MissingFiles& problem : *last_page.missing)
-      if (problem.attempt == attempt) copy.problems.push_back(problem);
-    copies_.push_back(std::move(copy));
   }
 }
 
@@ -111,8 +153,9 @@ void ResultCopy::download() {
   for (const AttemptResults& copy : copies_) {
     unfinished_.insert(copy.attempt);
     const std::string prefix = attempt::AttemptFolder::name_of(copy.attempt) + "/files/";
-    for (const wire::ResultFile& file : copy.files) {
-      if (!file.stored->value().is_declared) continue;
+    for (std::size_t i = 0; i < copy.files.size(); ++i) {
+      if (copy.presence[i] != FilePresence::stored) continue;
+      const wire::ResultFile& file = copy.files[i];
       files.emplace_back(file).stored->value().holders = {worker_};
       paths.push_back(prefix + file.path);
     }
@@ -128,12 +171,12 @@ void ResultCopy::seal(const transfer::Failures& failures) {
   std::size_t next = 0;
   for (AttemptResults& copy : std::exchange(copies_, {})) {
     bool is_whole = true;
-    for (const wire::ResultFile& file : copy.files) {
-      if (!file.stored->value().is_declared) continue;
+    for (std::size_t i = 0; i < copy.files.size(); ++i) {
+      if (copy.presence[i] != FilePresence::stored) continue;
       const std::optional<Error>& failure = failures[next++];
       if (!failure) continue;
       is_whole = false;
-      status_ = Error{failure->code, file.path + " " + failure->message};
+      status_ = Error{failure->code, copy.files[i].path + " " + failure->message};
     }
     if (is_whole) whole->push_back(std::move(copy));
   }

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -10,6 +12,7 @@
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/wire/client_message.h"
+#include "peer/base/disk_reserve.h"
 #include "peer/base/pool.h"
 #include "peer/storage/result_download.h"
 #include "peer/storage/result_eviction.h"
@@ -17,7 +20,7 @@
 
 namespace gpl::peer {
 
-/// Copies the declared output files of some attempts from their worker to this peer. Each copy gets
+/// Copies output files of some attempts from their worker to this peer. Each copy gets
 /// the attempt's whole manifest, so that it can name the other files if the worker is lost. The
 /// object lives on the loop's thread. Destroying it cancels the work and deletes unfinished copies.
 class ResultCopy {
@@ -25,33 +28,43 @@ class ResultCopy {
   struct Dependencies {
     ResultDownload::Dependencies download;
     ResultStore& results;
-    std::function<DiskSpace()> space;
+    const DiskReserve& disk;
   };
-  /// Attempts for which the worker lacks a declared file are skipped, and are no error.
+  enum class Kind : std::uint8_t {
+    /// The declared files, within the disk budget for copies. Attempts for which the worker lacks
+    /// one are skipped, and are no error.
+    second_copy,
+    /// All files that the worker has, as long as the disk has room. They become the originals.
+    adoption,
+  };
   /// Code::busy: the worker did not respond. Code::too_large: some do not fit on the disk.
   using Done = std::function<void(Status)>;
 
   /// Starts at once. `done` is called once, later, and may destroy the object.
-  ResultCopy(Dependencies dependencies, JobId job, PeerId worker, std::set<Fence> attempts,
-             Done done);
+  ResultCopy(Dependencies dependencies, Kind kind, JobId job, PeerId worker,
+             std::set<Fence> attempts, Done done);
   ~ResultCopy();
   ResultCopy(const ResultCopy&) = delete;
   ResultCopy& operator=(const ResultCopy&) = delete;
 
  private:
   void take(Result<wire::Answer> response);
+  std::map<Fence, AttemptResults> group_by_attempt(const wire::Results& last_page);
+  bool has_room(std::uint64_t bytes) const;
   void plan(const wire::Results& last_page);
   void download();
   void seal(const transfer::Failures& failures);
   void finish(const Status& status);
 
   Dependencies deps_;
+  Kind kind_;
   JobId job_;
   PeerId worker_;
   std::set<Fence> attempts_;
   Done done_;
   FarSessions::Number listing_ = 0;
   std::vector<wire::ResultFile> listed_;
+  std::uint64_t listed_bytes_ = 0;
   std::vector<AttemptResults> copies_;
   std::set<Fence> unfinished_;  ///< may have a directory, and are not in the store
   Status status_ = success();

@@ -27,8 +27,6 @@ namespace {
 constexpr const char* manifest_file = "manifest";
 constexpr const char* marks_file = "marks";
 constexpr std::size_t max_result_manifest_bytes = std::size_t{2} << 30U;
-/// The hashes of a file must fit into one message.
-constexpr std::uint64_t max_output_file_bytes = std::uint64_t{1} << 40U;
 constexpr Duration min_retention = seconds(std::int64_t{7} * 24 * 3600);
 /// The checksum of all that follows, and the size of the Record.
 constexpr std::size_t manifest_head_bytes = sizeof(std::uint64_t) + sizeof(std::uint32_t);
@@ -81,6 +79,7 @@ Status write_manifest(const std::string& directory, const AttemptResults& result
   subject.add("job", std::to_string(results.job.value));
   subject.add("attempt", attempt::AttemptFolder::name_of(results.attempt));
   subject.add("worker", std::to_string(results.worker.value));
+  if (results.is_adopted) subject.add("adopted", "1");
   const std::string record = subject.encode();
   std::string body;
   append_big_endian(body, static_cast<std::uint32_t>(record.size()));
@@ -127,7 +126,8 @@ Result<AttemptResults> read_manifest(const std::string& directory, const Fence& 
                          {},
                          std::move(*listing->missing),
                          listing->kept_until.value_or(Instant{}),
-                         true};
+                         true,
+                         !subject.value().get("adopted").empty()};
   for (const wire::ResultFile& file : results.files)
     results.presence.push_back(results.is_copy() && !file.stored->value().is_declared
                                    ? FilePresence::not_copied

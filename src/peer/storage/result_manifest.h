@@ -22,21 +22,27 @@
 /// All functions block.
 namespace gpl::peer {
 
+/// The hashes of a file must fit into one message.
+inline constexpr std::uint64_t max_output_file_bytes = std::uint64_t{1} << 40U;
+
 enum class FilePresence : std::uint8_t { stored, not_copied, evicted, damaged };
 enum class FileMark : char { fetched = 'f', delivered = 'd', evicted = 'e', damaged = 'x' };
 
 struct AttemptResults {
   JobId job;
   Fence attempt;
-  PeerId worker;  ///< of a second copy; PeerId{} if the attempt ran on this peer
+  PeerId worker;  ///< of a second copy; PeerId{} if these are the originals
   /// Ordered by path. They have `stored`, without holders, unless gpl 0.1.0 collected them.
   std::vector<wire::ResultFile> files;
   std::vector<FilePresence> presence;  ///< one for each file
   std::vector<wire::MissingFiles> problems;
   Instant kept_until;  ///< shown to users; expiry does not depend on dates
   bool has_manifest = false;
+  bool is_adopted = false;  ///< originals that an ephemeral worker handed over
 
   bool is_copy() const { return worker != PeerId{}; }
+  /// Whether the attempt ran on another peer.
+  bool is_received() const { return is_copy() || is_adopted; }
   /// Returns the file's position.
   std::optional<std::size_t> find(const std::string& path) const;
   wire::FileUse use_of(std::size_t file) const;

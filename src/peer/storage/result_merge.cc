@@ -285,9 +285,13 @@ ResultSources find_result_sources(const ResultQuery& query) {
   const JobRecord& job = query.job;
   ResultSources sources;
   if (has_stored_rows(job)) {
-    for (const JobWorker& worker : *job.attempt_peers) sources.optional.insert(worker.id);
+    for (const JobWorker& worker : *job.attempt_peers)
+      if (!query.state.roster().is_ephemeral(worker.id)) sources.optional.insert(worker.id);
     for (const StoredTasks& row : query.state.stored(job.id, query.tasks)) {
-      if (row.results.has_files) sources.required.insert(row.worker);
+      if (row.results.has_files)
+        sources.required.insert(row.worker);
+      else if (!lost_among(query, row.tasks).empty())
+        sources.optional.insert(row.worker);
       if (row.files_copy != PeerId{}) sources.optional.insert(row.files_copy);
     }
   } else {
@@ -296,7 +300,8 @@ ResultSources find_result_sources(const ResultQuery& query) {
       if (peer != PeerId{}) sources.required.insert(peer);
   }
   for (const command::Checkpoint& checkpoint : job.checkpoints)
-    sources.optional.insert(checkpoint.holders.begin(), checkpoint.holders.end());
+    for (const PeerId holder : checkpoint.holders)
+      if (!query.state.roster().is_ephemeral(holder)) sources.optional.insert(holder);
   for (const AttemptId id : query.state.placed_of(job.id)) {
     const PlacedTasks& placed = *query.state.find_placed(id);
     if (clip_tasks({placed.tasks.front().first, placed.tasks.back().last}, query.tasks))

@@ -130,7 +130,7 @@ void ResultReplication::reconcile(const ClusterState& state, const JobRecord& jo
   if (plan.attempts.empty()) return;
   tasks.first = std::ranges::min(plan.attempts, {}, &Fence::task).task;
   copying_[job.id] = std::make_unique<ResultCopy>(
-      deps_.copy, job.id, plan.worker, plan.attempts,
+      deps_.copy, ResultCopy::Kind::second_copy, job.id, plan.worker, plan.attempts,
       [this, id = job.id, tasks, attempts = plan.attempts](const Status& status) {
         copied(id, tasks, attempts, status);
       });
@@ -218,7 +218,9 @@ void ResultReplication::remove_copies(JobId job) {
   pending_uses_.erase(job);
   std::vector<Fence> copies;
   for (const AttemptResults* results : deps_.copy.results.of_job(job))
-    if (results->is_copy()) copies.push_back(results->attempt);
+    if (results->is_copy() ||
+        (results->is_adopted && !deps_.copy.results.has_kept(job, results->attempt)))
+      copies.push_back(results->attempt);
   for (const Fence& attempt : copies) deps_.copy.results.remove_copy(job, attempt);
 }
 

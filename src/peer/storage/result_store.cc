@@ -52,7 +52,7 @@ ResultStore::ResultStore(Pool& pool, const std::string& state_folder)
 
 std::string ResultStore::directory_of(const AttemptResults& results) const {
   return attempt::AttemptFolder::path_of(
-      results.is_copy() ? copies_directory_ : attempts_directory_, results.attempt);
+      results.is_received() ? copies_directory_ : attempts_directory_, results.attempt);
 }
 
 Status ResultStore::restore() {
@@ -139,8 +139,10 @@ void ResultStore::seal_copies(std::shared_ptr<const std::vector<AttemptResults>>
         artifact::SyncBatch manifests;
         for (const AttemptResults& copy : *copies) {
           const std::string directory = attempt::AttemptFolder::path_of(root, copy.attempt);
+          // A manifest may list only problems, and then no download has created the directory.
+          if (Status made = posix::make_folders(directory, 0700); !made.ok()) return made;
           if (Status written = write_manifest(directory, copy); !written.ok()) return written;
-          manifests.add_file(directory, "manifest");
+          manifests.add_file(root, attempt::AttemptFolder::name_of(copy.attempt) + "/manifest");
         }
         manifests.add_name(root + "/..", "");
         return manifests.sync();
@@ -325,7 +327,7 @@ void ResultStore::remove_copy(JobId job, const Fence& attempt) {
 void ResultStore::remove(JobId job, const Fence& attempt) {
   const AttemptResults* results = find(job, attempt);
   if (results == nullptr) return;
-  if (results->is_copy()) return remove_copy(job, attempt);
+  if (results->is_received()) return remove_copy(job, attempt);
   changes_.submit([directory = directory_of(*results)] { (void)remove_attempt_results(directory); },
                   [this, attempt] { emptied.publish(attempt); }, Pool::Length::lengthy);
   erase(job, attempt);
@@ -341,7 +343,7 @@ void ResultStore::remove_job(JobId job, const std::vector<Fence>& uncollected, D
   bool had_copy = false;
   for (const AttemptResults* results : of_job(job)) {
     directories.push_back(directory_of(*results));
-    if (results->is_copy()) trees.push_back(directories.back());
+    if (results->is_received()) trees.push_back(directories.back());
     had_copy = had_copy || results->is_copy();
   }
   jobs_.erase(job);

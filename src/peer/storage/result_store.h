@@ -31,7 +31,7 @@ struct ResultUsage {
 };
 
 /// The output files on this peer: those of its own attempts, below STATE/attempts, and second
-/// copies of other peers' attempts, below STATE/copies. Used on the loop's thread. The pool must
+/// copies and adopted files, below STATE/copies. Used on the loop's thread. The pool must
 /// outlive it. A pointer that it returns is valid until control returns to the loop.
 class ResultStore {
  public:

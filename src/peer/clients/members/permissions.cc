@@ -46,6 +46,8 @@ unsigned audience_of(const T& request) {
   else if constexpr (is_one_of<T, FetchManifest, AskParts, AskJobNotes, KeepCopy, AskSecrets,
                                AskGangKey>)
     return audience::peer | audience::worker;
+  else if constexpr (is_one_of<T, HandOver>)
+    return audience::worker;
   else if constexpr (is_one_of<T, FollowAttempt, AskKeptJobs>)
     return audience::peer;
   else if constexpr (is_one_of<T, DrainPeer, ResumePeer, LeaveCluster, AskHealth>)
@@ -123,6 +125,16 @@ bool is_needed_for(const JobRecord& job, const wire::Question& request) {
   return key != nullptr && job.gang && job.gang->name == key->gang;
 }
 
+bool may_hand_over(const ClusterState& state, PeerId worker, const wire::HandOver& request) {
+  const auto is_assigned = [&](const wire::HandedAttempt& each) {
+    const PlacedTasks* placed = state.find_under_way(each.attempt);
+    return placed != nullptr && placed->peer == worker && placed->job == request.job;
+  };
+  return state.roster().is_ephemeral(worker) &&
+         request.attempts.size() <= wire::HandOver::max_attempts &&
+         std::ranges::all_of(request.attempts, is_assigned);
+}
+
 }  // namespace
 
 Caller identify_caller(const RemoteIdentity& remote, const Roster& roster, PeerId self,
@@ -183,6 +195,8 @@ bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Q
     const PlacedTasks* placed = state.find_under_way(tunnel->attempt);
     return placed == nullptr || (tunnel->port == 0 && uses_service(state, worker, placed->job));
   }
+  if (const auto* handover = std::get_if<wire::HandOver>(&request))
+    return may_hand_over(state, worker, *handover);
   return runs_job(state, worker, [&](const JobRecord& job) { return is_needed_for(job, request); });
 }
 

@@ -149,7 +149,9 @@ bool Follower::is_selected(const LocalAttempt& attempt) const {
   const auto or_self = [&](PeerId peer) {
     return peer == PeerId{} ? sources_.local.identity.peer : peer;
   };
-  const bool is_of_worker = or_self(attempt.ran_on) == or_self(*request_.ran_on);
+  // The state names the holder of an adopted attempt as its worker.
+  const bool is_of_worker =
+      attempt.is_adopted || or_self(attempt.ran_on) == or_self(*request_.ran_on);
   if (scope_ == Scope::single_job) return is_of_worker || *request_.ran_on == PeerId{};
   const bool wrote_nothing = attempt.output_complete && attempt.outcome && attempt.out_bytes == 0 &&
                              attempt.err_bytes == 0;

@@ -18,6 +18,8 @@ std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& 
   const JobDescription& description = *job.description;
   const PlacedTasks* placed = state.find_under_way(attempt->fence);
   if (placed == nullptr || !placed->cancelled.empty()) return std::nullopt;
+  // Its results are not yet handed over, and it may still be requeued.
+  if (state.roster().is_ephemeral(placed->peer)) return std::nullopt;
   const bool alone = job.waiting_count == 0 && job.under_way_count == 1 && job.ended_count == 0;
   const bool exited = std::holds_alternative<Exited>(*attempt->outcome) ||
                       std::holds_alternative<Signalled>(*attempt->outcome);

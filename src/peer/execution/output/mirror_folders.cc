@@ -37,6 +37,7 @@ posix::Record about_record(const MirrorSubject& subject, const std::string& boot
   record.add("job", std::to_string(subject.job.value));
   record.add("task", std::to_string(subject.task.value));
   record.add("peer", std::to_string(subject.worker.value));
+  if (subject.is_adopted) record.add("adopted", "1");
   record.add("boot", boot_id);
   return record;
 }
@@ -53,7 +54,8 @@ Result<MirrorSubject> subject_in(const posix::Record& record, const Fence& fence
   const auto peer = number_in<std::uint64_t>(record.get("peer"));
   if (!job || !task || !peer)
     return Error{Code::invalid, "a copy of job output lacks its job, task or peer ID"};
-  return MirrorSubject{fence, JobId{*job}, TaskId{*task}, PeerId{*peer}};
+  return MirrorSubject{fence, JobId{*job}, TaskId{*task}, PeerId{*peer},
+                       !record.get("adopted").empty()};
 }
 
 }  // namespace

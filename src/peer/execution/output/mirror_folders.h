@@ -21,6 +21,7 @@ struct MirrorSubject {
   JobId job;
   TaskId task;
   PeerId worker;
+  bool is_adopted = false;  ///< the worker is ephemeral, so this copy outlives the original
   friend bool operator==(const MirrorSubject&, const MirrorSubject&) = default;
 };
 

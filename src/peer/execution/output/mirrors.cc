@@ -21,6 +21,8 @@ constexpr Duration disk_patience = seconds(1);
 
 /// Each request has a window of 4 MiB, and a connection queues at most 64 MiB.
 constexpr std::size_t max_background_requests = 8;
+/// This many requests for small copies count as one.
+constexpr std::size_t full_request_load = 8;
 /// A background copy up to this size stays in memory until the pool writes it.
 constexpr std::size_t max_buffered_bytes = std::size_t{16} * 1024;
 constexpr std::size_t max_buffered_pieces = 64;
@@ -63,9 +65,14 @@ void Mirrors::add(const MirrorSubject& subject) {
   copy.subject = subject;
   copy.followed = around_.is_attached(subject.job);
   copy.patience = first_patience;
-  around_.attempts.take_mirror(subject.fence, subject.job, subject.task, subject.worker);
+  publish_attempt(subject);
   // Not at once: a client may be about to follow it.
   touch(subject.fence);
+}
+
+void Mirrors::publish_attempt(const MirrorSubject& subject) {
+  around_.attempts.take_mirror(subject.fence, subject.job, subject.task, subject.worker,
+                               subject.is_adopted);
 }
 
 void Mirrors::take_found(MirrorFolders::Found found) {
@@ -79,7 +86,7 @@ void Mirrors::take_found(MirrorFolders::Found found) {
   copy.over = std::move(found.over);
   copy.patience = first_patience;
   copy.reported = true;  // unless it is under way: see look_all
-  around_.attempts.take_mirror(fence, copy.subject.job, copy.subject.task, copy.subject.worker);
+  publish_attempt(copy.subject);
   if (copy.over) {
     copy.stage = Stage::complete;
     return tell_end(copy);
@@ -97,8 +104,55 @@ void Mirrors::copy_ended(const MirrorSubject& subject) {
   copy.subject = subject;
   copy.is_background = true;
   background_.insert(subject.fence);
-  background_waiting_.insert(subject.fence);
+  lane_of(copy).waiting.insert(subject.fence);
   touch(subject.fence);
+}
+
+bool Mirrors::adopt(const MirrorSubject& subject, std::uint64_t bytes) {
+  const Fence& fence = subject.fence;
+  if (is_intact(fence)) return true;
+  if (const Copy* old = find(fence); old != nullptr && old->stage == Stage::complete)
+    discard(fence);
+  copy_ended(subject);
+  Copy* copy = find(fence);
+  if (copy == nullptr) return false;  // a discarded one is still being synced
+  copy->is_awaited = true;
+  if (!copy->question) copy->is_small = bytes <= max_buffered_bytes;
+  if (copy->stage == Stage::broken) copy->stage = Stage::waits;
+  if (to_sync_.contains(fence)) queue_sync(*copy);
+  touch(fence);
+  return false;
+}
+
+bool Mirrors::is_intact(const Fence& attempt) const {
+  return state_of(attempt) == CopyState::whole && !copies_.at(attempt).may_have_gaps;
+}
+
+std::uint64_t Mirrors::lacking_bytes(const Fence& attempt, std::uint64_t bytes) const {
+  bytes = std::min(bytes, around_.cap_bytes);
+  const auto entry = copies_.find(attempt);
+  if (entry == copies_.end() || entry->second.may_have_gaps) return bytes;
+  return bytes - std::min(bytes, entry->second.bytes[0] + entry->second.bytes[1]);
+}
+
+/// An ephemeral worker has reported the end of a live copy's attempt, and may be gone by now.
+void Mirrors::handed_over(Copy& copy, const TaskResults& results, const Outcome& outcome) {
+  const JobRecord* job = around_.state()->find_job(copy.subject.job);
+  const bool reports_results = job != nullptr && job->feature_level() >= StoredPart::added_in;
+  if (copy.is_background || copy.over || !reports_results) return;
+  const PeerId holder = *results.holder;
+  if (!results.has_output && !std::holds_alternative<Lost>(outcome)) {
+    give_up(copy);
+    copy.over = wire::AttemptOver{outcome, std::nullopt};
+  } else if (holder != around_.self && can_adopt_results(*around_.state(), holder)) {
+    // It continues as a second copy of the holder's.
+    if (copy.question) end_question(copy);
+    copy.stage = Stage::waits;
+    copy.subject.worker = holder;
+    copy.subject.is_adopted = false;
+    publish_attempt(copy.subject);
+    touch(copy.subject.fence);
+  }
 }
 
 void Mirrors::cancel_background(JobId job) {
@@ -128,7 +182,7 @@ void Mirrors::erase(const Fence& attempt, Change reason) {
   Copy& copy = node.mapped();
   if (copy.question) end_question(copy);
   for (std::set<Fence>* index :
-       {&waiting_, &incomplete_, &background_, &background_waiting_, &to_sync_})
+       {&waiting_, &incomplete_, &background_, &lane_of(copy).waiting, &to_sync_})
     index->erase(fence);
   around_.attempts.discarded(fence);
   const bool has_files = !copy.is_background || copy.output || copy.syncing;
@@ -146,7 +200,7 @@ void Mirrors::remove_files(const Fence& fence) {
 /// Its worker has: the task ended with it, as a command does that was begun. All that it wrote is
 /// there, and comes with that peer.
 bool Mirrors::has_told_its_end(const ClusterState& state, const Copy& copy) const {
-  const auto& [fence, job, task, worker] = copy.subject;
+  const auto& [fence, job, task, worker, is_adopted] = copy.subject;
   const std::optional<Outcome> outcome = state.outcome_of(job, task);
   return outcome && has_begun(*outcome) && around_.attempts.next_of(job, task, fence) == nullptr;
 }
@@ -180,8 +234,12 @@ Mirrors::Mirrors(Around around, ClusterEvents& events) : Mirrors(std::move(aroun
 void Mirrors::applied(const Command& command, const Applied& result) {
   for (const AttemptId attempt : result.placed) placed(attempt);
   if (const auto* report = std::get_if<command::Report>(&command))
-    for (const TasksEnd& end : report->ends)
-      reported({report->placing.epoch, report->placing.attempt, end.tasks.first});
+    for (const TasksEnd& end : report->ends) {
+      const Fence fence{report->placing.epoch, report->placing.attempt, end.tasks.first};
+      reported(fence);
+      if (Copy* copy = find(fence); copy != nullptr && copy->subject.is_adopted && result.reported)
+        handed_over(*copy, *end.results, end.outcome);
+    }
   if (const auto* over = std::get_if<command::LeasesOver>(&command)) peer_is_down(over->peer);
   if (const auto* down = std::get_if<command::PeerDown>(&command)) peer_is_down(down->peer);
   if (const auto* forgotten = std::get_if<command::PeerForgotten>(&command))
@@ -205,7 +263,8 @@ void Mirrors::placed(AttemptId id) {
   const JobRecord& job = *state.find_job(placed->job);
   if (keeps_copy(state, job, placed->peer) != around_.self) return;
   const TaskId task = placed->tasks.front().first;
-  add({placed->attempt_at(task), placed->job, task, placed->peer});
+  add({placed->attempt_at(task), placed->job, task, placed->peer,
+       state.roster().is_ephemeral(placed->peer)});
 }
 
 void Mirrors::look_all() {
@@ -217,6 +276,11 @@ void Mirrors::look_all() {
   for (auto& [fence, copy] : copies_) {
     if (is_yet_to_be_placed(state, fence)) continue;
     if (is_forgotten(state, copy.subject.job)) gone.push_back(fence);
+    if (copy.subject.is_adopted && incomplete_.contains(fence))
+      for (const StoredTasks& row : state.stored(copy.subject.job))
+        if (const auto outcome = state.outcome_of(row.job, fence.task);
+            outcome && row.placing == fence.placing())
+          handed_over(copy, row.results, *outcome);
     const PeerRecord* worker = state.find_peer(copy.subject.worker);
     if (worker == nullptr) gone_peers.insert(copy.subject.worker);
     const bool under_way = is_under_way(fence);
@@ -325,7 +389,8 @@ void Mirrors::receive_background(Copy& copy) {
   if (copy.syncing) return;
   const std::size_t bytes = buffered_bytes(copy.backlog);
   if (copy.output || bytes > max_buffered_bytes || copy.backlog.size() > max_buffered_pieces) {
-    if (around_.has_room(bytes)) put_away(copy);
+    if (copy.subject.is_adopted ? around_.has_room_to_adopt(bytes) : around_.has_room(bytes))
+      put_away(copy);
     if (!copy.backlog.empty()) return erase(copy.subject.fence, Change::no_room);
     if (copy.taken_bytes > 0 && copy.question)
       around_.far.say(*copy.question, wire::Taken{0, std::exchange(copy.taken_bytes, 0)});
@@ -339,16 +404,24 @@ void Mirrors::receive_background(Copy& copy) {
 
 /// Whom somebody looks at does not wait for the others.
 bool Mirrors::has_place(const Copy& copy) const {
-  return copy.followed || copy.watched || questions_ < around_.most_questions;
+  return copy.followed || copy.watched || copy.is_awaited || questions_ < around_.most_questions;
 }
 
 void Mirrors::ask_waiting() {
   while (!waiting_.empty() && questions_ < around_.most_questions)
     ask(copies_.at(*waiting_.begin()));
-  while (!background_waiting_.empty() && background_requests_ < max_background_requests) {
-    Copy& copy = copies_.at(background_waiting_.extract(background_waiting_.begin()).value());
-    around_.is_up(copy.subject.worker) ? ask(copy) : erase(copy.subject.fence, Change::interrupted);
+  for (auto& [worker, lane] : lanes_) {
+    while (!lane.waiting.empty() && lane.load < max_background_requests * full_request_load) {
+      Copy& copy = copies_.at(lane.waiting.extract(lane.waiting.begin()).value());
+      around_.is_up(copy.subject.worker) ? ask(copy)
+                                         : erase(copy.subject.fence, Change::interrupted);
+    }
   }
+  std::erase_if(lanes_, [](const auto& lane) { return lane.second.load == 0; });
+}
+
+Mirrors::Lane& Mirrors::lane_of(const Copy& copy) {
+  return lanes_[copy.subject.is_adopted ? copy.subject.worker : PeerId{}];
 }
 
 void Mirrors::ask(Copy& copy) {
@@ -360,7 +433,10 @@ void Mirrors::ask(Copy& copy) {
   copy.taken_bytes = 0;
   copy.stage = Stage::asked;
   around_.attempts.misses(fence, Missing::nothing);
-  ++(copy.is_background ? background_requests_ : questions_);
+  if (copy.is_background)
+    lane_of(copy).load += copy.is_small ? 1 : full_request_load;
+  else
+    ++questions_;
   copy.question = around_.far.ask(
       copy.subject.worker,
       wire::FollowAttempt{fence, copy.subject.job, copy.subject.task, copy.bytes[0], copy.bytes[1],
@@ -374,7 +450,10 @@ void Mirrors::end_question(Copy& copy) {
   around_.far.forget(*copy.question);
   copy.question.reset();
   copy.stage = Stage::waits;
-  --(copy.is_background ? background_requests_ : questions_);
+  if (copy.is_background)
+    lane_of(copy).load -= copy.is_small ? 1 : full_request_load;
+  else
+    --questions_;
 }
 
 void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
@@ -464,7 +543,10 @@ bool Mirrors::put_away(Copy& copy) {
     if (!piece->data.empty()) break;
   }
   copy.backlog.erase(copy.backlog.begin(), piece);
-  if (auto note = output.take_note()) around_.note(*note);
+  if (auto note = output.take_note()) {
+    around_.note(*note);
+    copy.may_have_gaps = copy.may_have_gaps || !copy.followed;
+  }
   if (const auto when = output.wake_at(); when && !copy.backlog.empty())
     copy.again = around_.loop.at(*when, [this, fence] { touch(fence); });
   const std::array<std::uint64_t, 2> bytes = {output.bytes(wire::OutputStream::out),
@@ -487,13 +569,19 @@ void Mirrors::queue_sync(Copy& copy) {
   copy.syncing = true;
   copy.output.reset();
   to_sync_.insert(copy.subject.fence);
+  // The copies of one hand-over share their syncs, which start when the last has arrived.
+  if (copy.is_awaited &&
+      (!copy.is_background || (lane_of(copy).load == 0 && lane_of(copy).waiting.empty()))) {
+    is_sync_urgent_ = true;
+    next_sync_.cancel();
+  }
   schedule_sync();
 }
 
 void Mirrors::schedule_sync() {
   if (to_sync_.empty() || !syncing_.empty() || next_sync_.pending()) return;
   Duration delay = background_.size() > 1 ? background_sync_delay : copy_sync_delay;
-  if (to_sync_.size() >= max_copies_per_sync) delay = {};
+  if (is_sync_urgent_ || to_sync_.size() >= max_copies_per_sync) delay = {};
   next_sync_ = around_.loop.after(delay, [this] { sync_batch(); });
 }
 
@@ -505,6 +593,7 @@ void Mirrors::sync_batch() {
     batch.push_back({copy.subject, *copy.over, std::exchange(copy.backlog, {})});
     subjects.push_back(copy.subject);
   }
+  if (to_sync_.empty()) is_sync_urgent_ = false;
   around_.pool.ask(
       ticket_,
       [folders = folders_, cap = around_.cap_bytes, batch = std::move(batch)] {
@@ -541,7 +630,7 @@ void Mirrors::synced(const MirrorSubject& subject, const Result<MirrorFolders::S
   if (std::exchange(copy->is_background, false)) {
     background_.erase(fence);
     copy->bytes = sizes.value();
-    around_.attempts.take_mirror(fence, subject.job, subject.task, subject.worker);
+    publish_attempt(subject);
     tell_end(*copy);
   }
   changed.publish(subject, Change::stored);

@@ -57,6 +57,8 @@ class Mirrors {
     std::string boot_id = {};
     /// Whether the disk budget allows this many more bytes of background copies.
     std::function<bool(std::uint64_t)> has_room = [](std::uint64_t) { return true; };
+    /// The same for adopted copies, which only the disk's reserve limits.
+    std::function<bool(std::uint64_t)> has_room_to_adopt = [](std::uint64_t) { return true; };
   };
   enum class CopyState : std::uint8_t {
     absent,
@@ -98,6 +100,13 @@ class Mirrors {
 
   /// Starts a background copy, if its state is CopyState::absent.
   void copy_ended(const MirrorSubject& subject);
+  /// Returns true if the copy `is_intact`. Otherwise starts or completes it without delay, and
+  /// `changed` follows. `bytes` is the size of the output on the worker.
+  bool adopt(const MirrorSubject& subject, std::uint64_t bytes);
+  /// Whether the copy is whole, and has lost nothing to a full disk.
+  bool is_intact(const Fence& attempt) const;
+  /// Returns the disk space that is still needed for a copy of `bytes` of output.
+  std::uint64_t lacking_bytes(const Fence& attempt, std::uint64_t bytes) const;
   /// Abandons the job's background copies that are in progress.
   void cancel_background(JobId job);
   std::size_t background_in_progress() const { return background_.size(); }
@@ -114,7 +123,7 @@ class Mirrors {
   /// Removes the copy, here and from the attempts.
   void discard(const Fence& attempt);
 
-  /// Subscribers must not call back into this object.
+  /// Subscribers must not change this object.
   Event<const MirrorSubject&, Change> changed;
 
  private:
@@ -141,11 +150,21 @@ class Mirrors {
     bool is_background = false;  ///< until it is complete
     bool followed = false;       ///< by an attached client: nothing may be dropped
     bool watched = false;
+    bool is_awaited = false;     ///< by `adopt`
+    bool is_small = false;       ///< known to fit into the buffer of a background copy
+    bool may_have_gaps = false;  ///< because a write failed
     bool noted = false;
     bool reported = false;  ///< its end, by its worker: what is missing will come
     bool syncing = false;
     Duration patience;  ///< until it is asked for again
     posix::Timer again;
+  };
+
+  /// Background copies that share a limit on requests. Second copies have one lane together, and
+  /// each ephemeral worker has its own, so that a slow one delays no other's outcomes.
+  struct Lane {
+    std::set<Fence> waiting;  ///< not requested yet
+    std::size_t load = 0;     ///< of the open requests
   };
 
   // Which there are.
@@ -155,6 +174,8 @@ class Mirrors {
   bool is_under_way(const Fence& fence) const;
   bool has_told_its_end(const ClusterState& state, const Copy& copy) const;
   void give_up(Copy& copy);
+  void handed_over(Copy& copy, const TaskResults& results, const Outcome& outcome);
+  void publish_attempt(const MirrorSubject& subject);
 
   // What is asked, and what comes.
   Copy* find(const Fence& fence);
@@ -165,6 +186,7 @@ class Mirrors {
   void ask(Copy& copy);
   void end_question(Copy& copy);
   void ask_waiting();
+  Lane& lane_of(const Copy& copy);
   void take(const Fence& fence, Result<wire::Answer> answer);
   void refused(Copy& copy);
   void break_off(Copy& copy, Duration patience);
@@ -187,12 +209,12 @@ class Mirrors {
   std::set<Fence> incomplete_;  ///< live copies
   std::set<Fence> waiting_;
   std::size_t questions_ = 0;
-  std::set<Fence> background_;          ///< incomplete background copies
-  std::set<Fence> background_waiting_;  ///< those that are not requested yet
-  std::size_t background_requests_ = 0;
+  std::set<Fence> background_;  ///< incomplete background copies
+  std::map<PeerId, Lane> lanes_;
   std::set<Fence> to_sync_;
   std::set<Fence> syncing_;  ///< the pool writes to their directories
   posix::Timer next_sync_;
+  bool is_sync_urgent_ = false;
   std::set<Fence> touched_;  ///< to be looked after at the end of the turn
   bool end_of_turn_due_ = false;
   Ticket ticket_;

@@ -245,7 +245,7 @@ void OutputReplication::evict() {
     }
     last_examined_ = copy->fence;
     const JobRecord* job = deps_.replicated.known_job(copy->job);
-    if (job == nullptr || job->feature_level() < StoredPart::added_in ||
+    if (copy->is_adopted || job == nullptr || job->feature_level() < StoredPart::added_in ||
         deps_.mirrors.state_of(copy->fence) != Mirrors::CopyState::whole ||
         !deps_.is_linked(copy->worker) || deps_.watch.is_watched(copy->fence) ||
         deps_.watch.is_attached(copy->job))
