@@ -63,14 +63,13 @@ class Pod:
         return True
 
     def start(self, container):
-        programs, temporary = (self.directory / f"{container['name']}.{kind}" for kind in ("bin", "tmp"))
+        programs = self.directory / f"{container['name']}.bin"
         programs.mkdir()
-        temporary.mkdir()
         if container["image"] == "gpl":
             (programs / "gpl").symlink_to(self.node.gpl)
         if gpus := requested(container, "nvidia.com/gpu"):
             install_gpus(programs, gpus)
-        steps = [["hostname", self.name], ["mount", "-t", "tmpfs", "none", "/run"],
+        steps = [["hostname", self.name], ["mount", "-t", "tmpfs", "none", "/run"], ["mkdir", "/run/tmp"],
                  ["mount", "--bind", str(programs), "/usr/local/bin"]]
         steps += [["mount", "--mkdir", "--bind", str(self.directory / mount["name"]), mount["mountPath"]]
                   for mount in container["volumeMounts"]]
@@ -82,7 +81,7 @@ class Pod:
             return self.node.host.start(
                 "nsenter", "-t", self.node.holder.pid, "-m", "unshare", "--uts", "--pid", "--kill-child",
                 "--mount-proc", "sh", "-ec", "\n".join(map(shlex.join, steps)),
-                env={"PATH": PATH, "TMPDIR": str(temporary), **env}, stdout=log, stderr=subprocess.STDOUT)
+                env={"PATH": PATH, "TMPDIR": "/run/tmp", **env}, stdout=log, stderr=subprocess.STDOUT)
 
     def send_signal(self, number):
         pid = self.process.pid

@@ -39,7 +39,9 @@ def run_flow(site, *pool_options):
     array = ok(laptop, "submit", "--array", f"1-{TASKS}", "--", "printenv", "GPL_TASK_ID")
     eventually(lambda: site.pool()["up"] == 3, 60, "the pool's growth")
     ok(laptop, "wait", array, timeout=600)
-    ok(laptop, "run", "--name", "gang", "--nodes", "2", "--gpus", "1", "--", "torchrun", "reduce.py", timeout=180)
+    # On Python 3.11, Debian's torchrun crashes with the defaults of --redirects and --tee.
+    ok(laptop, "run", "--name", "gang", "--nodes", "2", "--gpus", "1", "--",
+       "torchrun", "--redirects=2", "--tee=2", "reduce.py", timeout=180)
     use_service(laptop)
     site.wait_until_empty()
 

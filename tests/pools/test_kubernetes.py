@@ -57,7 +57,7 @@ def test_only_a_terminated_container_proves_that_its_task_ended(site, has_vanish
         site.wait_until_empty()
         assert len(site.kubelet.pods) == 1
         ok(site.login, "peers", "forget", allocation["worker"])
-    ok(site.login, "wait", job)
+    assert site.login("wait", job).returncode == (125 if has_vanished else 0)
     site.wait_until_empty()
 
 

@@ -66,8 +66,7 @@ def test_a_dead_node_is_no_proof_that_its_task_ended(site, is_cancelled):
     assert ok(site.login, "run", "--", "hostname") != node
     assert starts(site) == [node]
     ok(site.login, "peers", "forget", allocation["worker"])
-    release(site, job)
-    assert len(starts(site)) == 2
+    assert "was removed" in refused(site.login, "wait", job, code=125)
     site.wait_until_empty()
 
 
