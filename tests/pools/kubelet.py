@@ -69,7 +69,8 @@ class Pod:
             (programs / "gpl").symlink_to(self.node.gpl)
         if gpus := requested(container, "nvidia.com/gpu"):
             install_gpus(programs, gpus)
-        steps = [["hostname", self.name], ["mount", "-t", "tmpfs", "none", "/run"], ["mkdir", "/run/tmp"],
+        steps = [["hostname", self.name], ["mount", "-t", "tmpfs", "none", "/run"],
+                 ["mkdir", "-m", "1777", "/run/tmp", "/run/lock"],
                  ["mount", "--bind", str(programs), "/usr/local/bin"]]
         steps += [["mount", "--mkdir", "--bind", str(self.directory / mount["name"]), mount["mountPath"]]
                   for mount in container["volumeMounts"]]

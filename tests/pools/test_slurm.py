@@ -128,7 +128,7 @@ def test_a_pool_can_be_added_inside_an_allocation(gpl):
     with SlurmSite.running(gpl) as site:
         site.tool("sbatch", "--wait", "-c", "2", "--gres=gpu:2", "--mem=300", "-o", site.shared / "outer.log",
                   input="""#!/bin/sh -e
-            export SBATCH_PARTITION=missing SQUEUE_NAMES=other
+            export SBATCH_PARTITION=missing SQUEUE_NAMES=other XDG_STATE_HOME="$XDG_STATE_HOME/a %j"
             gpl coordinator --detach
             gpl pool add slurm --poll-interval 1s
             gpl run --memory 900Mi -- hostname > inner
