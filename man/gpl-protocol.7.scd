@@ -643,6 +643,11 @@ Final response
 *62 ask pool log* (id)
 	Level 3. Relayed to the pool's peer. Response: pool text.
 
+*63 hand over* (job, attempts...)
+	Level 3. Only from an ephemeral worker, for at most 500 ended attempts that are assigned
+	to it. The receiver fetches their output and all their output files, and keeps them as
+	the originals. Response: done once they are durable, or refused.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
@@ -836,6 +841,24 @@ the new one.
   _signal_ may reach the task twice.
 - _exec in task_ is not repeated. The command ended with the connection.
 - _open tunnel_ is not repeated. The tunnel was reset with the connection.
+
+# SSH
+
+For an ssh:// address, the client runs the internal command *gpl ssh-relay* on the host.
+The client discards up to 1 MiB of output before the marker "gpl-ssh-1:". The rest of that
+line is a status:
+
+- "ready": the relay has connected to the Unix socket of the account's peer. From now on it
+  copies bytes between that socket and its standard input and output.
+- "error _MESSAGE_": it could not connect.
+- "missing" or "old _PATH_": the client's shell script found no *gpl*, or only one that
+  exits with 2 because it has no relay.
+
+The client sends nothing before the status. Its hello has a _user_, which other clients of
+the Unix socket omit. The peer then compresses files as for a client on the network.
+
+*gpl ssh-relay --peer-id* prints the ID of the account's peer as 16 hexadecimal digits, or
+zeros if there is none.
 
 # KEEPER PROTOCOL
 
@@ -1314,10 +1337,15 @@ carry no known answers.
 	now, given back. Refused tasks never started, and may run on another peer.
 	_Results_ is set only for jobs that were submitted at level 3 or later.
 
-*task results* (has output, has files, has declared files)
+*handed attempt* (attempt, output bytes, has files)
+	_Output bytes_ counts both streams. _Has files_ means that the attempt has a manifest.
+
+*task results* (has output, has files, has declared files, holder@3)
 	What an attempt left on its peer. The files are durable there before the end is
 	reported. The state records these flags, the assignment and the peer for the last
 	attempt of each task that started or was lost.
+	_Holder_ is the peer that accepted an ephemeral worker's hand over. The state records
+	it in place of that worker.
 
 *position* (task, attempt, stream, offset)
 	_Attempt_ is an attempt number. Streams: out, err.

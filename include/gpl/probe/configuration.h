@@ -17,7 +17,7 @@ namespace gpl::probe {
 
 /// What the owner lets others have of this machine. What is not said is lent whole.
 struct Lending {
-  /// Ids ("cuda:0") and kinds ("rocm"). Nothing: all; empty: none.
+  /// Ids ("cuda:0"), kinds ("rocm") and UUIDs of MIG slices. Nothing: all; empty: none.
   std::optional<std::vector<std::string>> devices;
   std::optional<int> cpus;                    ///< from 0
   std::optional<std::uint64_t> memory_bytes;  ///< from 1
@@ -35,6 +35,8 @@ struct Meeting {
   std::vector<std::string> peers;  ///< HOST:PORT of some of the cluster
   std::string listen;              ///< ADDR:PORT; empty: not said
   bool mdns = true;                ///< look on the local network, and be seen there
+  /// The ssh:// entries of `peers`. Only client commands use them.
+  std::vector<std::string> ssh_peers = {};
   friend bool operator==(const Meeting&, const Meeting&) = default;
 };
 

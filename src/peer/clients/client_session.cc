@@ -294,6 +294,7 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
   if (!level) return connection_->close_after_writing();
   level_ = *level;
   if (!came_from_here()) user_name_ = hello.user->substr(0, JobDescription::max_submitted_by_bytes);
+  is_through_ssh_ = !caller_.remote && !hello.user->empty();
   greeted_ = true;
   hello_deadline_.cancel();
   if (caller_.rights == Caller::Rights::joining) {
@@ -363,6 +364,7 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](const wire::AskData& asked) { tell_data(*this, question, asked); },
           [&](const wire::FindEnvironment& asked) { find_environment(*this, question, asked); },
           [&](const wire::KeepCopy& asked) { keep_copy(*this, question, asked); },
+          [&](const wire::HandOver& asked) { adopt_results(*this, question, asked); },
           [&](const wire::AskSecrets& asked) { tell_secrets(*this, question, asked); },
           [&](wire::SubmitJob& asked) { submit_job(*this, question, asked); },
           [&](const wire::RerunJob& asked) { rerun_job(*this, question, asked); },
