@@ -30,7 +30,7 @@ def worker_on(login, node):
     yield worker
     if worker.process.poll() is None:
         worker.kill()
-    shutil.rmtree(worker.scratch)
+    shutil.rmtree(worker.scratch, ignore_errors=True)
 
 
 def submit(login, script, *options):
