@@ -189,6 +189,7 @@ Result<Index> Node::promote(Moment now, NodeId id) {
   Configuration to = state.configuration();
   std::erase(to.learners, id);
   insert(to.voters, id);
+  state.follower(id)->set_lazy_target(std::nullopt);
   return change(state, to);
 }
 
@@ -223,6 +224,19 @@ void Node::reached(Moment now, NodeId id) {
   } else if (state.role != Role::follower) {
     state.ballot.ask_at = state.now;
   }
+}
+
+void Node::make_lazy(NodeId id) {
+  Progress* follower = state_->follower(id);
+  if (follower == nullptr || follower->is_lazy() || !configuration().is_learner(id)) return;
+  follower->set_lazy_target(last_index());
+  follower->await_no_more();
+  advance_commit(*state_);
+}
+
+void Node::flush_to(NodeId id) {
+  Progress* follower = state_->follower(id);
+  if (follower != nullptr && follower->is_lazy()) follower->set_lazy_target(last_index());
 }
 
 void Node::snapshot_saved(const SnapshotMark& mark) { compact(*state_, mark); }

@@ -95,6 +95,7 @@ void send_heartbeat(State& state, Progress& follower) {
 }
 
 void feed(State& state, Progress& follower) {
+  if (follower.is_paused()) return;
   const bool is_probe = follower.state() == Progress::State::probe;
   for (int i = 0; i < appends_an_output; ++i) {
     if (!follower.may_send(state.options.inflight_limit)) return;
@@ -269,7 +270,14 @@ void tick_leader(State& state) {
 }
 
 void send_heartbeats(State& state) {
-  for (Progress& follower : state.lead.followers) send_heartbeat(state, follower);
+  for (Progress& follower : state.lead.followers) {
+    if (follower.is_lazy() && follower.state() == Progress::State::replicate) {
+      const std::uint64_t quiet_rounds = state.lead.round - follower.answered_round();
+      if (quiet_rounds == 0 || quiet_rounds % lazy_heartbeat_rounds != 0) continue;
+      follower.set_lazy_target(state.log.last_index());
+    }
+    send_heartbeat(state, follower);
+  }
 }
 
 void advance_commit(State& state) {
@@ -283,7 +291,9 @@ void advance_commit(State& state) {
 }
 
 void mark_heard(State& state, Progress& follower, std::uint64_t round) {
-  if (round > state.lead.round || state.lead.round - round > rounds_a_timeout(state)) return;
+  const std::uint64_t max_age =
+      rounds_a_timeout(state) * (follower.is_lazy() ? lazy_timeout_factor : 1);
+  if (round > state.lead.round || state.lead.round - round > max_age) return;
   follower.heard(state.now, round);
 }
 
@@ -331,7 +341,8 @@ Index awaited_match(const State& state, Index index) {
 }
 
 void await_if_caught_up(State& state, Progress& follower, bool more) {
-  if (!state.is_lone_voter() || !state.configuration().is_learner(follower.id())) {
+  if (!state.is_lone_voter() || !state.configuration().is_learner(follower.id()) ||
+      follower.is_lazy()) {
     follower.await_no_more();
   } else if (follower.is_awaited() ? more : has_caught_up(state, follower.id())) {
     follower.await(state.now);

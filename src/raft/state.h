@@ -53,7 +53,19 @@ class Progress {
   std::uint64_t answered_round() const { return answered_round_; }
   std::optional<Moment> last_heard() const { return heard_; }
   /// Has it answered, or been added, within this long?
-  bool is_live(Moment now, Duration within) const { return now - heard_.value_or(since_) < within; }
+  bool is_live(Moment now, Duration within) const {
+    if (is_lazy()) within.count_ms *= lazy_timeout_factor;
+    return now - heard_.value_or(since_) < within;
+  }
+
+  /// See Node::make_lazy.
+  bool is_lazy() const { return lazy_target_.has_value(); }
+  /// Replication pauses once it has this entry and knows that it is committed. nullopt: not lazy.
+  void set_lazy_target(std::optional<Index> index) { lazy_target_ = index; }
+  bool is_paused() const {
+    return is_lazy() && state_ == State::replicate &&
+           std::min(match_, told_commit_) >= *lazy_target_;
+  }
 
   /// May entries be sent now? In probe: not before the last were answered.
   bool may_send(std::size_t inflight_limit) const;
@@ -98,6 +110,7 @@ class Progress {
   std::deque<Index> inflight_;  ///< the last index of each Append with entries not yet acknowledged
   std::optional<SnapshotSending> sending_;
   std::optional<Moment> awaited_since_;
+  std::optional<Index> lazy_target_;
 };
 
 /// No term or index of a message goes beyond this: it comes from a node that is not well, and would

@@ -96,6 +96,11 @@ struct Restored {
   friend bool operator==(const Restored&, const Restored&) = default;
 };
 
+/// A lazy learner (Node::make_lazy) receives a message at least once in this many heartbeat rounds.
+inline constexpr std::uint64_t lazy_heartbeat_rounds = 25;
+/// It counts as live for this many election timeouts. Its own timeout should be equally long.
+inline constexpr std::int64_t lazy_timeout_factor = 6;
+
 enum class Role { follower, pre_candidate, candidate, leader };
 
 /// One member's consensus (Ongaro and Ousterhout 2014; Ongaro's thesis 2014): a state machine
@@ -135,6 +140,12 @@ class Node {
   Status transfer(Moment now, NodeId to);
   /// This node can be reached anew; what was on its way there is lost. It is asked at once.
   void reached(Moment now, NodeId id);
+  /// Makes a learner lazy until the term ends or it is promoted: once it has the current log, it
+  /// receives entries only after `flush_to` and with its infrequent heartbeats. A lone voter never
+  /// awaits it. Does nothing unless this node leads and `id` is a learner.
+  void make_lazy(NodeId id);
+  /// Replicates to a lazy learner until it knows that the current last entry is committed.
+  void flush_to(NodeId id);
   /// The state machine at `mark` is on disk as the newest snapshot: the log may be cut up to it,
   /// but for what followers are about to need.
   void snapshot_saved(const SnapshotMark& mark);
