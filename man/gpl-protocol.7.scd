@@ -1091,6 +1091,17 @@ wireless, epoch, said at, newest level@3, cluster level@3) _(+)_
 *15 roster is* (roster)
 	Level 3. Ignored if the sender has the role worker.
 
+*16 rendezvous* (from, to, addresses..., is reply)
+	Level 3. Requests a link between two peers, of which at least one is an ephemeral
+	worker. The peer _from_ sends its addresses to the leader, which adds the address
+	that it observes and forwards the message. The peer _to_ replies in the same way,
+	and each dials the other. The request is repeated every second until the link is
+	up, for at most 60 s. Ignored if a machine with the role worker forwards it.
+
+*17 link unused* ()
+	Level 3. An ephemeral worker sends it every second on a link that it does not
+	need. The receiver closes the link unless it needs the link itself.
+
 # COMMANDS
 
 Commands change the replicated state. A log entry of kind command contains a list of them,

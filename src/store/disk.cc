@@ -209,7 +209,7 @@ Status FolderDisk::perform(const Operation& operation) {
 Status FolderDisk::create(const Create& what) {
   const Result<int> fd = hold(what.name, O_CREAT | O_TRUNC);
   if (!fd) return fd.error();
-  if (!write_zeros(fd.value(), what.size_bytes) || !sync_file(fd.value())) {
+  if (!write_zeros(fd.value(), what.size_bytes) || (syncs_ && !sync_file(fd.value()))) {
     const Error error = failure("create", what.name);
     // Half of it would only take space that is short.
     static_cast<void>(remove({what.name}));
@@ -229,7 +229,8 @@ Status FolderDisk::write(const Write& what) {
 Status FolderDisk::sync(const Sync& what) {
   const Result<int> fd = hold(what.name, 0);
   if (!fd) return fd.error();
-  if (!uninterrupted([&] { return ::fdatasync(fd.value()); })) return failure("sync", what.name);
+  if (syncs_ && !uninterrupted([&] { return ::fdatasync(fd.value()); }))
+    return failure("sync", what.name);
   release_synced(what.name);
   return success();
 }
@@ -261,7 +262,7 @@ Status FolderDisk::remove(const Remove& what) {
 }
 
 Status FolderDisk::sync_folder() {
-  if (!sync_file(folder_.get())) return failure("sync directory", "");
+  if (syncs_ && !sync_file(folder_.get())) return failure("sync directory", "");
   return success();
 }
 

@@ -107,6 +107,9 @@ class FolderDisk final : public Disk {
   /// Without the lock, and without a right to `perform`: for a look at a copy, or at a log in use.
   static Result<std::unique_ptr<FolderDisk>> open_to_read(const std::string& path);
 
+  /// For a log that nobody reads after a crash. Call it before the first `perform`.
+  void skip_syncs() { syncs_ = false; }
+
   /// All names but the lock's.
   Result<std::vector<std::string>> list() override;
   Result<std::uint64_t> size(std::string_view name) override;
@@ -140,6 +143,7 @@ class FolderDisk final : public Disk {
   std::string path_;
   posix::Fd folder_;
   posix::Fd lock_;  // none: only for reading
+  bool syncs_ = true;
   std::mutex mutex_;
   std::map<std::string, OpenFile, std::less<>> files_;
 };

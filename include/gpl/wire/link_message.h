@@ -116,10 +116,25 @@ struct RosterIs {
   friend bool operator==(const RosterIs&, const RosterIs&) = default;
 };
 
-struct LinkMessages
-    : Alternatives<LinkHello, LinkRefused, Ping, Pong, KnownPeers, RaftSays, Renew, Renewed,
-                   Propose, Proposed, NotProposed, GiveUp, GivenUp, CallBack, AskRoster, RosterIs> {
+/// Requests a link between two peers of which at least one is an ephemeral worker. The leader
+/// forwards it, `to` replies in the same way, and each side dials the other.
+struct Rendezvous {
+  static constexpr FeatureLevel added_in = 3;
+  PeerId from;
+  PeerId to;
+  std::vector<std::string> addresses;  ///< of `from`; the leader adds the one that it observes
+  bool is_reply = false;
+  friend bool operator==(const Rendezvous&, const Rendezvous&) = default;
 };
+/// From an ephemeral worker. The receiver closes the link unless it needs the link itself.
+struct LinkUnused {
+  static constexpr FeatureLevel added_in = 3;
+  friend bool operator==(const LinkUnused&, const LinkUnused&) = default;
+};
+
+struct LinkMessages : Alternatives<LinkHello, LinkRefused, Ping, Pong, KnownPeers, RaftSays, Renew,
+                                   Renewed, Propose, Proposed, NotProposed, GiveUp, GivenUp,
+                                   CallBack, AskRoster, RosterIs, Rendezvous, LinkUnused> {};
 using LinkMessage = OneOf<LinkMessages>;
 
 }  // namespace gpl::wire

@@ -88,22 +88,28 @@ class ForgetJobAnswer : public Answering {
     if (state == nullptr) return;
     std::vector<PeerId> others = state->peers();
     std::erase(others, context().local.identity.peer);
-    ask_each(
-        context().cluster.mesh().up(), asked_, forget_timeout, [this, others](const Said& said) {
-          for (const PeerId peer : others) {
-            const auto its = said.find(peer);
-            if (its == said.end() && context().cluster.mesh().is_up(peer))
-              return answer(wire::Again{});
-            if (its != said.end() && !std::holds_alternative<wire::Done>(its->second))
-              return answer(its->second);
-            if (its == said.end() && may_keep_some(peer))
-              return refuse(
-                  Error{Code::not_found,
-                        context().cluster.names().of(peer) +
-                            " is unreachable, so its copy of the job's files was not deleted"});
-          }
-          answer(wire::Done{});
-        });
+    const Mesh& mesh = context().cluster.mesh();
+    std::vector<PeerId> reachable = mesh.up();
+    std::erase_if(reachable, [&](PeerId peer) { return mesh.is_ephemeral(peer); });
+    std::erase_if(others, [&](PeerId peer) {
+      return mesh.roster().is_ephemeral(peer) && !may_keep_some(peer);
+    });
+    for (const PeerId peer : others)
+      if (mesh.roster().is_ephemeral(peer) && mesh.is_up(peer)) reachable.push_back(peer);
+    ask_each(reachable, asked_, forget_timeout, [this, others](const Said& said) {
+      for (const PeerId peer : others) {
+        const auto its = said.find(peer);
+        if (its == said.end() && context().cluster.mesh().is_up(peer)) return answer(wire::Again{});
+        if (its != said.end() && !std::holds_alternative<wire::Done>(its->second))
+          return answer(its->second);
+        if (its == said.end() && may_keep_some(peer))
+          return refuse(
+              Error{Code::not_found,
+                    context().cluster.names().of(peer) +
+                        " is unreachable, so its copy of the job's files was not deleted"});
+      }
+      answer(wire::Done{});
+    });
   }
 
   bool may_keep_some(PeerId peer) const {

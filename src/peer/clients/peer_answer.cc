@@ -231,7 +231,7 @@ class GiveUpAnswer : public Answering {
     if (peer == nullptr || (peer->is_given_up && (!can_wait_ || state->has_leases(peer_))))
       return answer(wire::Done{});
     const bool may_be_gone =
-        !context().cluster.mesh().is_up(peer_) && peer_ != context().local.identity.peer;
+        !context().cluster.mesh().is_linked(peer_) && peer_ != context().local.identity.peer;
     const bool is_led = context().cluster.consensus().facts().leader != PeerId{};
     if (!is_led && !can_wait_) return refuse_unled("");
     if (!is_led || peer->is_given_up || (!peer->down_at && may_be_gone && can_wait_)) {

@@ -349,8 +349,9 @@ class ClusterAnswer : public NotesAnswer {
       const bool is_linked =
           peer.id == context().local.identity.peer || context().cluster.mesh().is_up(peer.id);
       const bool is_left_behind = peer.part.empty();  // by a takeover
-      if ((consensus.leader == PeerId{} || is_left_behind) && !is_linked &&
-          !peer.view.unreachable_since)
+      const bool lacks_witness =
+          consensus.leader == PeerId{} && !state->roster().is_ephemeral(peer.id);
+      if ((lacks_witness || is_left_behind) && !is_linked && !peer.view.unreachable_since)
         set_state(peer, wire::PeerState::unreachable);
     }
     answer(std::move(status));

@@ -43,6 +43,9 @@ Cluster::Cluster(const LocalPeer& local)
 Result<std::unique_ptr<Cluster>> Cluster::open(const LocalPeer& local, MeshOptions options,
                                                FarSessions::Connect connect) {
   std::unique_ptr<Cluster> cluster(new Cluster(local));
+  options.is_ephemeral = local.is_ephemeral;
+  // A restarted leader cannot dial the worker, and marks it as unreachable after 10 seconds.
+  if (local.is_ephemeral) options.pace.longest_pause = seconds(3);
   auto opened = Mesh::open(local.loop, std::move(options), cluster->mesh_callbacks());
   if (!opened.ok()) return std::move(opened).error();
   cluster->mesh_ = std::move(opened).value();
@@ -50,6 +53,7 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const LocalPeer& local, MeshOptio
   cluster->far_.emplace(local.loop, cluster->connect_);
   cluster->roster_sync_.emplace(local, *cluster->mesh_, cluster->replicated_, cluster->events_,
                                 [self = cluster.get()](const Error& error) { self->fail(error); });
+  cluster->link_policy_.emplace(local, *cluster->mesh_, cluster->replicated_, cluster->events_);
   if (Status access = cluster->roster_sync_->check_own_access(); !access.ok())
     return access.error();
   return cluster;
@@ -81,6 +85,7 @@ Mesh::Told Cluster::mesh_callbacks() {
   told.fenced = [this](std::uint64_t epoch) {
     local_.loop.post([this, epoch] { join_epoch(epoch); });
   };
+  told.broker_for = [this](PeerId peer) { return broker_for(peer); };
   told.note = local_.note;
   return told;
 }
@@ -123,12 +128,15 @@ Status Cluster::open_consensus() {
   consensus_options.join = !is_begun.value() && joins.value();
   consensus_options.found = !is_begun.value() && !joins.value();
   consensus_options.segment_bytes = std::clamp(disk_bytes_ / 64, 256 * kib, 16 * kib * kib);
+  if (local_.is_ephemeral) consensus_options.segment_bytes = 256 * kib;
+  consensus_options.is_ephemeral = local_.is_ephemeral;
   consensus_options.standing = {probe::has_battery(probe::SystemRoot()),
                                 probe::is_wireless(probe::SystemRoot()), posix::wall_clock()};
   Reach reach{[this] { return mesh_->up(); },
               [this](PeerId to, const wire::LinkMessage& message) { mesh_->send(to, message); },
               [this](PeerId peer) { return mesh_->hello_of(peer); },
-              [this](PeerId peer) { return mesh_->is_worker(peer); }};
+              [this](PeerId peer) { return mesh_->is_worker(peer); },
+              [this](PeerId peer) { return mesh_->is_ephemeral(peer); }};
   auto opened = Consensus::open(local_.loop, std::move(consensus_options), rule_, std::move(reach),
                                 consensus_callbacks());
   if (!opened.ok()) return std::move(opened).error();

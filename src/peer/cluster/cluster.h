@@ -11,6 +11,7 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
+#include "peer/cluster/link_policy.h"
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/log/consensus.h"
@@ -48,6 +49,8 @@ class Cluster {
   JobNews& news() { return news_; }
   PeerNames& names() { return names_; }
   Mesh& mesh() { return *mesh_; }
+  /// See Mesh::Told::broker_for.
+  PeerId broker_for(PeerId peer) const { return link_policy_->broker_for(peer); }
   FarSessions& far() { return *far_; }
   /// For a FarSessions with connections of its own.
   const FarSessions::Connect& connector() const { return connect_; }
@@ -80,6 +83,7 @@ class Cluster {
   std::uint64_t disk_bytes_ = 0;
   ReplicatedState replicated_;
   std::optional<RosterSync> roster_sync_;
+  std::optional<LinkPolicy> link_policy_;
   std::optional<Error> failure_;
   posix::Timer next_tick_;
   Ticket ticket_;

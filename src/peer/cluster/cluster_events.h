@@ -33,6 +33,7 @@ struct ClusterEvents {
   /// The leader's response to Consensus::ask.
   Event<const Renewed&> lease_renewed;
 
+  /// Also published when an ephemeral worker becomes reachable on demand (Mesh::is_up).
   Event<PeerId> link_up;
   Event<PeerId> link_down;
   /// Mesh::roster has changed, or a membership may have expired.

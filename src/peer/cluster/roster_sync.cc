@@ -8,6 +8,18 @@
 #include "gpl/posix/random.h"
 
 namespace gpl::peer {
+namespace {
+
+bool only_adds_ephemeral_workers(const Roster& before, const Roster& after) {
+  const auto [removed, added] = std::ranges::mismatch(before.members, after.members);
+  return before.version.epoch == after.version.epoch &&
+         before.key_retired_at == after.key_retired_at && removed == before.members.end() &&
+         added != after.members.end() &&
+         std::all_of(added, after.members.end(),
+                     [](const MemberRecord& member) { return *member.is_ephemeral; });
+}
+
+}  // namespace
 
 RosterSync::RosterSync(const LocalPeer& local, Mesh& mesh, ReplicatedState& replicated,
                        ClusterEvents& events, std::function<void(const Error&)> excluded)
@@ -16,9 +28,7 @@ RosterSync::RosterSync(const LocalPeer& local, Mesh& mesh, ReplicatedState& repl
       replicated_(replicated),
       events_(events),
       excluded_(std::move(excluded)) {
-  events.state_changed.subscribe(ticket_, [this] {
-    if (const ClusterState* state = replicated_.known_state()) adopt(state->roster());
-  });
+  events.state_changed.subscribe(ticket_, [this] { state_changed(); });
   events.state_restored.subscribe(ticket_,
                                   [this](const ClusterState& state) { adopt(state.roster()); });
   events.link_up.subscribe(ticket_, [this](PeerId peer) { request_from(peer); });
@@ -40,10 +50,25 @@ bool RosterSync::take(PeerId from, const wire::LinkMessage& message) {
   return response != nullptr;
 }
 
+void RosterSync::state_changed() {
+  const auto adopt_latest = [this] {
+    is_adoption_due_ = false;
+    if (const ClusterState* state = replicated_.known_state()) adopt(state->roster());
+  };
+  if (!local_.is_ephemeral) return adopt_latest();
+  // An ephemeral worker applies entries in batches, and copies the roster once for each.
+  if (!std::exchange(is_adoption_due_, true))
+    local_.loop.at_end_of_turn(ticket_.guard(adopt_latest));
+}
+
 void RosterSync::adopt(const Roster& roster) {
   if (roster.version <= mesh_.roster().version) return;
   if (roster.version.epoch != mesh_.roster().version.epoch) repeat_revocations(roster);
+  const bool can_wait = only_adds_ephemeral_workers(mesh_.roster(), roster);
   mesh_.set_roster(roster);
+  is_saved_ = false;
+  // Such a change excludes nobody, and a pool makes many at once. The next tick saves them.
+  if (can_wait) return;
   save();
   // Closing a link calls back into the consensus, which may be applying an entry right now.
   local_.loop.at_end_of_turn(ticket_.guard([this] { enforce(); }));
@@ -72,8 +97,10 @@ void RosterSync::repeat_revocations(const Roster& recovered) {
 }
 
 void RosterSync::save() {
+  if (local_.is_ephemeral) return;
   const Status saved = write_roster(local_.state_folder, mesh_.roster());
-  if (std::exchange(is_saved_, saved.ok()) && !saved.ok())
+  is_saved_ = saved.ok();
+  if (!std::exchange(has_save_failed_, !saved.ok()) && !saved.ok())
     local_.note("cannot save the list of members (will retry): " + saved.error().message);
 }
 

@@ -25,6 +25,7 @@ class RosterSync {
 
  private:
   void request_from(PeerId peer);
+  void state_changed();
   void adopt(const Roster& roster);
   void save();
   void repeat_revocations(const Roster& recovered);
@@ -37,6 +38,8 @@ class RosterSync {
   ClusterEvents& events_;
   std::function<void(const Error&)> excluded_;
   bool is_saved_ = true;
+  bool has_save_failed_ = false;
+  bool is_adoption_due_ = false;
   std::vector<command::ChangeRoster> lost_revocations_;
   posix::Timer exit_;
   Ticket ticket_;

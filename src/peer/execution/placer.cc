@@ -14,6 +14,12 @@ namespace {
 constexpr std::size_t checks_a_pass = 2000;
 constexpr Duration others_answer_within = seconds(5);
 
+bool misses_permanent_peer(const ClusterState& state, const Mesh& mesh) {
+  const auto is_permanent = [&](PeerId peer) { return !state.roster().is_ephemeral(peer); };
+  return std::ranges::count_if(mesh.up(), is_permanent) + 1 <
+         std::ranges::count_if(state.peers(), is_permanent);
+}
+
 }  // namespace
 
 Placer::Placer(const Dependencies& deps, ClusterEvents& events)
@@ -27,7 +33,7 @@ Placements Placer::place(const ClusterState& state, Instant now) {
   const Instant retry_at = now + milliseconds(200);
   // One of the others may have taken the cluster over, and run what waits here.
   const bool awaits_others = deps_.local.loop.now() < began_at_ + others_answer_within &&
-                             deps_.mesh.up().size() + 1 < state.peers().size();
+                             misses_permanent_peer(state, deps_.mesh);
   if (awaits_others || !can_place(state)) return Placements{{}, true, retry_at};
   std::set<PeerId> away = unlinked(state);
   if (deps_.disk.shortage()) away.insert(deps_.local.identity.peer);

@@ -26,6 +26,7 @@ std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps
   if (job == nullptr || !job->gang || !state->find_under_way(order.fence)) return std::nullopt;
   const MeshOptions& mesh = deps.mesh.options();
   const auto node = static_cast<std::uint32_t>(order.fence.task.value);
+  deps.mesh.request_link(job->gang->first_peer);
   const std::optional<net::PeerAddress> first = node == 0
                                                     ? mesh.listen.value_or(net::PeerAddress{"::"})
                                                     : deps.mesh.address_of(job->gang->first_peer);

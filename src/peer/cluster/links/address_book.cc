@@ -230,8 +230,12 @@ void AddressBook::wrong(PeerId peer, const net::PeerAddress& address) {
   changed_ = true;
 }
 
-void AddressBook::forget(PeerId peer) {
+void AddressBook::erase(PeerId peer) {
   if (entries_.erase(peer) > 0) changed_ = true;
+}
+
+void AddressBook::forget(PeerId peer) {
+  erase(peer);
   if (forgotten_.size() >= most_peers) forgotten_.erase(forgotten_.begin());
   forgotten_.insert(peer);
 }

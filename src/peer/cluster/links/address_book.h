@@ -61,6 +61,8 @@ class AddressBook {
   void wrong(PeerId peer, const net::PeerAddress& address);
   /// What others tell of it is not taken any more, until it is here itself.
   void forget(PeerId peer);
+  /// Removes its addresses, but accepts new ones.
+  void erase(PeerId peer);
 
   std::vector<PeerId> peers() const;
   std::vector<net::PeerAddress> addresses(PeerId peer) const;

@@ -51,7 +51,7 @@ bool Sightings::check(Moment now, const std::set<PeerId>& far) {
 
 void Discovery::start(std::uint16_t port) {
   const MeshOptions& options = mesh_.options;
-  if (!options.mdns) return;
+  if (!options.mdns || options.is_ephemeral) return;
   std::optional<net::MdnsService> service;
   if (!options.looks_for_cluster())
     service = announced(options.identity.peer, options.key.fingerprint(), GPL_VERSION, port);

@@ -8,6 +8,7 @@
 
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
+#include "peer/cluster/links/address_book.h"
 
 namespace gpl::peer {
 namespace {
@@ -51,7 +52,9 @@ Status Entrance::open() {
   to.note = mesh_.weakly([this](const std::string& text) { mesh_.note(text); });
   gate_.emplace(mesh_.loop, auth::Answering{options.key, options.own}, net::GateLimits{},
                 std::move(to));
-  net::PeerAddress at = options.listen.value_or(net::PeerAddress{"::", net::default_port});
+  // An ephemeral worker leaves the default port to a permanent peer on the same machine.
+  const std::uint16_t usual_port = options.is_ephemeral ? 0 : net::default_port;
+  net::PeerAddress at = options.listen.value_or(net::PeerAddress{"::", usual_port});
   const std::uint16_t said = at.port;
   const std::uint16_t before = read_port(options.state_folder);
   if (said == 0) at.port = before;
@@ -65,7 +68,7 @@ Status Entrance::open() {
   if (!made.ok()) return with_way_out(std::move(made).error());
   listener_.emplace(std::move(made).value());
   const std::uint16_t port = address().port;
-  if (port == said || port == before) return success();
+  if (port == said || port == before || options.is_ephemeral) return success();
   keep_port(options.state_folder, port);
   if (!options.listen)
     mesh_.note("port " + std::to_string(said) +
@@ -74,6 +77,16 @@ Status Entrance::open() {
                " instead. Machines that multicast does not reach must use this port to connect. To "
                "choose a fixed port, use --listen ADDRESS:PORT");
   return success();
+}
+
+std::vector<std::string> Entrance::addresses(const std::string& routed_host) const {
+  if (reach_of(address().host) != AddressReach::nowhere) return {net::to_text(address())};
+  const std::string best = routed_host.empty() ? own_address() : routed_host;
+  std::vector<std::string> all{net::to_text({best.empty() ? "localhost" : best, address().port})};
+  for (const std::string& host : interface_addresses())
+    if (reach_of(host) == AddressReach::wide && host != best)
+      all.push_back(net::to_text({host, address().port}));
+  return all;
 }
 
 void Entrance::close() {

@@ -2,7 +2,9 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "gpl/core/result.h"
 #include "gpl/net/listener.h"
@@ -22,6 +24,9 @@ class Entrance {
   /// had before (kept in STATE/peer/port), where others look for it, or any that is free.
   /// Code::busy when the port that was asked for is taken.
   Status open();
+  /// The addresses at which other machines may reach the listener, the best first; at least one.
+  /// `routed_host` is this machine's address on a working connection, or "".
+  std::vector<std::string> addresses(const std::string& routed_host) const;
   void close();
   /// Requires that it is open.
   const net::PeerAddress& address() const { return listener_->address(); }

@@ -15,8 +15,10 @@
 #include "peer/cluster/links/address_book.h"
 #include "peer/cluster/links/discovery.h"
 #include "peer/cluster/links/entrance.h"
+#include "peer/cluster/links/link_access.h"
 #include "peer/cluster/links/mesh_base.h"
 #include "peer/cluster/links/mesh_link.h"
+#include "peer/cluster/links/on_demand_links.h"
 #include "peer/cluster/links/peer_dialer.h"
 #include "peer/cluster/links/side_dialer.h"
 
@@ -57,7 +59,9 @@ struct Mesh::State : MeshBase {
   Link* find(std::uint64_t number);
   Link* find_up(PeerId peer);
   bool is_greeting(const PeerDialer::Goal& goal) const;
+  bool should_dial(const PeerDialer::Goal& goal) const;
   void stop_dialling(PeerId peer);
+  std::vector<std::string> own_addresses();
   void save();
 
   Told told;
@@ -66,6 +70,7 @@ struct Mesh::State : MeshBase {
   Entrance entrance;
   PeerDialer dialer;
   SideDialer side;
+  OnDemandLinks on_demand;
   std::map<PeerId, std::uint64_t> linked;  ///< those that are up
 
  private:
@@ -137,7 +142,8 @@ Mesh::~Mesh() { state_->close(); }
 void Mesh::set_epoch(std::uint64_t epoch) { state_->set_epoch(epoch); }
 void Mesh::set_feature_level(FeatureLevel level) { state_->set_feature_level(level); }
 
-bool Mesh::is_up(PeerId peer) const { return state_->linked.contains(peer); }
+bool Mesh::is_up(PeerId peer) const { return is_linked(peer) || state_->on_demand.can_open(peer); }
+bool Mesh::is_linked(PeerId peer) const { return state_->linked.contains(peer); }
 
 std::vector<PeerId> Mesh::up() const {
   std::vector<PeerId> all;
@@ -147,19 +153,27 @@ std::vector<PeerId> Mesh::up() const {
 
 std::vector<PeerId> Mesh::linked(PeerId first) const {
   std::vector<PeerId> peers = up();
-  std::stable_partition(peers.begin(), peers.end(), [&](PeerId peer) { return peer == first; });
+  std::erase(peers, first);
+  if (is_up(first)) peers.insert(peers.begin(), first);
   return peers;
 }
 
 std::vector<PeerId> Mesh::trusted(PeerId first) const {
   std::vector<PeerId> peers = linked(first);
-  std::erase_if(peers, [this](PeerId peer) { return is_worker(peer); });
+  std::erase_if(peers, [this](PeerId peer) {
+    return is_linked(peer) ? is_worker(peer) : roster().is_worker(peer);
+  });
   return peers;
 }
 
 bool Mesh::is_worker(PeerId peer) const {
   const MeshLink* const link = state_->find_up(peer);
   return link != nullptr && link->is_worker;
+}
+
+bool Mesh::is_ephemeral(PeerId peer) const {
+  const MeshLink* const link = state_->find_up(peer);
+  return link != nullptr && link->is_ephemeral;
 }
 
 PublicKey Mesh::key_of(PeerId peer) const {
@@ -187,39 +201,39 @@ std::optional<net::PeerAddress> Mesh::address_of(PeerId peer) const {
   return link->address;
 }
 
-void Mesh::dial(PeerId peer, Dialled done) { state_->side.dial(peer, std::move(done)); }
+void Mesh::dial(PeerId peer, Dialled done) {
+  if (is_linked(peer) || !is_up(peer)) return state_->side.dial(peer, std::move(done));
+  state_->on_demand.open(
+      peer, [&side = state_->side, peer, done = std::move(done)] { side.dial(peer, done); });
+}
+
+void Mesh::request_link(PeerId peer) const {
+  if (!is_linked(peer) && is_up(peer)) state_->on_demand.open(peer, {});
+}
+
+std::shared_ptr<void> Mesh::hold_link(PeerId peer) { return state_->on_demand.hold(peer); }
+
+void Mesh::set_standing_links(std::optional<std::set<PeerId>> peers) {
+  state_->on_demand.set_standing(std::move(peers));
+}
 
 const MeshOptions& Mesh::options() const { return state_->options; }
 std::uint16_t Mesh::port() const { return state_->own.port; }
 
-std::string Mesh::shown_address() const {
-  net::PeerAddress shown{"", port()};
-  const std::string& listening = state_->entrance.address().host;
-  if (reach_of(listening) != AddressReach::nowhere) shown.host = listening;
-  for (const auto& [peer, number] : state_->linked) {
-    const MeshLink* const link = state_->find_up(peer);
-    if (shown.host.empty() && reach_of(link->local.host) == AddressReach::wide)
-      shown.host = link->local.host;
-  }
-  if (shown.host.empty()) shown.host = own_address();
-  if (shown.host.empty()) shown.host = "localhost";
-  return net::to_text(shown);
-}
+std::string Mesh::shown_address() const { return all_addresses().front(); }
+std::vector<std::string> Mesh::all_addresses() const { return state_->own_addresses(); }
 
-std::vector<std::string> Mesh::all_addresses() const {
-  std::vector<std::string> all{shown_address()};
-  if (reach_of(state_->entrance.address().host) != AddressReach::nowhere) return all;
-  for (const std::string& host : interface_addresses())
-    if (std::string text = net::to_text({host, port()});
-        reach_of(host) == AddressReach::wide && text != all.front())
-      all.push_back(std::move(text));
-  return all;
+std::vector<std::string> Mesh::State::own_addresses() {
+  for (const auto& [peer, number] : linked)
+    if (const std::string& host = find(number)->local.host; reach_of(host) == AddressReach::wide)
+      return entrance.addresses(host);
+  return entrance.addresses("");
 }
 
 void Mesh::drop_stuck_links() { state_->drop_stuck_links(); }
 
 void Mesh::forget(PeerId peer) {
-  state_->book.forget(peer);
+  roster().is_ephemeral(peer) ? state_->book.erase(peer) : state_->book.forget(peer);
   state_->stop_dialling(peer);
   state_->save();
 }
@@ -227,10 +241,10 @@ void Mesh::forget(PeerId peer) {
 Mesh::State::State(posix::Loop& on, MeshOptions given, Told teller, std::uint64_t process)
     : MeshBase(on, std::move(given), teller.note),
       told(std::move(teller)),
-      book(options.state_folder),
+      book(options.is_ephemeral ? "" : options.state_folder),
       entrance(*this, [this](net::SecureSocket socket) { entered(std::move(socket)); }),
       dialer(*this, book, process,
-             {[this](PeerId peer) { return linked.contains(peer); },
+             {[this](const PeerDialer::Goal& goal) { return should_dial(goal); },
               [this](const PeerDialer::Goal& goal) { return is_greeting(goal); },
               [this](const PeerDialer::Goal& goal, FirstDialer::Reached reached) {
                 Link link;
@@ -241,6 +255,10 @@ Mesh::State::State(posix::Loop& on, MeshOptions given, Told teller, std::uint64_
               }}),
       side(
           *this, [this](PeerId peer) { return find_up(peer); }, told.client),
+      on_demand(
+          *this, book, dialer,
+          {[this](PeerId peer) { return find_up(peer); }, told.broker_for,
+           [this] { return own_addresses(); }, [this](std::uint64_t number) { drop(number); }}),
       discovery_(*this, [this](PeerId peer, const std::vector<net::PeerAddress>& addresses) {
         for (const net::PeerAddress& address : addresses) book.hinted(peer, address);
         dialer.hint(peer);
@@ -278,6 +296,7 @@ void Mesh::State::close() {
   tick_.cancel();
   dialer.close();
   side.close();
+  on_demand.close();
   // What runs now may be one of these: they go with the state. Their sockets close at once.
   for (auto& [number, link] : links_) {
     link->deadline.cancel();
@@ -289,6 +308,12 @@ bool Mesh::State::is_greeting(const PeerDialer::Goal& goal) const {
   return std::any_of(links_.begin(), links_.end(), [&](const auto& one) {
     return one.second->goal == goal && one.second->stage != Link::Stage::up;
   });
+}
+
+bool Mesh::State::should_dial(const PeerDialer::Goal& goal) const {
+  const PeerId* const peer = std::get_if<PeerId>(&goal);
+  if (peer == nullptr) return linked.empty() || !on_demand.is_restricted();
+  return !linked.contains(*peer) && on_demand.should_dial(*peer);
 }
 
 void Mesh::State::stop_dialling(PeerId peer) {
@@ -437,7 +462,7 @@ void Mesh::State::heard(Link& link, wire::LinkMessage message) {
     heard_refusal(
         link, *refused,
         link.hello->name + " (" + net::to_text(link.remote) + ") closed the connection: ");
-  } else if (!std::holds_alternative<wire::LinkHello>(message)) {
+  } else if (!std::holds_alternative<wire::LinkHello>(message) && !on_demand.take(link, message)) {
     told.message(link.hello->peer, std::move(message));
   }
 }
@@ -457,18 +482,12 @@ void Mesh::State::heard_refusal(Link& link, const wire::LinkRefused& refused,
 
 /// Closes the link and returns false unless the roster admits its key under its peer ID.
 bool Mesh::State::check_access(Link& link) {
-  Result<MemberRole> role = admit(link.static_key, link.is_signed);
-  const MemberRecord* listed = roster.find(auth::bytes_of(link.static_key));
-  if (role.ok() && listed != nullptr && listed->peer != link.hello->peer)
-    role = Error{Code::denied, "this machine's key is registered for another peer ID"};
-  if (role.ok() && roster.is_revoked(link.hello->peer))
-    role = Error{Code::denied, "the access of this machine was revoked"};
-  if (role.ok()) {
-    link.is_worker = role.value() == MemberRole::worker;
-    return true;
-  }
-  note_once("refused " + link.hello->name + " (" + link.remote.host + "), which is not a member");
-  link.send(wire::LinkRefused{role.error().message, roster.version});
+  const Status admitted = admit_link(roster, link, posix::wall_clock());
+  if (admitted.ok()) return true;
+  // An ephemeral worker that leaves loses its membership while it is still linked.
+  if (!link.is_ephemeral)
+    note_once("refused " + link.hello->name + " (" + link.remote.host + "), which is not a member");
+  link.send(wire::LinkRefused{admitted.error().message, roster.version});
   const bool was_up = link.stage == Link::Stage::up;
   leave(link);
   link.deadline = loop.after(seconds(1), weakly([this, number = link.number] { drop(number); }));
@@ -760,7 +779,9 @@ void Mesh::State::take(Link& link) {
   link.connection->set_frame_limit(wire::frame_limit_bytes);
   link.connection->resume();
   book.remember(peer);
-  if (link.dialled) {
+  if (link.is_ephemeral) {
+    book.erase(peer);
+  } else if (link.dialled) {
     book.worked(peer, link.hello->name, link.address);
   } else if (link.address.port != 0) {
     book.seen(peer, link.hello->name, link.address);
@@ -768,6 +789,7 @@ void Mesh::State::take(Link& link) {
   save();  // this process may be killed at any moment, and the seeds be gone by then
   met(link);
   stop_dialling(peer);
+  on_demand.link_up(peer);
   if (told.up) told.up(peer);
   if (closed) return;
   introduce(peer);
@@ -777,7 +799,7 @@ void Mesh::State::take(Link& link) {
 /// So that all find all: the newcomer hears of everyone, and everyone of the newcomer.
 void Mesh::State::introduce(PeerId peer) {
   Link* const newcomer = find_up(peer);
-  if (newcomer == nullptr) return;
+  if (newcomer == nullptr || options.is_ephemeral) return;
   wire::KnownPeers all;
   for (const PeerId other : book.peers()) {
     if (other == peer || other == own.peer) continue;
@@ -825,6 +847,7 @@ void Mesh::State::tick() {
   for (const std::uint64_t number : numbers) {
     Link* const link = find(number);
     if (link == nullptr) continue;
+    on_demand.release_if_unused(*link);
     link->silence.count_ms += passed.count_ms;
     if (link->silence >= options.pace.dead_after) {
       link->connection->give_up_unsent();

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,7 @@ struct MeshOptions {
   MeshPace pace = {};
   std::uint64_t epoch = 0;  ///< of the cluster
   Roster roster = {};       ///< at the start
+  bool is_ephemeral = false;
 
   /// It has no cluster yet, and looks for one.
   bool looks_for_cluster() const { return identity.cluster == 0; }
@@ -55,6 +57,8 @@ struct MeshOptions {
 /// keeps the links alive. Of two links with one peer the one that the peer of lower id dialled
 /// stays. Addresses come from sockets: a peer is known at the address that its connection came
 /// from, with the port that it says it listens on.
+///
+/// An ephemeral worker is the exception: it has a few standing links, and others on demand.
 ///
 /// One whose identity has no cluster looks for one: it dials, but neither listens nor says where it
 /// is, and keeps nothing on disk.
@@ -78,6 +82,8 @@ class Mesh {
     std::function<void(const std::string& note)> note;
     /// To a mesh without a cluster, once: who answers is of one.
     std::function<void(FoundCluster)> cluster;
+    /// Returns the linked peer that can arrange a link to `peer` on demand, or PeerId{}.
+    std::function<PeerId(PeerId peer)> broker_for;
   };
 
   /// Listens, announces and begins to dial. Code::busy when the port that was asked for is taken.
@@ -86,14 +92,19 @@ class Mesh {
   Mesh(const Mesh&) = delete;
   Mesh& operator=(const Mesh&) = delete;
 
+  /// Whether requests can reach the peer: it has a link, or `dial` would open one on demand.
   bool is_up(PeerId peer) const;
-  std::vector<PeerId> up() const;  ///< ascending
-  /// The same peers, with `first` at the front if it is among them.
+  bool is_linked(PeerId peer) const;
+  /// The peers that have a link, ascending.
+  std::vector<PeerId> up() const;
+  /// The same peers, with `first` at the front if it `is_up`.
   std::vector<PeerId> linked(PeerId first) const;
   /// The same without the workers, which must not store the files and secrets of other jobs.
   std::vector<PeerId> trusted(PeerId first) const;
   /// Whether the peer is connected and has the role worker.
   bool is_worker(PeerId peer) const;
+  /// Whether the peer is connected and is an ephemeral worker.
+  bool is_ephemeral(PeerId peer) const;
   /// Returns "" unless the peer is connected.
   PublicKey key_of(PeerId peer) const;
   /// Whether it was given to the link; dropped without one. Messages of a link come in order.
@@ -106,6 +117,13 @@ class Mesh {
   /// to one peer are made in turn. Code::not_found, errors of SecureDialer.
   using Dialled = std::function<void(Result<net::SecureSocket>)>;
   void dial(PeerId peer, Dialled done);
+  /// Starts to open a link if the peer `is_up` without one. `dial` does that by itself.
+  void request_link(PeerId peer) const;
+  /// An on-demand link to the peer stays open for as long as the result exists.
+  std::shared_ptr<void> hold_link(PeerId peer);
+  /// Sets the peers to which an ephemeral worker stays linked. Initially and with nullopt, these
+  /// are all peers except workers.
+  void set_standing_links(std::optional<std::set<PeerId>> peers);
 
   const MeshOptions& options() const;
   std::uint16_t port() const;

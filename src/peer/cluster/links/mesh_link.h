@@ -36,6 +36,7 @@ struct MeshLink {
   auth::KeyBytes static_key{};
   bool is_signed = false;  ///< as in auth::Established
   bool is_worker = false;  ///< it has the role worker
+  bool is_ephemeral = false;
   std::optional<net::Connection> connection;
   std::optional<wire::LinkHello> hello;
   Stage stage = Stage::greeting;

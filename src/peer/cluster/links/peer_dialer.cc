@@ -25,12 +25,12 @@ Duration PeerDialer::pause_after(unsigned failures) {
 
 /// None: it need not be dialled.
 std::vector<net::PeerAddress> PeerDialer::addresses_of(const Goal& goal) const {
+  if (!told_.should_dial(goal)) return {};
   if (const auto* seed = std::get_if<std::size_t>(&goal)) {
     if (met_seeds_.contains(*seed)) return {};
     return {mesh_.options.seeds[*seed]};
   }
-  const PeerId peer = std::get<PeerId>(goal);
-  return told_.is_linked(peer) ? std::vector<net::PeerAddress>() : book_.addresses(peer);
+  return book_.addresses(std::get<PeerId>(goal));
 }
 
 void PeerDialer::redial(Goal goal, Duration pause) {

@@ -26,7 +26,8 @@ class PeerDialer {
   /// Whom a link is wanted with: a peer, or whoever is where a person said, by the seed's number.
   using Goal = std::variant<PeerId, std::size_t>;
   struct Told {
-    std::function<bool(PeerId)> is_linked;
+    /// False if there is a link already, or if none is wanted.
+    std::function<bool(const Goal&)> should_dial;
     /// Whether whoever was reached for it is still to say who it is.
     std::function<bool(const Goal&)> is_greeting;
     /// Whether the connection could be taken. If it comes to nothing: `retry`.

@@ -16,6 +16,7 @@ struct Reach {
   /// What a linked peer said of itself; null without a link.
   std::function<const wire::LinkHello*(PeerId)> hello_of;
   std::function<bool(PeerId)> is_worker = [](PeerId) { return false; };  ///< Mesh::is_worker
+  std::function<bool(PeerId)> is_ephemeral = [](PeerId) { return false; };
 
   bool is_up(PeerId peer) const { return hello_of(peer) != nullptr; }
 };

@@ -72,6 +72,7 @@ Status Consensus::start() {
   auto disk = store::FolderDisk::open(options_.folder);
   if (!disk.ok()) return std::move(disk).error();
   disk_ = std::move(disk).value();
+  if (options_.is_ephemeral) disk_->skip_syncs();
   committer_ = std::make_unique<CommitPool>(loop_, *disk_, [this] { after_event(); });
   if (Status opened = open_replica(); !opened.ok()) {
     shut();
@@ -90,6 +91,8 @@ Status Consensus::open_replica() {
   ReplicaOptions options;
   options.raft.id = options_.node;
   options.raft.seed = static_cast<std::uint64_t>(posix::wall_clock().since_epoch_ms);
+  // The leader sends an ephemeral worker fewer heartbeats.
+  if (options_.is_ephemeral) options.raft.election_timeout.count_ms *= raft::lazy_timeout_factor;
   options.wal.segment_bytes = options_.segment_bytes;
   options.wal.must_exist = !options_.found && !options_.join;
   options.snapshot_after_entries = options_.snapshot_after_entries;
@@ -118,6 +121,7 @@ Status Consensus::open_replica() {
 
 void Consensus::applied(const AppliedEntry& entry) {
   if (leader_) leader_->applied(entry);
+  if (is_elected()) worker_feed_.applied(replica_->state(), entry);
   // The end of one change of members may be the beginning of the next.
   if (entry.commands.empty() ||
       std::holds_alternative<command::PeerForgotten>(entry.commands.back()))
@@ -138,6 +142,9 @@ void Consensus::after_event() {
   if (!replica_ || !leader_) return;
   const Moment now = clock_.now();
   leader_->after_event();
+  if (leads())
+    for (const PeerId worker : worker_feed_.take_due(replica_->state(), now))
+      replica_->flush_to(node_of(worker));
   look_after_members(now);
   note_ready(now);
   note_leader(now);
@@ -203,14 +210,17 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
   if (const auto* said = std::get_if<wire::RaftSays>(&message)) {
     // Nobody speaks for another.
     if (peer_of(said->message.from) != from) return;
+    if (reach_.is_ephemeral(from)) replica_->make_lazy(node_of(from));
     replica_->receive(said->message);
     note_commit(from, said->message);
   } else if (const auto* question = std::get_if<Renew>(&message)) {
     take_question(from, *question);
+    if (reach_.is_ephemeral(from)) replica_->flush_to(node_of(from));
   } else if (const auto* answer = std::get_if<Renewed>(&message)) {
     return told_.renewed(*answer);
   } else if (const auto* ask = std::get_if<wire::Propose>(&message)) {
     take_proposal(from, *ask);
+    if (reach_.is_ephemeral(from)) replica_->flush_to(node_of(from));
   } else if (const auto* proposed = std::get_if<wire::Proposed>(&message)) {
     proposals_.take(now, from, *proposed);
   } else if (const auto* refused = std::get_if<wire::NotProposed>(&message)) {
@@ -506,14 +516,19 @@ ConsensusFacts Consensus::facts() const {
   for (const raft::NodeId node : members.voters) facts.voters.push_back(peer_of(node));
   for (const raft::NodeId node : members.learners) facts.learners.push_back(peer_of(node));
   facts.can_lose = can_lose(members);
-  if (members.voters.size() == 1 && !members.learners.empty()) {
+  if (members.voters.size() != 1) return facts;
+  const Roster& roster = replica_->state().roster();
+  std::vector<PeerId> copies = facts.learners;
+  std::erase_if(
+      copies, [&](PeerId peer) { return reach_.is_ephemeral(peer) || roster.is_ephemeral(peer); });
+  if (!copies.empty()) {
     // Only the leader knows for sure; at a learner that has a leader it is so but for moments.
     const bool kept_twice =
         is_elected() ? replica_->node().is_kept_twice() : known_leader_ != PeerId{} && is_member();
     facts.unprotected = !kept_twice;
     // The second copy may be on a worker, which cannot take over.
-    const auto is_worker = [&](PeerId peer) { return replica_->state().roster().is_worker(peer); };
-    facts.can_lose = kept_twice && std::ranges::none_of(facts.learners, is_worker) ? 1 : 0;
+    const auto is_worker = [&](PeerId peer) { return roster.is_worker(peer); };
+    facts.can_lose = kept_twice && std::ranges::none_of(copies, is_worker) ? 1 : 0;
   }
   return facts;
 }

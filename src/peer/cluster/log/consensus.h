@@ -19,6 +19,7 @@
 #include "peer/cluster/log/membership.h"
 #include "peer/cluster/log/proposals.h"
 #include "peer/cluster/log/replica.h"
+#include "peer/cluster/log/worker_feed.h"
 
 namespace gpl::peer {
 
@@ -33,6 +34,7 @@ struct ConsensusOptions {
   Standing standing;                       ///< of this machine; the others' are in their hellos
   Duration forgotten_after = seconds(10);  ///< a silent member of which the state has no record
   CoordinatorOptions coordinator;
+  bool is_ephemeral = false;  ///< it never votes, and its log is deleted when the process exits
 };
 
 /// What is known of the consensus, for people.
@@ -132,6 +134,8 @@ class Consensus {
   bool may_lag() const { return !leads() || is_behind(); }
   /// Since when the present leader is known; nothing while there is none.
   std::optional<Moment> led_since() const { return led_since_; }
+  /// PeerId{} if none is known.
+  PeerId leader() const { return known_leader_; }
   ConsensusFacts facts() const;
   /// Whether this peer is a voter or a learner, as far as it knows.
   bool is_member() const;
@@ -206,6 +210,7 @@ class Consensus {
   posix::Timer timer_;
   Proposals proposals_;
   Membership membership_;
+  WorkerFeed worker_feed_;
   Moment members_at_;  ///< looked after then, at the latest
   std::optional<GivingUp> giving_up_;
   PeerId known_leader_;

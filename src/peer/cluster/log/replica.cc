@@ -382,6 +382,10 @@ void Replica::reached(raft::NodeId id) {
   feed([&](Moment now) { node_.reached(now, id); });
 }
 
+void Replica::flush_to(raft::NodeId id) {
+  feed([&](Moment) { node_.flush_to(id); });
+}
+
 void Replica::perform() {
   fed_meanwhile_ = true;
   if (performing_) return;

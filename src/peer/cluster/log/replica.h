@@ -189,6 +189,9 @@ class Replica {
   Status transfer(raft::NodeId to);
   /// As `raft::Node::reached`.
   void reached(raft::NodeId id);
+  /// Both as in `raft::Node`.
+  void make_lazy(raft::NodeId id) { node_.make_lazy(id); }
+  void flush_to(raft::NodeId id);
 
   /// When `tick` is due at the latest. Nothing: it has stopped.
   std::optional<Moment> wake_at() const {

@@ -27,6 +27,12 @@ std::string forward_key(const ServiceUse& service) {
                 " ");
 }
 
+/// The leader relays tunnels from or to an ephemeral worker if neither side can dial the other.
+PeerId next_hop(Cluster& cluster, PeerId peer) {
+  const PeerId broker = cluster.mesh().is_up(peer) ? PeerId{} : cluster.broker_for(peer);
+  return broker != PeerId{} ? broker : peer;
+}
+
 }  // namespace
 
 ServiceAddresses::ServiceAddresses(const LocalPeer& local, Cluster& cluster)
@@ -84,7 +90,8 @@ net::Forwarder::Callbacks ServiceAddresses::callbacks_for(Forward& forward) {
   const auto connect = [this, &forward](PeerId peer, net::Connection::Told told,
                                         FarSessions::Made made) {
     if (peer != local_.identity.peer)
-      return connect_by_mesh(local_.loop, cluster_.mesh())(peer, std::move(told), std::move(made));
+      return connect_by_mesh(local_.loop, cluster_.mesh())(next_hop(cluster_, peer),
+                                                           std::move(told), std::move(made));
     forward.own_peer = net::Dialer::unix_socket(
         local_.loop, probe::socket_path(local_.state_folder, "peer.sock").value_or(""), seconds(2),
         net::adopt_for<posix::Fd>(local_.loop, std::move(told), std::move(made)));
