@@ -74,7 +74,7 @@ def test_no_address_book_lists_a_worker(site):
 def test_files_secrets_and_input_come_from_a_home_without_a_standing_link(site):
     learner, _, _ = site
     (learner.work / "input").write_text("staged ")
-    assert ok(learner, "run", "--on", "n1", "--secret", "TOKEN", "--", "sh", "-c", 'cat input -; echo "$TOKEN"',
+    assert ok(learner, "run", "-i", "--on", "n1", "--secret", "TOKEN", "--", "sh", "-c", 'cat input -; echo "$TOKEN"',
               input=b"typed ", env={"TOKEN": "secret"}) == "staged typed secret"
 
 

@@ -519,8 +519,11 @@ ConsensusFacts Consensus::facts() const {
   if (members.voters.size() != 1) return facts;
   const Roster& roster = replica_->state().roster();
   std::vector<PeerId> copies = facts.learners;
-  std::erase_if(
-      copies, [&](PeerId peer) { return reach_.is_ephemeral(peer) || roster.is_ephemeral(peer); });
+  std::erase_if(copies, [&](PeerId peer) {
+    // A lookup in the roster is linear.
+    const PeerRecord* record = replica_->state().find_peer(peer);
+    return (record != nullptr && *record->offer.ephemeral) || roster.is_ephemeral(peer);
+  });
   if (!copies.empty()) {
     // Only the leader knows for sure; at a learner that has a leader it is so but for moments.
     const bool kept_twice =
