@@ -1580,7 +1580,7 @@ submitted at level@3, service?@3) _(+)_
 	Checkpoint: disabled, not saved, saved.
 
 *peer summary* (id, view, state, up at, cpus lent, memory lent, part, address, version@3,
-feature level@3, keeper version@3, status@3) _(+)_
+feature level@3, keeper version@3, status@3, is ephemeral@3) _(+)_
 	_State_ is one of the strings up, unreachable, given up, draining and drained.
 	_Part_ is the Raft role: leader, voter, learner, or "". _Address_ is where the
 	responding peer reaches this one, or "". _Status_ is _state_ as an enumeration:

@@ -103,6 +103,7 @@ struct JobRecord {
   /// Every peer on which an attempt of the job started, or was lost and so may have started, in
   /// order of ID. A peer is added when the start, end or loss is recorded; until then only
   /// ClusterState::placed_of leads to it. Empty for jobs that were submitted below level 3.
+  /// Also the peers to which ephemeral workers handed results.
   Hint<3, std::vector<JobWorker>> attempt_peers = {};
   Hint<3, Boxed<ServiceState>> service = {};  ///< set if and only if the job is a service
   /// The services of `--service` that have not been ready since the job was submitted.
@@ -112,6 +113,10 @@ struct JobRecord {
   /// does not apply to this job.
   FeatureLevel feature_level() const {
     return submitted_at_level.is_default() ? first_feature_level : *submitted_at_level;
+  }
+  /// The reports of an older job cannot say who holds its results.
+  bool may_run_on_ephemeral() const {
+    return feature_level() >= decltype(TaskResults::holder)::added_in;
   }
   /// Requires a service.
   const ServiceState& service_state() const { return **service; }
@@ -158,7 +163,7 @@ struct StoredTasks {
   JobId job;
   TaskRange tasks;
   PlacingName placing;
-  PeerId worker;
+  PeerId worker;            ///< or the peer to which an ephemeral worker handed the results
   TaskResults results;      ///< empty if the tasks were lost with their worker
   PeerId output_copy = {};  ///< holds a second copy of the output; PeerId{}: there is none
   PeerId files_copy = {};   ///< the same for the files

@@ -485,6 +485,7 @@ struct PeerSummary {
   Hint<3, FeatureLevel> feature_level = {};  ///< the highest that it lets the cluster move to
   Hint<3, std::string> keeper_version = {};  ///< "": not known
   Hint<3, PeerState> status = {};            ///< read it with `state_of` (status_fields.h)
+  Hint<3, bool> is_ephemeral = {};
 };
 struct ClusterStatus {
   static constexpr std::size_t may_grow_beyond = 9;

@@ -207,7 +207,9 @@ std::string note_of(const wire::JobSummary& job, Instant now) {
 
 /// What happens if a machine fails, given that the cluster has a leader.
 std::string fault_tolerance(const wire::ClusterStatus& status) {
-  if (status.peers.size() <= 1) return "The queue has no second copy.";
+  if (std::ranges::count_if(status.peers, [](const auto& peer) { return !*peer.is_ephemeral; }) <=
+      1)
+    return "The queue has no second copy.";
   if (status.unprotected)
     return "The queue has no current second copy, because the other peer is down or behind.";
   if (status.can_lose == 0) return "Cannot tolerate the loss of another machine.";

@@ -424,6 +424,7 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
   const PeerId peer = search_.rooms()[room].peer();
   if (!keeper_supports(state_->find_peer(peer)->offer, *job.description)) return true;
+  if (*state_->find_peer(peer)->offer.ephemeral && !job.may_run_on_ephemeral()) return true;
   if (!has_time_for(state_->find_peer(peer)->offer, job.description->spec.time_limit, now_))
     return true;
   if (const std::uint16_t port = fixed_port_of(*job.description);

@@ -46,7 +46,8 @@ class PoolPlanner {
   std::map<std::uint64_t, PoolPlan> plan() {
     const std::vector<JobId> queue = queue_order(state_, now_, max_planned_jobs);
     for (const JobId id : queue)
-      if (has_budget()) plan_job(*state_.find_job(id));
+      if (const JobRecord& job = *state_.find_job(id); has_budget() && job.may_run_on_ephemeral())
+        plan_job(job);
     std::map<std::uint64_t, PoolPlan> plans;
     for (const PlannedPool& pool : pools_) plans[pool.record->id] = conclude(pool);
     return plans;

@@ -78,7 +78,7 @@ bool are_different_boots(std::string_view one, std::string_view other) {
 
 /// At most.
 std::size_t bytes_of(const TasksEnd& end) {
-  constexpr std::size_t fixed = 53;
+  constexpr std::size_t fixed = 63;
   if (const auto* failed = std::get_if<FailedToStart>(&end.outcome))
     return fixed + failed->message.size();
   if (const auto* lost = std::get_if<Lost>(&end.outcome)) return fixed + 1 + lost->why.size();

@@ -279,6 +279,7 @@ wire::PeerSummary summarise_peer(const ClusterState& state, PeerId id) {
   summary.view = state.view_of(id);
   set_state(summary, state_of(state, peer));
   summary.up_at = peer.up_at;
+  summary.is_ephemeral = peer.offer.ephemeral->has_value();
   summary.cpus_lent = peer.offer.host.cpus;
   summary.memory_lent_bytes = peer.offer.host.memory_bytes;
   summary.version = *peer.offer.version;

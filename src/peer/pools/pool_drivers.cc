@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "gpl/auth/join_ticket.h"
+#include "gpl/core/pool_plan.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
