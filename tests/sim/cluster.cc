@@ -206,10 +206,20 @@ void Cluster::deliver(raft::NodeId from, raft::NodeId to, const wire::LinkMessag
   const auto number = machine_of(to);
   if (number == size()) return;
   SimReplica& replica = machines_[number]->replica();
-  if (const auto* said = std::get_if<wire::RaftSays>(&message))
+  // As in peer::Consensus, but an ephemeral worker receives the log only when it asks for
+  // something.
+  const bool is_ephemeral = setup_.has_pool() && from.value > setup_.voters;
+  if (const auto* said = std::get_if<wire::RaftSays>(&message)) {
+    if (is_ephemeral && replica.is_elected()) replica.replica().make_lazy(from);
     return replica.receive(said->message);
-  replica.sees([this, from, number, message] {
+  }
+  replica.sees([this, from, number, message, is_ephemeral, &replica] {
     leaders_[number]->receive(from, message);
+    if (is_ephemeral && replica.is_elected())
+      replica.event([&](peer::Replica& leader) {
+        leader.flush_to(from);
+        return true;
+      });
     if (SimWorker* worker = worker_on(number)) worker->receive(from, message);
   });
 }

@@ -26,6 +26,8 @@ peer::ReplicaOptions Machine::options(raft::NodeId id) const {
   peer::ReplicaOptions options;
   options.raft.id = id;
   options.raft.election_timeout = setup_.election_timeout;
+  if (setup_.has_pool() && id.value > setup_.voters)
+    options.raft.election_timeout.count_ms *= raft::lazy_timeout_factor;
   options.raft.heartbeat = setup_.heartbeat;
   options.raft.append_limit_bytes = setup_.append_limit_bytes;
   options.raft.kept_entries = setup_.kept_entries;
