@@ -52,7 +52,7 @@ def test_two_on_one_node_offer_only_their_allocations(site):
     meet = f"touch {node.base}/t$GPL_TASK_ID; until [ -e {node.base}/t1 -a -e {node.base}/t2 ]; do sleep 0.05; done"
     seen = ok(login, "run", "--gpus", "1", "--array", "1-2", "--", "sh", "-c",
               f"{meet}; echo $CUDA_VISIBLE_DEVICES $SLURM_JOB_ID")
-    assert sorted(line.split()[-1] for line in seen.splitlines()) == ["1", "3"]
+    assert sorted(line.split()[-1] for line in seen.splitlines()) == [cards[1]["uuid"], cards[3]["uuid"]]
 
 
 @pytest.mark.parametrize("ending", ["warning", "scancel", "time limit"])
