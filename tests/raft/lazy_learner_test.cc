@@ -59,6 +59,6 @@ TEST_CASE("a voter is never lazy") {
   net.settle();
   CHECK(net.at(node(1)).commit_index() == index);
 }
-}
+}  // TEST_SUITE("lazy learner")
 
 }  // namespace gpl::raft::test
