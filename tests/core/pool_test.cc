@@ -221,6 +221,57 @@ TEST_CASE("three rounds of failed starts pause a pool") {
   CHECK(site.pool().failures == 0);
 }
 
+TEST_CASE("a worker without disk space is a failed start") {
+  Site site;
+  PeerOffer offer = machine(4, {24, 24});
+  offer.closed = "out of disk space";
+  site.join(offer);
+  CHECK(site.pool().failures == 1);
+  CHECK(site.pool().allocations.front().is_released);
+}
+
+TEST_CASE("a pool without a sample has new Python environments uploaded, and serves queued jobs") {
+  Site site;
+  JobDescription job = for_cpus(1);
+  job.requirement.python.emplace().environment.root = "/shared/env";
+  CHECK(site.explained(job).peers.back().fit.reasons.at(0).code == ReasonCode::environment_stayed);
+  site.submit(job);
+  CHECK(site.plan().to_request == 1);
+}
+
+TEST_CASE("a pool grows for a job that a free permanent worker will not take") {
+  Site site;
+  const PeerId permanent = site.add(machine(8));
+  SUBCASE("it is reserved") {
+    site.run_on_cpus(4, permanent);
+    site.submit(for_cpus(8));
+    site.submit(for_cpus(1));
+  }
+  SUBCASE("it refuses the job") {
+    const JobId job = site.submit(for_cpus(1));
+    site.pass();
+    command::Report report = report_of(first_attempt(site.state, site.state.placed_of(job).front()),
+                                       FailedToStart{28, 125, "full"}, site.now());
+    report.ends.front().refusal = TasksEnd::Refusal::not_now;
+    site.apply(report);
+  }
+  CHECK(site.plan().to_request == 1);
+}
+
+TEST_CASE("a gang is requeued even if another node reports its failure before the hand-back") {
+  Site site;
+  site.join();
+  site.join();
+  const JobId job = site.submit(gang_of(2));
+  site.pass();
+  const Fence leaving = first_attempt(site.state, site.state.placed_of(job).at(0));
+  const Fence other = first_attempt(site.state, site.state.placed_of(job).at(1));
+  site.apply(report_of(other, Exited{1}, site.now()));
+  site.apply(command::Preempt{leaving.placing(), site.now()});
+  site.apply(report_of(leaving, Cancelled{15}, site.now()));
+  CHECK(site.state.find_job(job)->waiting_count == 2);
+}
+
 TEST_CASE("the ticket of a released allocation is void") {
   Site site;
   site.change(pool_change::ReleaseAllocation{site.request()});

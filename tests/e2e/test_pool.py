@@ -46,7 +46,8 @@ def test_a_pool_grows_from_zero_and_returns_to_zero_with_all_results_kept(login)
     eventually(lambda: not pool(login)["allocations"])
     assert slurm_states(login) == ["COMPLETED"] * 2
     assert list(login.peers()) == ["login"]
-    assert "idle for 1s" in ok(login, "pool", "logs")
+    logs = ok(login, "pool", "logs")
+    assert "idle for 1s" in logs and "revoked" not in logs
     assert not any("gpl-ticket-" in path.read_text() for path in login.spool.glob("*/script"))
     ok(login, "pool", "remove")
     assert len(ok(login, "logs", job).splitlines()) == 50
@@ -111,7 +112,8 @@ def test_only_a_forced_removal_interrupts_jobs(login):
 def test_mistakes_add_no_pool(login):
     for words, message in [(["--name", "A b"], "invalid pool name"), (["--min", "2", "--max", "1"], "--min"),
                            (["--time", "30"], "needs a unit"), (["--image", "x"], "only to Kubernetes"),
-                           (["--max", "501"], "--max"), (["--", "--array=1-2"], "--array")]:
+                           (["--max", "501"], "--max"), (["--", "--array=1-2"], "--array"),
+                           (["--", "--time-min=5"], "--time-min")]:
         assert message in refused(login, *ADD, *words, code=2)
     assert b"invalid partition" in login(*ADD, "--", "--partition=none").stderr
     assert "no pools" in refused(login, "pool", "pause")

@@ -503,12 +503,14 @@ std::string waiting_words(const PeerAnswer& peer) {
 /// With `state`, whose peers must be `peers`, it also considers pools and the time limit.
 static Explanation explain_over(const Requirement& requirement, const std::vector<PeerView>& peers,
                                 Instant now, const ClusterState* state,
-                                const std::optional<Duration>& time_limit) {
+                                const std::optional<Duration>& time_limit,
+                                const JobRecord* job = nullptr) {
   Explanation explanation;
   for (const PeerView& peer : peers) {
     explanation.peers.push_back(answer_of(requirement, peer, now));
   }
-  if (state != nullptr) add_pool_answers(*state, requirement, time_limit, now, explanation.peers);
+  if (state != nullptr)
+    add_pool_answers(*state, requirement, time_limit, job, now, explanation.peers);
   std::vector<const PeerAnswer*> fitting;
   for (const PeerAnswer& peer : explanation.peers) {
     if (peer.fits == PeerAnswer::Fits::yes) fitting.push_back(&peer);
@@ -615,7 +617,7 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
   }
   const std::vector<PeerView> views = all_views(state);
   explanation = for_nodes(explain_over(asked_in_cluster(job->description->requirement), views, now,
-                                       &state, job->description->spec.time_limit),
+                                       &state, job->description->spec.time_limit, job),
                           least_peers(job->description->shape));
   if (job->held) {
     explanation.verdict = Verdict::held;
@@ -679,8 +681,7 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
     return {JobReason::peer_unavailable, "waiting for a worker to run this notification"};
   if (std::string port = format_port_wait(state, job, now); !port.empty())
     return {JobReason::resources, std::move(port)};
-  if (std::optional<Wait> wait = wait_for_pool(state, *job.description, now))
-    return std::move(*wait);
+  if (std::optional<Wait> wait = wait_for_pool(state, job, now)) return std::move(*wait);
   Wait wait = wait_for_room(state, job.description->requirement, now);
   if (const std::uint32_t nodes = least_peers(job.description->shape);
       nodes > 1 && wait.reason == JobReason::resources)

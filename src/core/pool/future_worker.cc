@@ -57,11 +57,6 @@ Fit FutureWorker::fit(const Requirement& asked, const std::optional<Duration>& t
                              "GPUs: " + std::to_string(asked.gpus) + " requested, " +
                                  std::to_string(*gpus) + " in each allocation",
                              "gpus", std::to_string(asked.gpus), std::to_string(*gpus)});
-    // This reason makes the client upload the environment.
-    if (asked.python && !asked.python->travels)
-      fit.reasons.push_back({ReasonCode::environment_stayed,
-                             "the Python environment was not uploaded with the job",
-                             "environment"});
   }
   for (Reason& reason : fit.reasons)
     if (reason.code == ReasonCode::other_peer) reason.has.clear();

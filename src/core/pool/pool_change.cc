@@ -49,6 +49,19 @@ void record_failed_start(PoolRecord& pool, const PoolAllocation& allocation,
   if (pool.failures == PoolRecord::max_failures) pool.is_paused = true;
 }
 
+/// Returns "" if a new worker can run the jobs for which it was requested.
+std::string defect_of(const PeerOffer& offer, const WorkerSize& expected) {
+  if (is_departing(offer)) return "left before it could accept a job";
+  if (!offer.closed.empty())
+    return "accepts no jobs (" + offer.closed + "). Check the pool's --scratch-dir";
+  std::uint64_t gpus = 0;
+  for (const Accelerator& device : offer.accelerators)
+    if (device.usable) gpus += std::max<std::size_t>(device.partitions.size(), 1);
+  if (gpus >= expected.gpus.value_or(0)) return "";
+  return "found " + counted(gpus, "usable GPU") + ", but the pool requests " +
+         std::to_string(*expected.gpus) + ". Run 'gpl devices' in such an allocation";
+}
+
 Status add_pool(State& state, std::uint64_t id, const pool_change::Add& add) {
   if (!add.definition) return Error{Code::invalid, "the pool has no definition"};
   if (Status valid = validate(*add.definition); !valid.ok()) return valid;
@@ -224,16 +237,10 @@ bool pool_ticket_redeemed(State& state, const roster_change::Redeem& redeem) {
 void pool_worker_started(State& state, PeerId worker, const PeerOffer& offer) {
   const auto [pool, allocation] = write_allocation(state, &PoolAllocation::worker, worker);
   if (pool == nullptr || allocation->is_released) return;
-  // A node with a broken driver must not become the sample, or GPU jobs would be refused.
-  std::uint64_t gpus = 0;
-  for (const Accelerator& device : offer.accelerators)
-    if (device.usable) gpus += std::max<std::size_t>(device.partitions.size(), 1);
-  if (gpus < pool->expected.gpus) {
-    std::string error = "the worker on " + offer.name + " found " + counted(gpus, "usable GPU") +
-                        ", but the pool requests " + std::to_string(*pool->expected.gpus) +
-                        ". Run 'gpl devices' in such an allocation";
+  // Such a worker must not become the sample, or be replaced without end.
+  if (const std::string defect = defect_of(offer, pool->expected); !defect.empty()) {
     allocation->is_released = true;
-    return record_failed_start(*pool, *allocation, error);
+    return record_failed_start(*pool, *allocation, "the worker on " + offer.name + " " + defect);
   }
   allocation->has_started = true;
   pool->sample = offer;

@@ -47,7 +47,7 @@ void rule_out(PeerAnswer& answer, Reason reason) {
 }  // namespace
 
 void add_pool_answers(const ClusterState& state, const Requirement& asked,
-                      const std::optional<Duration>& time_limit, Instant now,
+                      const std::optional<Duration>& time_limit, const JobRecord* job, Instant now,
                       std::vector<PeerAnswer>& answers) {
   std::set<PeerId> possible;
   auto next = answers.begin();
@@ -60,10 +60,15 @@ void add_pool_answers(const ClusterState& state, const Requirement& asked,
     if (answer.fits != PeerAnswer::Fits::no) possible.insert(peer);
   }
   for (const PoolRecord* pool : state.pools()) {
-    if (pool->is_removed) continue;
+    if (pool->is_removed || (job != nullptr && !job->may_run_on_ephemeral())) continue;
     PeerAnswer& answer = answers.emplace_back();
     answer.peer = "pool " + pool->definition.name;
     answer.fit = FutureWorker(*pool).fit(asked, time_limit, now);
+    // This reason makes the client upload the environment, which the first worker may lack.
+    if (job == nullptr && !pool->sample && asked.python && !asked.python->travels)
+      rule_out(answer, {ReasonCode::environment_stayed,
+                        "the Python environment was not uploaded with the job", "environment"});
+    answer.why.clear();
     std::uint32_t& workers = answer.pool_workers->emplace(0);
     if (answer.fit.fits()) {
       PoolProgress progress = progress_of(state, *pool);
@@ -82,17 +87,24 @@ void add_pool_answers(const ClusterState& state, const Requirement& asked,
     }
     for (const Reason& reason : answer.fit.reasons)
       answer.why += (answer.why.empty() ? "" : "; ") + reason.text;
+    if (answer.fits == PeerAnswer::Fits::no && pool->sample &&
+        FutureWorker({pool->id, pool->definition, pool->expected, pool->driver})
+            .fit(asked, time_limit, now)
+            .fits())
+      answer.why += " (as on its last worker; 'gpl pool resume " + pool->definition.name +
+                    "' lets it try another)";
   }
 }
 
-std::optional<Wait> wait_for_pool(const ClusterState& state, const JobDescription& job,
-                                  Instant now) {
+std::optional<Wait> wait_for_pool(const ClusterState& state, const JobRecord& job, Instant now) {
+  if (!job.may_run_on_ephemeral()) return std::nullopt;
   std::optional<Wait> wait;
   for (const PoolRecord* pool : state.pools()) {
     const PoolProgress progress = progress_of(state, *pool);
     if (pool->is_removed || progress.kind == PoolProgress::Kind::full ||
         !FutureWorker(*pool)
-             .fit(asked_in_cluster(job.requirement), job.spec.time_limit, now)
+             .fit(asked_in_cluster(job.description->requirement), job.description->spec.time_limit,
+                  now)
              .fits())
       continue;
     const bool is_starting = progress.kind == PoolProgress::Kind::starting;

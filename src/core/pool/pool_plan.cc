@@ -8,6 +8,7 @@
 #include "core/pool/future_worker.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
+#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -86,8 +87,10 @@ class PoolPlanner {
     asked.data.clear();
     // A sweep has many jobs in a row that need the same.
     const bool is_spread = is_gang(description) || fixed_port_of(description) != 0;
-    if (job_ == nullptr || is_spread || is_spread_ || asked != asked_ ||
-        description.spec.time_limit != job_->description->spec.time_limit) {
+    const bool differs = job_ == nullptr || is_spread || is_spread_ || asked != asked_ ||
+                         job.refused_by != job_->refused_by ||
+                         description.spec.time_limit != job_->description->spec.time_limit;
+    if (differs) {
       asked_ = std::move(asked);
       cursor_ = {};
       fitting_.clear();
@@ -98,6 +101,7 @@ class PoolPlanner {
     }
     job_ = &job;
     is_spread_ = is_spread;
+    if (fitting_.empty() && differs && reserved_.empty()) reserve_rooms();
     if (fitting_.empty()) return;
     if (is_gang(description)) {
       const std::uint32_t nodes = least_peers(description.shape);
@@ -112,6 +116,33 @@ class PoolPlanner {
   bool has_time(const Room& room) const {
     return has_time_for(state_.find_peer(room.peer())->offer, job_->description->spec.time_limit,
                         now_);
+  }
+
+  /// The scheduler keeps peers for the first job that has to wait, so later jobs cannot count on
+  /// them.
+  void reserve_rooms() {
+    std::multimap<std::int64_t, PeerId> by_load;
+    std::size_t free = 0;
+    for (Room& room : rooms_) {
+      const Fit fit = judge(asked_, room.view(), now_);
+      if (!fit.will_fit() || !has_time(room)) continue;
+      by_load.emplace(-room.free_cpus(), room.peer());
+      if (fit.fits()) ++free;
+    }
+    checks_ += rooms_.size();
+    const std::uint32_t nodes = least_peers(job_->description->shape);
+    if (free >= nodes || by_load.size() < nodes) return;
+    for (auto next = by_load.begin(); reserved_.size() < nodes; ++next)
+      reserved_.insert(next->second);
+  }
+
+  /// An ephemeral worker's refusal does not count, because the next one would refuse too.
+  bool is_unavailable(const Room& room) const {
+    const PeerOffer& offer = state_.find_peer(room.peer())->offer;
+    return reserved_.contains(room.peer()) || !has_time(room) ||
+           !keeper_supports(offer, *job_->description) ||
+           (!*offer.ephemeral &&
+            std::ranges::count(job_->refused_by, room.peer(), &RefusedBy::peer) > 0);
   }
 
   std::size_t count_possible_nodes() {
@@ -150,7 +181,8 @@ class PoolPlanner {
     const std::uint16_t port = fixed_port_of(*job_->description);
     for (; cursor_.room < rooms_.size(); ++cursor_.room) {
       Room& room = rooms_[cursor_.room];
-      if (*asked_.cpus > room.free_cpus() || !has_time(room) || (port != 0 && room.uses_port(port)))
+      if (*asked_.cpus > room.free_cpus() || is_unavailable(room) ||
+          (port != 0 && room.uses_port(port)))
         continue;
       ++checks_;
       const Fit fit = judge(asked_, room.view(), now_);
@@ -212,6 +244,7 @@ class PoolPlanner {
   std::vector<PlannedPool> pools_;
   Earmarks earmarks_;
   QuotaLedger ledger_{state_, earmarks_};
+  std::set<PeerId> reserved_;
   std::set<PeerId> wanted_;
   std::set<PeerId> held_for_gangs_;
   std::size_t checks_ = 0;

@@ -33,11 +33,17 @@ Status apply(State& state, const command::Preempt& preempt, Effect& effect) {
   effect.changed = placed != nullptr && !*placed->is_preempted;
   if (!effect.changed) return success();
   const JobRecord& job = *state.jobs.find(placed->job);
-  if (!*job.description->preemptible &&
-      (!state.roster->is_ephemeral(placed->peer) || is_service(*job.description)))
+  const bool is_ephemeral = state.roster->is_ephemeral(placed->peer);
+  if (!*job.description->preemptible && (!is_ephemeral || is_service(*job.description)))
     return Error{Code::invalid, name_of_job(job.id) + " is not preemptible"};
   const auto stop = [&](AttemptId id) { state.placed.write(id).is_preempted = true; };
   job.gang ? for_each_of(state.index.by_job, job.id, stop) : stop(preempt.placing.attempt);
+  // An ephemeral worker stops its node first, so another node may already have failed for that
+  // reason.
+  if (job.gang && job.gang->failure && is_ephemeral &&
+      (std::holds_alternative<Exited>(*job.gang->failure) ||
+       std::holds_alternative<Signalled>(*job.gang->failure)))
+    state.jobs.write(JobId{job.id}).gang->was_refused = true;
   return success();
 }
 

@@ -169,7 +169,7 @@ void KubernetesEngine::clean_up(const AllocationName& allocation) {
 Result<std::string> KubernetesEngine::read_log(std::uint64_t number) {
   if (Result<std::string> kept = files_.read_log(number); kept.ok()) return kept;
   const ToolResult log = fetch_log(number);
-  if (!log.ok()) return log.error();
+  if (!log.ok() && !mentions_any(log.message, {"waiting to start"})) return log.error();
   if (log.out.empty()) return Error{Code::not_found, "the allocation has no log"};
   return log.out;
 }

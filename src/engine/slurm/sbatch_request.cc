@@ -43,6 +43,7 @@ std::string_view conflict_of(const PoolDefinition& pool, std::string_view name,
   if (name == "job-name") return "the pool finds its jobs by name. Use --name before '--'";
   if (name == "output" || name == "error") return "'gpl pool logs' shows the workers' output";
   if (name == "signal") return "the pool sets the warning signal";
+  if (name == "time-min") return "the pool must know which jobs fit. Use a shorter --time";
   if (name == "requeue") return "a worker's ticket works only once";
   if (name == "hold" || name == "test-only") return "no worker would start";
   if (name == "wait" || name == "quiet") return "sbatch must print the job's ID and exit";

@@ -64,6 +64,11 @@ Result<DryRun> SlurmEngine::dry_run() {
   if (const std::size_t at = tested.message.find(" to start at "); at != std::string::npos)
     result.note = "Slurm expects an allocation" +
                   tested.message.substr(at, tested.message.find('\n', at) - at);
+  if (const std::uint32_t gpus = result.expected.gpus.value_or(0);
+      gpus > result.expected.cpus.value_or(1))
+    result.note += std::string(result.note.empty() ? "" : ". ") +
+                   "Each task needs a CPU: to use all GPUs at once, an allocation needs at least " +
+                   std::to_string(gpus) + " (--cpus)";
   return result;
 }
 

@@ -475,7 +475,8 @@ void Mesh::State::heard_refusal(Link& link, const wire::LinkRefused& refused,
       *refused.roster > roster.version &&
       admit(link.static_key, link.is_signed).value_or(MemberRole::worker) == MemberRole::admin;
   const auto end = is_final ? std::exchange(told.twin, nullptr) : nullptr;
-  if (!is_final) note_once(message);
+  const bool has_left = roster.is_ephemeral(own.peer) && roster.is_revoked(own.peer);
+  if (!is_final && !has_left) note_once(message);
   drop(link.number);
   if (end && !closed) end(Error{Code::denied, message});
 }
