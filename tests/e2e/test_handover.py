@@ -174,6 +174,31 @@ def test_a_full_holder_delays_outcomes_and_evicts_no_adopted_result(site):
     assert [len(text) for text in fetched(login, large)] == [6000000]
 
 
+def test_a_task_whose_files_fit_nowhere_does_not_hold_back_the_others(site):
+    login, node, _ = site
+    login.command("mount", "-t", "tmpfs", "-o", "size=50m,mode=700", "none", login.state, check=True)
+    go = node.base / "go"
+    with worker_on(login, node) as worker:
+        job = submit(login, f"if [ $GPL_TASK_ID = 1 ]; then yes | head -c 60000000 > a; "
+                            f"else until [ -e {go} ]; do sleep 0.05; done; echo small > b; fi", "--array", "1-2")
+        eventually(lambda: "cannot hand over" in worker.said())
+        go.touch()
+        eventually(lambda: status(login, job)["succeeded"] == 1)
+
+
+def test_a_holder_that_cannot_write_the_log_says_so(site):
+    login, node, _ = site
+    with worker_on(login, node) as worker:
+        mirrors = next(login.state.glob("gpl/*")) / "mirrors"
+        mirrors.mkdir(exist_ok=True)
+        login.command("mount", "-t", "tmpfs", "-o", "ro", "none", mirrors, check=True)
+        job = submit(login, "echo kept")
+        eventually(lambda: "the output cannot be stored" in worker.said())
+        login.command("mount", "-o", "remount,rw", mirrors, check=True)
+        ok(login, "wait", job)
+    assert ok(login, "logs", job) == "kept"
+
+
 def test_another_peer_holds_the_results_while_the_home_peer_is_down(site):
     login, node, other = site
     started, go = node.base / "started", node.base / "go"

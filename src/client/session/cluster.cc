@@ -183,7 +183,7 @@ class Search {
     const Result<probe::Configuration> configuration = probe::read_configuration(file);
     if (!configuration.ok()) return configuration.error();
     const probe::Meeting& meeting = configuration.value().meeting;
-    if (meeting.ssh_peers.empty()) return find_without_ssh();
+    if (meeting.ssh_peers.empty() || probe::uses_system_worker(folders_)) return find_without_ssh();
     Found found = ask_with_ssh(meeting.peers, meeting.ssh_peers);
     if (found.ok() || found.error().code != Code::invalid) return found;
     return Error{Code::invalid, file + ": 'peers': " + found.error().message};

@@ -40,7 +40,7 @@ class DataAnswer : public Answering {
               found != said.end() ? std::get_if<wire::DataSets>(&found->second) : nullptr) {
         all_.held.insert(all_.held.end(), sets->held.begin(), sets->held.end());
         all_.problems.insert(all_.problems.end(), sets->problems.begin(), sets->problems.end());
-      } else if (peer != context().local.identity.peer) {
+      } else if (peer != context().local.identity.peer && !state->roster().is_ephemeral(peer)) {
         all_.problems.push_back(context().cluster.names().of(peer) +
                                 " is unreachable, so its data is not included");
       }

@@ -380,12 +380,12 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
     wire::JobCopies& copies = summary.copies->emplace();
     if (counts->left.has_output) copies.output = counts->output;
     // The state does not record that a worker has deleted its files.
-    const auto is_down = [&](const JobWorker& worker) {
-      const PeerRecord* peer = state.find_peer(worker.id);
-      return (peer == nullptr || peer->down_at) && !state.roster().is_ephemeral(worker.id);
+    const auto is_down = [&](const StoredTasks& row) {
+      const PeerRecord* peer = state.find_peer(row.worker);
+      return row.results.has_files && (peer == nullptr || peer->down_at);
     };
     const bool were_deleted = !*notes.stores_files && counts->files > 0 &&
-                              std::ranges::none_of(*job->attempt_peers, is_down);
+                              std::ranges::none_of(state.stored(job->id), is_down);
     if (counts->left.has_files && !were_deleted) copies.files = counts->files;
     if (!copies.output && !copies.files) summary.copies->reset();
   }

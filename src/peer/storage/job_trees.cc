@@ -60,6 +60,15 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
             is_among(
                 trees_of(*state->find_job(state->find_placed(placed.back())->job)->description)));
   });
+  // An ephemeral worker may have no link to the holders of its task's checkpoint.
+  if (state != nullptr && deps_.local.is_ephemeral)
+    for (const AttemptId id : state->placed_on(deps_.local.identity.peer))
+      for (const command::Checkpoint& saved :
+           state->find_job(state->find_placed(id)->job)->checkpoints)
+        for (const PeerId holder : saved.holders)
+          if (saved.tree == tree && deps_.mesh.is_up(holder) &&
+              std::ranges::count(peers, holder) == 0)
+            peers.push_back(holder);
   return peers;
 }
 

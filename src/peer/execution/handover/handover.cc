@@ -11,7 +11,7 @@ namespace {
 
 /// Tasks that end within this time share a request, and so the holder's syncs.
 constexpr Duration handover_batch_delay = milliseconds(250);
-constexpr Duration handover_retry_delay = seconds(1);
+constexpr int handover_quick_retries = 30;
 /// A holder that only restarts should still get the output of a cancelled job.
 constexpr int handover_failures_before_skip = 5;
 constexpr int handover_failures_per_warning = 60;
@@ -57,12 +57,14 @@ void Handover::send(JobId job) {
   const ClusterState* state = deps_.replicated.known_state();
   if (state == nullptr) return failed(job, {Code::busy, "the write-ahead log is not open"});
   Queue& queue = queues_.at(job);
+  // One attempt whose files fit nowhere must not hold back the others.
+  const std::size_t batch_size = queue.failures > 0 ? 1 : wire::HandOver::max_attempts;
   for (const wire::HandedAttempt& each : std::exchange(queue.waiting, {})) {
     if (state->find_under_way(each.attempt) == nullptr ||
         (queue.failures >= handover_failures_before_skip &&
          may_skip_handover(*state, each.attempt)))
       finish(each.attempt, PeerId{});
-    else if (queue.sent.size() < wire::HandOver::max_attempts)
+    else if (queue.sent.size() < batch_size)
       queue.sent.push_back(each);
     else
       queue.waiting.push_back(each);
@@ -99,7 +101,8 @@ void Handover::failed(JobId job, const Error& error) {
                      ", so its outcome waits: " + error.message);
   for (const wire::HandedAttempt& each : std::exchange(queue.sent, {}))
     queue.waiting.push_back(each);
-  queue.next_request = deps_.local.loop.after(handover_retry_delay, [this, job] { send(job); });
+  const Duration delay = queue.failures < handover_quick_retries ? seconds(1) : seconds(10);
+  queue.next_request = deps_.local.loop.after(delay, [this, job] { send(job); });
 }
 
 void Handover::finish(const Fence& attempt, PeerId holder) {

@@ -507,6 +507,13 @@ void Mirrors::break_off(Copy& copy, Duration patience) {
   });
 }
 
+/// The copy is retried, but a worker that waits for it should turn to another peer.
+void Mirrors::fail_adoption(Copy& copy) {
+  if (!copy.is_background && std::exchange(copy.is_awaited, false))
+    around_.loop.at_end_of_turn(ticket_.guard(
+        [this, subject = copy.subject] { changed.publish(subject, Change::no_room); }));
+}
+
 bool Mirrors::open(Copy& copy) {
   if (copy.output) return true;
   Result<attempt::KeptOutput> output =
@@ -515,6 +522,7 @@ bool Mirrors::open(Copy& copy) {
     if (!std::exchange(copy.noted, true))
       around_.note("cannot keep a copy of the output of job " +
                    std::to_string(copy.subject.job.value) + ": " + output.error().message);
+    fail_adoption(copy);
     // Readers must not wait for this copy, and turn to the worker instead.
     if (!copy.is_background) around_.attempts.misses(copy.subject.fence, Missing::away);
     copy.again =
@@ -547,8 +555,10 @@ bool Mirrors::put_away(Copy& copy) {
     around_.note(*note);
     copy.may_have_gaps = copy.may_have_gaps || !copy.followed;
   }
-  if (const auto when = output.wake_at(); when && !copy.backlog.empty())
+  if (const auto when = output.wake_at(); when && !copy.backlog.empty()) {
+    fail_adoption(copy);
     copy.again = around_.loop.at(*when, [this, fence] { touch(fence); });
+  }
   const std::array<std::uint64_t, 2> bytes = {output.bytes(wire::OutputStream::out),
                                               output.bytes(wire::OutputStream::err)};
   return std::exchange(copy.bytes, bytes) != bytes;
@@ -620,6 +630,7 @@ void Mirrors::synced(const MirrorSubject& subject, const Result<MirrorFolders::S
       around_.note("cannot store the copy of the output of " + name_of_job(subject.job) + ": " +
                    sizes.error().message);
     if (copy->is_background) return erase(fence, Change::no_room);
+    fail_adoption(*copy);
     copy->again = around_.loop.after(disk_patience, [this, fence] {
       if (Copy* unsynced = find(fence)) queue_sync(*unsynced);
     });

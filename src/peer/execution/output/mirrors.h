@@ -190,6 +190,7 @@ class Mirrors {
   void take(const Fence& fence, Result<wire::Answer> answer);
   void refused(Copy& copy);
   void break_off(Copy& copy, Duration patience);
+  void fail_adoption(Copy& copy);
   bool open(Copy& copy);
   bool put_away(Copy& copy);
   void tell_end(Copy& copy);
