@@ -149,7 +149,7 @@ template together 32 KiB. Pools consider the first 4,096 jobs of the queue.
 # EXAMPLES
 
 ```
-gpl pool add slurm --time 4h --max 8 -- --partition gpu --gres gpu:4
+gpl pool add slurm --time 4h --max 8 --gpus 4 --cpus 16 -- --partition gpu
 gpl pool add kubernetes --max 8 --image IMAGE --gpus 1 --namespace ml
 gpl pool list
 ```

@@ -74,7 +74,8 @@ handover begins a tenth of *--time-limit* before the end: at least 20 seconds an
 begin it. The worker then stops its jobs, saves their checkpoints, requeues them and
 leaves the cluster. It gives up after 10 minutes, or at a second SIGINT.
 
-*gpl worker stop* and *restart* do not apply to an ephemeral worker.
+*gpl worker stop* and *restart* do not apply to an ephemeral worker. *--detach* is refused
+inside a Slurm job, which could end while the worker still runs.
 
 # COPIED STATE DIRECTORIES
 

@@ -39,6 +39,21 @@ Exit code: 0 if no check fails, 1 if one does, 2 for a usage error.
 constexpr std::array<const char*, enumerator_count<Level>> colours = {"\x1b[32m", "\x1b[33m",
                                                                       "\x1b[31m"};
 
+std::vector<Finding> check_pools(client::Session& session) {
+  std::vector<Finding> found;
+  const wire::Pools list = session.ask_for<wire::Pools>(wire::AskPools{}).value_or({});
+  for (const wire::PoolSummary& pool : list.pools)
+    if (pool.record.failures > 0 || !pool.record.engine_problem.empty() || !pool.is_driver_up)
+      found.push_back({Level::warn, "pool",
+                       pool.record.definition.name + " cannot start workers. See 'gpl pool list'"});
+  return found;
+}
+
+bool uses_ssh(const probe::Folders& folders) {
+  return cluster_choice({}).peers.find("ssh://") != std::string::npos ||
+         !own_configuration(folders).value_or({}).meeting.ssh_peers.empty();
+}
+
 /// What the peer says, and that it answers; of a machine without one what this process finds.
 std::vector<Finding> look(const client::Voice& voice) {
   std::vector<Finding> found;
@@ -67,6 +82,8 @@ std::vector<Finding> look(const client::Voice& voice) {
     else if (health.ok())
       add(client::version_findings(GPL_VERSION, session.value()->peer_version(),
                                    cluster.ok() ? cluster.value() : wire::ClusterStatus()));
+    if (health.ok() && cluster.ok() && *cluster.value().feature_level >= wire::AskPools::added_in)
+      add(check_pools(*session.value()));
   }
   const bool answers = !found.empty();
   if (!answers) {
@@ -74,6 +91,9 @@ std::vector<Finding> look(const client::Voice& voice) {
     add(probe::check_process(probe::current_user(), posix::wall_clock()));
   }
   add(probe::check_set_up(folders.value(), answers));
+  for (Finding& row : found)
+    if (!answers && row.subject == "peer" && row.level == Level::ok && uses_ssh(folders.value()))
+      row.text = "none runs here, and commands connect through ssh. Test that with 'gpl status'";
   if (trouble) {
     // It says more than that none answers.
     std::erase_if(found, [](const Finding& row) { return row.subject == "peer"; });

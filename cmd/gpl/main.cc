@@ -186,6 +186,9 @@ int run(const Command& command, const std::vector<std::string>& words, unsigned 
                                   ? "the key must be passed on standard input, not as an argument"
                                   : options.error().message;
     complain(name + ": " + fault + help_hint(name));
+    if (&command == &pool_command && std::ranges::count(words, "slurm") > 0 &&
+        std::ranges::count(words, "--") == 0)
+      complain("options for sbatch go after '--'");
     const bool may_run = command.takes == Takes::job_file_or_command;
     return may_run && options.error().code == Code::unsupported ? exit_failed : exit_usage;
   }

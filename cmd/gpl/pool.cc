@@ -49,7 +49,7 @@ constexpr OptionRow pool_rows[] = {
 constexpr const char* pool_help =
     R"(Start workers on Slurm or Kubernetes while jobs need them.
 
-  gpl pool add slurm --time 4h --max 8 -- --partition gpu --gres gpu:4
+  gpl pool add slurm --time 4h --max 8 --gpus 4 --cpus 16 -- --partition gpu
   gpl pool add kubernetes --max 8 --image IMAGE --gpus 1 --namespace ml
   gpl pool list
 
@@ -193,7 +193,7 @@ int await_removal(Call& call, const PoolRecord& pool) {
     const auto left = std::ranges::find(list.value().pools, pool.id,
                                         [](const auto& each) { return each.record.id; });
     if (left == list.value().pools.end()) {
-      call.voice.say("removed " + name);
+      call.voice.say("removed " + name + ". Unfinished jobs stay queued");
       return 0;
     }
     if (!left->is_driver_up || !left->record.engine_problem.empty()) break;

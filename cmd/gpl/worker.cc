@@ -3,6 +3,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <span>
 
@@ -548,6 +549,9 @@ Result<bool> check_arguments(const std::vector<std::string>& arguments) {
 std::string worker_fault(const ParsedOptions& options) {
   for (const std::string name : {"ticket-file", "time-limit", "idle-timeout", "scratch-dir"})
     if (options.has(name) && !options.has("ephemeral")) return "--" + name + " needs --ephemeral";
+  if (options.has("ephemeral") && options.has("detach") && std::getenv("SLURM_JOB_ID") != nullptr)
+    return "--detach would let the Slurm job end before its worker. Use 'exec gpl worker "
+           "--ephemeral', or '&' and 'wait'";
   if (options.rest.empty()) return "";
   const std::string& action = options.rest.front();
   if (options.rest.size() > 1 || (action != "stop" && action != "restart"))
@@ -558,7 +562,7 @@ std::string worker_fault(const ParsedOptions& options) {
 int control(const ParsedOptions& options, bool lends) {
   if (options.has("ephemeral")) return start_ephemeral(options);
   if (options.rest.empty()) return start(options, lends);
-  return options.rest.front() == "stop" ? stop_worker() : restart_worker(check_arguments);
+  return options.rest.front() == "stop" ? stop_worker(!lends) : restart_worker(check_arguments);
 }
 
 int work(Call& call) { return control(call.options, true); }

@@ -269,7 +269,7 @@ Status restart(const probe::Folders& folders, const CheckWorkerArguments& check)
 
 }  // namespace
 
-int stop_worker() {
+int stop_worker(bool is_coordinator) {
   const Result<probe::Folders> folders = own_folders();
   if (!folders.ok()) return complain_of(folders.error(), exit_no_service);
   const std::string& state = folders.value().state;
@@ -279,9 +279,11 @@ int stop_worker() {
     complain(stopped.error().message);
     return exit_no_service;
   }
-  complain(
-      "the worker has stopped. Running jobs continue; 'gpl worker --detach' starts the worker "
-      "again and reattaches to them");
+  complain(is_coordinator ? "the coordinator has stopped. Jobs on other machines and in pools "
+                            "continue; 'gpl coordinator --detach' starts it again"
+                          : "the worker has stopped. Running jobs continue; 'gpl worker --detach' "
+                            "starts the worker "
+                            "again and reattaches to them");
   return 0;
 }
 

@@ -16,7 +16,7 @@ namespace gpl::cmd {
 inline constexpr int restart_signal = SIGUSR1;
 
 /// `gpl worker stop`. Returns the exit code.
-int stop_worker();
+int stop_worker(bool is_coordinator);
 
 /// Checks the arguments of a worker, from "worker" or "coordinator" on, against this release and
 /// the configuration that this process finds. Returns whether they include --detach.

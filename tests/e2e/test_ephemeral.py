@@ -121,6 +121,7 @@ def test_mistakes_are_explained_and_leave_nothing_behind(site):
     start = ("worker", "--ephemeral", "--idle-timeout", "1s")
     assert "needs --ephemeral" in refused(node, "worker", "--time-limit", "1h", code=2)
     assert "--time-limit" in refused(node, *start, "--time-limit", "soon", code=2)
+    assert "Slurm job" in refused(node, *start, "--detach", env={"SLURM_JOB_ID": "7"}, code=2)
     assert "gpl invite NAME --role worker" in refused(node, *start)
     assert "for a person" in refused(node, *start, input=ok(login, "invite", "bob").encode(), code=2)
     ticket = ok(login, "invite", "spot", "--role", "worker")

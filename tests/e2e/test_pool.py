@@ -91,6 +91,7 @@ def test_failed_starts_pause_the_pool_and_show_the_error_as_text(login):
     assert slurm_states(login) == ["FAILED"] * 3
     for shown in (ok(login, "pool", "list"), ok(login, "pool", "logs")):
         assert "architecture" in shown and "\033" not in shown
+    assert b"slurm cannot start workers" in login("doctor").stdout
     program.unlink()
     program.symlink_to(login.gpl)
     ok(login, "pool", "resume")
@@ -116,6 +117,10 @@ def test_mistakes_add_no_pool(login):
                            (["--", "--time-min=5"], "--time-min")]:
         assert message in refused(login, *ADD, *words, code=2)
     assert b"invalid partition" in login(*ADD, "--", "--partition=none").stderr
+    assert "after '--'" in refused(login, *ADD, "--partition", "gpu", code=2)
+    assert "runs no jobs. Add a worker, or a pool" in refused(login, "run", "--", "true", code=125)
     assert "no pools" in refused(login, "pool", "pause")
     ok(login, *ADD)
     assert "already exists" in refused(login, *ADD)
+    assert b"at least 4 (--cpus)" in login(*ADD, "--name", "gpu", "--gpus", "4").stderr
+    assert b"gpl coordinator --detach" in login("coordinator", "stop").stderr

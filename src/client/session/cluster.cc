@@ -273,7 +273,8 @@ class Search {
       return Error{Code::denied,
                    "cannot connect to " + peers + ": this machine has no cluster key (" + key_ +
                        "). Run 'gpl key show' on a machine of the cluster and pipe it into 'gpl "
-                       "key set' here, or pass --local to run without a cluster"};
+                       "key set' here, or pass --local to run without a cluster. If you can log in "
+                       "there, --peers ssh://HOST needs no key"};
     }
     Found found = ask(addresses.value(), *proof.value());
     if (!found.ok() && found.error().code == Code::denied && proof.value()->machines &&
@@ -371,11 +372,10 @@ class Search {
   Error nobody() const {
     const std::string tried = tried_.empty() ? "" : " (" + tried_ + ")";
     if (is_member_) {
-      return Error{
-          Code::not_found,
-          "this machine belongs to a cluster (" + identity_ + "), but its peer does not respond" +
-              tried +
-              ". Start it with 'gpl worker --detach', or pass --local to run without the cluster"};
+      return Error{Code::not_found, "this machine belongs to a cluster (" + identity_ +
+                                        "), but its peer does not respond" + tried +
+                                        ". Start it with 'gpl worker --detach' or 'gpl coordinator "
+                                        "--detach', or pass --local to run without the cluster"};
     }
     if (has_joined_)
       return Error{Code::not_found,
@@ -424,7 +424,7 @@ Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
                    ? "this command needs a cluster and cannot be used with --local"
                    : "this machine is not in a cluster. Create one with 'gpl worker --detach', or "
                      "join one with 'gpl key set' and 'gpl worker --join --detach'. If you have a "
-                     "ticket, run 'gpl join'"};
+                     "ticket, run 'gpl join'. On a login node, use 'gpl coordinator --detach'"};
 }
 
 }  // namespace gpl::client

@@ -529,6 +529,10 @@ static Explanation explain_over(const Requirement& requirement, const std::vecto
     explanation.headline = waiting_headline(*soon, now);
   } else {
     explanation.headline = never_headline(requirement, explanation.peers);
+    const auto offers_cpus = [](const PeerView& peer) { return peer.host.cpus > 0; };
+    if (state != nullptr && state->pools().empty() && !peers.empty() &&
+        std::ranges::none_of(peers, offers_cpus))
+      explanation.headline += ". Add a worker, or a pool with 'gpl pool add'";
   }
   if (fitting.empty()) explanation.nearest = nearest_miss(explanation.peers);
   return explanation;
@@ -550,7 +554,9 @@ Explanation for_nodes(Explanation explanation, std::uint32_t nodes) {
     if (peer.fits == PeerAnswer::Fits::no) {
       others.push_back(peer);
     } else if (const std::uint32_t count = peer.pool_workers->value_or(1); count > 0) {
-      ever.push_back((*peer.pool_workers ? counted(count, "new worker") + " of " : "") + peer.peer);
+      ever.push_back((*peer.pool_workers
+                          ? counted(count, "new worker") + " of " + peer.peer + " (up to its --max)"
+                          : peer.peer));
       possible += count;
     }
   }

@@ -96,6 +96,9 @@ void judge_cpus(const Requirement& requirement, const PeerView& peer, Instant no
         reason.asked + (*requirement.cpus == 1 ? " CPU is" : " CPUs are") + " free";
     reason.remedies = {{ends.empty() ? amount : ends}};
     free_times.push_back(use.free_by());
+  } else if (has == 0) {
+    reason.text = "it offers no CPUs, so it runs no jobs";
+    reason.remedies = {{"it offers CPUs", "", Remedy::out_of_reach}};
   } else {
     reason.remedies = {{reason.has + (has == 1 ? " CPU is" : " CPUs are") + " enough",
                         "the job requests " + reason.asked,

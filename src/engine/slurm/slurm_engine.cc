@@ -62,7 +62,7 @@ Result<DryRun> SlurmEngine::dry_run() {
   DryRun result{options_.pool, request_.value().expected, ""};
   result.pool.time_limit = request_.value().time_limit;
   if (const std::size_t at = tested.message.find(" to start at "); at != std::string::npos)
-    result.note = "Slurm expects an allocation" +
+    result.note = "if the partition's time limit allows it, Slurm expects an allocation" +
                   tested.message.substr(at, tested.message.find('\n', at) - at);
   if (const std::uint32_t gpus = result.expected.gpus.value_or(0);
       gpus > result.expected.cpus.value_or(1))
