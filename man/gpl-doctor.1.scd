@@ -13,7 +13,8 @@ gpl-doctor - check this machine's setup and suggest fixes
 *gpl doctor* checks the configuration, cluster key, state directory, disk, clock and
 resource limits. If a peer runs on this machine, it also checks that peer's keeper,
 write-ahead log, devices and drivers. It warns if the peer runs a different version than
-this command, or if the cluster mixes versions. It changes nothing and does not check
+this command, if the cluster mixes versions, or if a pool cannot start workers. It changes
+nothing and does not check
 other machines; *gpl peers* lists those.
 
 Each finding is one line, with a level, a subject and a description. Lines are sorted by

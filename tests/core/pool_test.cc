@@ -130,6 +130,13 @@ TEST_CASE("a gang gets all its allocations at once, and its first worker waits f
   CHECK(site.plan().to_release == Numbers{2, 3});
 }
 
+TEST_CASE("an idle worker stays for a queued task whose assignment it has not seen yet") {
+  Site site;
+  site.submit(for_cpus(1));
+  const PeerId worker = site.join();
+  CHECK(site.plan().to_keep == std::set{worker});
+}
+
 TEST_CASE("only one pool grows for a task, and one without GPUs is preferred") {
   Site site;
   site.add_pool(2, "plain", 0);

@@ -94,6 +94,10 @@ TEST_CASE("a worker that hands back its tasks reports interrupted ones as cancel
   Outcome reported = Cancelled{};
   std::uint32_t attempt = 1;
   SUBCASE("it exited with 0 on the engine's signal") {}
+  SUBCASE("the engine's signal came just as the worker's time ran out") {
+    how.signalled_at.reset();
+    ended.outcome = Exited{143};
+  }
   SUBCASE("it ended before the signal") {
     ended.at = Instant{98'000};
     reported = Exited{0};

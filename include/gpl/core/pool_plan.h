@@ -12,7 +12,7 @@ namespace gpl {
 struct PoolPlan {
   std::uint32_t to_request = 0;
   std::vector<std::uint64_t> to_release;  ///< numbers of allocations
-  /// Workers that must stay although they may be idle: for --min, or for a queued gang.
+  /// Workers that must stay although they may be idle: for --min, or for a queued job.
   std::set<PeerId> to_keep;
 };
 

@@ -189,7 +189,6 @@ class PoolPlanner {
       if (!fit.fits()) continue;
       room.take(job_->id, allocation_of(asked_, *fit.placement, room.view()));
       wanted_.insert(room.peer());
-      if (is_gang(*job_->description)) held_for_gangs_.insert(room.peer());
       if (is_spread_) ++cursor_.room;
       return true;
     }
@@ -224,7 +223,7 @@ class PoolPlanner {
         plan.to_release.push_back(allocation.number);
         continue;
       }
-      if (below_min > 0 || held_for_gangs_.contains(worker)) plan.to_keep.insert(worker);
+      if (below_min > 0 || wanted_.contains(worker)) plan.to_keep.insert(worker);
       if (below_min > 0) --below_min;
     }
     const std::size_t needed = std::min(std::max(pool.future.size(), below_min), pool.max_future);
@@ -246,7 +245,6 @@ class PoolPlanner {
   QuotaLedger ledger_{state_, earmarks_};
   std::set<PeerId> reserved_;
   std::set<PeerId> wanted_;
-  std::set<PeerId> held_for_gangs_;
   std::size_t checks_ = 0;
 
   // The job that is being planned.

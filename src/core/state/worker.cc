@@ -45,10 +45,13 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
 
 /// The time that an engine may take to signal all processes of an allocation.
 constexpr Duration signal_spread = seconds(1);
+constexpr int exit_by_sigterm = 128 + 15;
 
 bool was_interrupted(const EndedAttempt& ended, const HandBack& hand_back) {
   if (!ended.started_at) return false;
-  if (std::holds_alternative<Cancelled>(ended.outcome)) return true;
+  if (std::holds_alternative<Cancelled>(ended.outcome) ||
+      exit_status(ended.outcome) == exit_by_sigterm)
+    return true;
   if (!hand_back.signalled_at || ended.at + signal_spread < *hand_back.signalled_at) return false;
   // Training programs exit with 0 after saving a checkpoint. Short tasks finish all the time.
   if (const auto* exited = std::get_if<Exited>(&ended.outcome))
@@ -315,9 +318,8 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
 
 /// When Slurm ends an allocation, its SIGTERM may reach an attempt before it reaches this process.
 bool Worker::awaits_signal(const WorkerView& view, Known& known) {
-  constexpr int terminated = 128 + 15;
   if (!known.ended || hand_back_ || !offer_ || !*offer_->ephemeral ||
-      exit_status(known.ended->outcome) != terminated)
+      exit_status(known.ended->outcome) != exit_by_sigterm)
     return false;
   if (!known.held_until) known.held_until = view.clocks.now + signal_spread;
   if (view.clocks.now >= *known.held_until) return false;
