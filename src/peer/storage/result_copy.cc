@@ -35,7 +35,7 @@ bool is_valid_listing(const AttemptResults& copy) {
 
 ResultCopy::ResultCopy(Dependencies dependencies, Kind kind, JobId job, PeerId worker,
                        std::set<Fence> attempts, Done done)
-    : deps_(std::move(dependencies)),
+    : deps_(dependencies),
       kind_(kind),
       job_(job),
       worker_(worker),

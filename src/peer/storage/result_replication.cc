@@ -39,7 +39,7 @@ struct ResultReplication::Plan {
 };
 
 ResultReplication::ResultReplication(Dependencies dependencies, ClusterEvents& events)
-    : deps_(std::move(dependencies)) {
+    : deps_(dependencies) {
   events.command_applied.subscribe(
       ticket_, [this](const Command& command, const Applied& result) { applied(command, result); });
   // The rows of a gang appear only when all its nodes have ended.
