@@ -1020,7 +1020,7 @@ as lost otherwise.
 
 # LINK PROTOCOL
 
-Each peer has one link to every other peer of its cluster. Each message is a variant,
+Each permanent peer has one link to every other one in its cluster. Each message is a variant,
 without a request number. Messages may be lost with the link and are not retransmitted
 automatically. Requests between peers use a separate connection; see *Relays*.
 
