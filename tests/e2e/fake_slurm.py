@@ -31,8 +31,10 @@ def sbatch(arguments):
     (job / "name").write_text(options["--job-name"])
     (job / "states").write_text("PENDING\n")
     variables = dict(os.environ, SLURM_JOB_ID=job.name, SLURM_CPUS_ON_NODE="1", SLURM_JOB_END_TIME="4000000000")
+    # gpl kills what is left of sbatch's process group, and `setsid -f` may exit before its child has left the group.
     subprocess.Popen(["setsid", "-f", "sh", "-c", RUN, "sh", options["--output"]], cwd=job, env=variables,
-                     stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).wait()
+                     stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                     start_new_session=True).wait()
     if (SPOOL / "lose_reply").exists():
         sys.exit("sbatch: error: Batch job submission failed: Socket timed out on send/recv operation")
     print(job.name)
