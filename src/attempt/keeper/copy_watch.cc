@@ -1,10 +1,8 @@
 #include "attempt/keeper/copy_watch.h"
 
 #include <dirent.h>
-#include <poll.h>
-#include <sys/inotify.h>
 
-#include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "gpl/posix/file.h"
@@ -13,17 +11,14 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t most_watched = 20'000;
-// A file that was mapped is told when it is closed. Links from elsewhere are an attribute.
-constexpr std::uint32_t changes =
-    IN_MODIFY | IN_ATTRIB | IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO;
 
 }  // namespace
 
 std::unique_ptr<CopyWatch> CopyWatch::begin(const std::string& folder) {
-  posix::Fd events(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC));
+  std::optional<posix::ChangeWatch> events = posix::ChangeWatch::create();
   Result<posix::Fd> root = posix::open_folder(folder);
-  if (!events.valid() || !root.ok()) return nullptr;
-  return std::unique_ptr<CopyWatch>(new CopyWatch(std::move(events), std::move(root).value()));
+  if (!events || !root.ok()) return nullptr;
+  return std::unique_ptr<CopyWatch>(new CopyWatch(std::move(*events), std::move(root).value()));
 }
 
 CopyWatch::Progress CopyWatch::go_on() {
@@ -44,7 +39,7 @@ bool CopyWatch::look_into(const std::string& below) {
   if (!names.ok() || watched_ + names.value().size() > most_watched) return false;
   const auto watch = [&](const std::string& path) {
     ++watched_;
-    return ::inotify_add_watch(events_.get(), path.c_str(), changes | IN_DONT_FOLLOW) >= 0;
+    return events_.add(path);
   };
   if (!watch(folder)) return false;
   for (const posix::FolderName& each : names.value()) {
@@ -56,9 +51,6 @@ bool CopyWatch::look_into(const std::string& below) {
   return true;
 }
 
-bool CopyWatch::is_untouched() const {
-  pollfd events{events_.get(), POLLIN, 0};
-  return ::poll(&events, 1, 0) == 0;
-}
+bool CopyWatch::is_untouched() const { return !events_.has_changed(); }
 
 }  // namespace gpl::attempt

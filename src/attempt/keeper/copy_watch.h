@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/posix/change_watch.h"
 #include "gpl/posix/fd.h"
 
 namespace gpl::attempt {
@@ -25,13 +26,13 @@ class CopyWatch {
   bool is_untouched() const;
 
  private:
-  CopyWatch(posix::Fd events, posix::Fd root)
+  CopyWatch(posix::ChangeWatch events, posix::Fd root)
       : events_(std::move(events)), root_(std::move(root)) {}
 
   /// False: not all of it can be watched.
   bool look_into(const std::string& below);
 
-  posix::Fd events_;
+  posix::ChangeWatch events_;
   posix::Fd root_;
   std::vector<std::string> folders_{""};  ///< below the root, to be looked into
   std::size_t watched_ = 0;
