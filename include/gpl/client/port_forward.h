@@ -1,14 +1,12 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 
+#include "client/services/worker_connections.h"
 #include "gpl/client/session.h"
 #include "gpl/client/voice.h"
-#include "gpl/net/dialer.h"
 #include "gpl/net/forwarder.h"
-#include "gpl/net/secure_socket.h"
 #include "gpl/probe/folders.h"
 
 namespace gpl::client {
@@ -31,27 +29,11 @@ class PortForward {
   void finish();
 
  private:
-  /// The ways to one worker.
-  struct Path {
-    std::optional<net::SecureDialer> direct;
-    std::optional<net::SecureDialer> relay;
-    std::optional<net::Dialer> local_relay;
-    bool was_direct = false;
-    std::optional<Moment> failing_since;
-  };
-
   void connect(PeerId peer, const net::Connection::Told& told, const net::FarSessions::Made& made);
-  void connect_through_peer(Path& path, const net::Connection::Told& told,
-                            const net::FarSessions::Made& made);
-  void connect_through_ssh(const net::Connection::Told& told, const net::FarSessions::Made& made);
 
   Session& session_;
   const Voice& voice_;
-  probe::Folders folders_;
-  std::map<PeerId, Path> paths_;
-  std::optional<SshChannel> ssh_;
-  std::optional<Error> ssh_failure_;
-  Moment ssh_retry_at_;
+  WorkerConnections connections_;
   net::Forwarder forwarder_;
   std::optional<Error> refusal_;
   Asked routes_;
