@@ -67,6 +67,13 @@ struct JobPort {
   friend bool operator==(const JobPort&, const JobPort&) = default;
 };
 
+/// What the runner of a function job must support. Earlier keepers have only `plain`.
+enum class CallFormat : std::uint8_t {
+  plain = 0,
+  packed = 1,  ///< arguments with out-of-band buffers, in shared memory, or from other calls
+  actor = 2,   ///< also, its one call constructs an object and serves method calls on a socket
+};
+
 /// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
 /// bytes as the submitter gave them.
 struct JobSpec {
@@ -97,8 +104,19 @@ struct JobSpec {
   /// if the blank lines would need more gaps than an array can have.
   Since<3, bool> skips_empty_lines = {};
   Since<3, std::optional<JobPort>> port = {};  ///< set for services and for --forward
+  Since<3, CallFormat> call_format = {};       ///< requires `calls`
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
+
+/// Whether a path in a job's directory holds return values, which are not the user's own files.
+inline bool is_value_path(std::string_view path) {
+  return path == ".gpl/values" || path.starts_with(".gpl/values/");
+}
+/// Such an input joins the arguments of a function instead of the job's directory.
+inline bool is_value_input(const JobSpec& spec, const JobInput& input) {
+  return *spec.call_format != CallFormat::plain && is_value_path(input.name);
+}
+inline bool is_actor(const JobSpec& spec) { return *spec.call_format == CallFormat::actor; }
 
 inline constexpr std::size_t most_inline_calls_bytes = 8192;
 

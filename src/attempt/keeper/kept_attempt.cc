@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -96,6 +97,7 @@ std::optional<Outcome> KeptAttempt::take_outcome() {
 }
 
 Result<posix::Fd> KeptAttempt::open_input() {
+  if (is_actor(order().description.spec)) return listen_on_actor_socket(folder().descriptor());
   if (!order().description.spec.pass_stdin) {
     if (!site().null.valid()) site().null.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (posix::Fd null(::fcntl(site().null.get(), F_DUPFD_CLOEXEC, 0)); null.valid()) return null;
@@ -151,6 +153,7 @@ void KeptAttempt::carry(Moment now) {
     input_watch_.reset();
     input_.close();
     output_watches_ = {};
+    if (is_actor(order().description.spec)) remove_actor_socket(folder().descriptor());
   }
   // The reason for a kill comes last, after the output of the job.
   if (!limits().is_enforced)

@@ -399,6 +399,10 @@ Status validate(const JobDescription& job) {
     return invalid_description("function: inline calls are limited to " +
                                std::to_string(most_inline_calls_bytes) +
                                " bytes and cannot be combined with --stdin or --each-line");
+  if (*job.spec.call_format != CallFormat::plain && !job.spec.calls)
+    return invalid_description("function: a call format requires calls");
+  if (is_actor(job.spec) && is_spread(job))
+    return invalid_description("actor: the job must have a single task");
   Status shape = std::visit(Shapes{}, job.shape);
   if (!shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);

@@ -289,6 +289,10 @@ class RerunAnswer : public SubmitAnswer {
     read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
       if (found.empty()) return refuse(Error{Code::not_found, options_lost});
       JobDescription& job = asked_.job = std::move(found.begin()->second);
+      if (is_actor(job.spec))
+        return refuse(Error{Code::unsupported,
+                            "the job is an actor, which serves only the program that created it. "
+                            "Run that program again"});
       if (!job.spec.secrets.empty())
         return refuse(Error{Code::unsupported,
                             "the job used --secret, and secrets are deleted when a job ends. "

@@ -1,12 +1,15 @@
-// Carries forwarded TCP connections to the ports of jobs.
+// Carries forwarded connections to the ports of jobs and the sockets of actors.
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "gpl/attempt/actor_socket.h"
+#include "gpl/attempt/attempt_folder.h"
 #include "gpl/core/service.h"
 #include "gpl/net/dialer.h"
 #include "gpl/net/tunnel_end.h"
 #include "gpl/posix/clock.h"
+#include "peer/clients/admission.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
@@ -19,10 +22,11 @@ constexpr Duration other_port_start_time = seconds(30);
 class TunnelAnswer : public Answering {
  public:
   TunnelAnswer(ClientSession& client, OpenQuestion question, const wire::OpenTunnel& request,
-               bool may_listen_later)
+               bool may_listen_later, bool is_to_actor)
       : Answering(client, std::move(question)),
         request_(request),
-        may_listen_later_(may_listen_later) {
+        may_listen_later_(may_listen_later),
+        is_to_actor_(is_to_actor) {
     ++session().open_tunnels;
     context().execution.ports().add_tunnel(request_.attempt);
   }
@@ -32,6 +36,9 @@ class TunnelAnswer : public Answering {
   }
 
   void begin() override {
+    if (is_to_actor_)
+      return open(attempt::connect_to_actor_socket(
+          attempt::AttemptFolder::path_of(context().local.attempts_folder(), request_.attempt)));
     context().execution.ports().find_listener(
         request_.attempt, request_.port,
         guarded([this](const JobPorts::Listener& listener) { connect(listener); }));
@@ -67,6 +74,7 @@ class TunnelAnswer : public Answering {
 
   wire::OpenTunnel request_;
   bool may_listen_later_;
+  bool is_to_actor_;
   std::optional<net::Dialer> dialer_;
   std::optional<net::TunnelEnd> end_;
 };
@@ -117,7 +125,12 @@ void open_tunnel(ClientSession& session, const OpenQuestion& question,
   const JobRecord& job = *state->find_job(placed->job);
   if (!session.may_use(question, job)) return;
   if (session.open_tunnels >= net::max_tunnels) return postpone("too many connections");
-  if (asked.port == 0 && !*job.description->spec.port)
+  const bool is_to_actor = asked.port == 0 && is_actor(job.description->spec);
+  // A peer that relays the request has checked its own client.
+  if (is_to_actor && !session.caller().is_peer && !is_own(job, session.submitter()))
+    return session.refuse(question, {Code::denied, "permission denied: " + name_of_job(job.id) +
+                                                       " is another user's actor"});
+  if (asked.port == 0 && !is_to_actor && !*job.description->spec.port)
     return session.refuse(question, {Code::invalid, "the job has no port of its own"});
   if (asked.peer != context.local.identity.peer)
     return session.work_on<RelayedTunnelAnswer>(question, asked);
@@ -134,7 +147,8 @@ void open_tunnel(ClientSession& session, const OpenQuestion& question,
     return postpone("the replica is not ready");
   session.work_on<TunnelAnswer>(
       question, asked,
-      !placed->begun || posix::wall_clock() < placed->begun->at + other_port_start_time);
+      !placed->begun || posix::wall_clock() < placed->begun->at + other_port_start_time,
+      is_to_actor);
 }
 
 }  // namespace gpl::peer

@@ -33,11 +33,12 @@ std::uint64_t count_lacking_bytes(const artifact::ChunkStore& store, const Selec
 
 }  // namespace
 
-InputResolution::InputResolution(Dependencies deps, const JobRecord& job, ContentId base,
-                                 bool again, Done done)
+InputResolution::InputResolution(Dependencies deps, const JobRecord& job, InputTarget target,
+                                 ContentId base, bool again, Done done)
     : deps_(deps),
       id_(job.id),
       job_(job.description),
+      target_(target),
       base_(std::move(base)),
       done_(std::move(done)) {
   base_pin_ = deps_.trees.bring(job, base_.empty() ? std::vector<ContentId>() : std::vector{base_},
@@ -49,7 +50,9 @@ InputResolution::InputResolution(Dependencies deps, const JobRecord& job, Conten
 InputResolution::~InputResolution() { deps_.pulls.release(base_pin_); }
 
 const CheckpointWish* InputResolution::restored_checkpoint() const {
-  return job_->checkpoint && base_ != job_->tree ? &*job_->checkpoint : nullptr;
+  return target_ == InputTarget::directory && job_->checkpoint && base_ != job_->tree
+             ? &*job_->checkpoint
+             : nullptr;
 }
 
 void InputResolution::open_intake() {
@@ -65,7 +68,11 @@ void InputResolution::open_intake() {
 void InputResolution::next_input() {
   const std::size_t count = job_->spec.inputs->size();
   const CheckpointWish* checkpoint = restored_checkpoint();
-  while (next_ < count && checkpoint != nullptr && checkpoint->covers(input().name)) ++next_;
+  const auto is_skipped = [&] {
+    return is_value_input(job_->spec, input()) != (target_ == InputTarget::arguments) ||
+           (checkpoint != nullptr && checkpoint->covers(input().name));
+  };
+  while (next_ < count && is_skipped()) ++next_;
   if (next_ == count) return store_tree();
   if (listing_ && listed_job_ == input().job) return select();
   wire::AskResults request{input().job, std::nullopt};

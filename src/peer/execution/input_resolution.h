@@ -28,6 +28,9 @@
 
 namespace gpl::peer {
 
+/// The tree that inputs are added to. See `is_value_input`.
+enum class InputTarget { directory, arguments };
+
 /// Downloads the inputs of one job into the store, and composes and pins the tree to stage. It
 /// waits without a limit for holders that are unreachable. The object lives on the loop's thread,
 /// and destroying it cancels the work.
@@ -50,9 +53,11 @@ class InputResolution {
   /// this peer's disk, or the transfer of the base tree.
   using Done = std::function<void(Result<ContentId>)>;
 
-  /// Starts at once. `base` is the job's own tree or one of its checkpoints, and may be empty.
-  /// `again` is as in JobTrees::bring. `done` is called once, later, and may destroy the object.
-  InputResolution(Dependencies deps, const JobRecord& job, ContentId base, bool again, Done done);
+  /// Starts at once. `base` is the job's own tree, one of its checkpoints, or its arguments, and
+  /// may be empty. `again` is as in JobTrees::bring. `done` is called once, later, and may destroy
+  /// the object.
+  InputResolution(Dependencies deps, const JobRecord& job, InputTarget target, ContentId base,
+                  bool again, Done done);
   ~InputResolution();
   InputResolution(const InputResolution&) = delete;
   InputResolution& operator=(const InputResolution&) = delete;
@@ -78,6 +83,7 @@ class InputResolution {
   Dependencies deps_;
   JobId id_;
   std::shared_ptr<const JobDescription> job_;
+  InputTarget target_;
   ContentId base_;
   Done done_;
   std::uint64_t base_pin_ = 0;

@@ -12,13 +12,14 @@ JobInputs::JobInputs(const InputResolution::Dependencies& deps, ClusterEvents& e
     : deps_(deps) {
   events.tick.subscribe(ticket_, [this] {
     std::erase_if(known_, [this](const auto& entry) {
-      return has_ended(deps_.replicated.known_state(), entry.first.first);
+      return has_ended(deps_.replicated.known_state(), std::get<JobId>(entry.first));
     });
   });
 }
 
-void JobInputs::resolve(const JobRecord& job, const ContentId& base, bool again, Done done) {
-  const Key key(job.id, base);
+void JobInputs::resolve(const JobRecord& job, InputTarget target, const ContentId& base, bool again,
+                        Done done) {
+  const Key key(job.id, target, base);
   if (again) known_.erase(key);
   if (const auto known = known_.find(key); known != known_.end()) {
     const Result<ContentId> tree = known->second;  // `done` may erase the entry
@@ -28,11 +29,13 @@ void JobInputs::resolve(const JobRecord& job, const ContentId& base, bool again,
   pending.waiters.push_back(std::move(done));
   if (pending.resolution) return;
   pending.resolution = std::make_unique<InputResolution>(
-      deps_, job, base, again, [this, key](const Result<ContentId>& tree) { resolved(key, tree); });
+      deps_, job, target, base, again,
+      [this, key](const Result<ContentId>& tree) { resolved(key, tree); });
 }
 
 void JobInputs::cancel(JobId job) {
-  pending_.erase(pending_.lower_bound({job, ""}), pending_.lower_bound({{job.value + 1}, ""}));
+  pending_.erase(pending_.lower_bound({job, InputTarget::directory, ""}),
+                 pending_.lower_bound({{job.value + 1}, InputTarget::directory, ""}));
 }
 
 void JobInputs::resolved(const Key& key, const Result<ContentId>& tree) {

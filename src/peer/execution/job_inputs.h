@@ -3,7 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
-
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -26,14 +26,16 @@ class JobInputs {
 
   JobInputs(const InputResolution::Dependencies& deps, ClusterEvents& events);
 
-  /// Calls `done` with `base` plus the job's inputs: at once if that is known, otherwise in the
-  /// order of the calls. `again` discards a known tree, part of which has turned out to be damaged.
-  void resolve(const JobRecord& job, const ContentId& base, bool again, Done done);
+  /// Calls `done` with `base` plus the job's inputs for `target`: at once if that is known,
+  /// otherwise in the order of the calls. `again` discards a known tree, part of which has turned
+  /// out to be damaged.
+  void resolve(const JobRecord& job, InputTarget target, const ContentId& base, bool again,
+               Done done);
   /// Cancels the work for the job. Its callbacks are not called.
   void cancel(JobId job);
 
  private:
-  using Key = std::pair<JobId, ContentId>;
+  using Key = std::tuple<JobId, InputTarget, ContentId>;
   struct Pending {
     std::unique_ptr<InputResolution> resolution;
     std::vector<Done> waiters;

@@ -64,6 +64,12 @@ void let_read(std::optional<Isolation>& isolation, const std::string& directory)
     isolation->readable.push_back(directory);
 }
 
+bool has_inputs_for(const JobSpec& spec, InputTarget target) {
+  return std::ranges::any_of(*spec.inputs, [&](const JobInput& input) {
+    return is_value_input(spec, input) == (target == InputTarget::arguments);
+  });
+}
+
 }  // namespace
 
 template <class Entry, class F>
@@ -117,7 +123,10 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
 /// The keeper sees only the composed tree, so it reuses a private copy only for the same inputs.
 void Preparation::find_inputs(const Fence& attempt, Starting& starting) {
   const AttemptOrder& order = starting.order;
-  if (order.description.spec.inputs->empty()) return find_arguments(attempt, starting);
+  if (!has_inputs_for(order.description.spec, InputTarget::directory)) {
+    starting.order.description.spec.inputs->clear();
+    return find_arguments(attempt, starting);
+  }
   const JobRecord* job = deps_.replicated.known_job(order.job);
   if (job == nullptr || job->has_ended()) return put_off(attempt);
   const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& tree) {
@@ -131,7 +140,7 @@ void Preparation::find_inputs(const Fence& attempt, Starting& starting) {
     description.spec.inputs->clear();
     find_arguments(attempt, asked);
   };
-  deps_.inputs.resolve(*job, order.description.tree, starting.failed_once,
+  deps_.inputs.resolve(*job, InputTarget::directory, order.description.tree, starting.failed_once,
                        then(starting_, attempt, resolved));
 }
 
@@ -144,26 +153,43 @@ void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
   if (job == nullptr) return put_off(attempt);
   starting.submitter = job->submitter;
   const ContentId tree = tree_of(*job->description, DataSet::Kind::arguments);
+  if (has_inputs_for(job->description->spec, InputTarget::arguments)) {
+    if (job->has_ended()) return put_off(attempt);
+    const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& composed) {
+      if (!composed.ok() && composed.error().code == Code::invalid)
+        return fail(attempt, FailedToStart{0, 125, composed.error().message}, true);
+      composed.ok() ? unpack_arguments(attempt, composed.value())
+                    : fail_to_start(attempt, asked, "arguments", composed.error());
+    };
+    return deps_.inputs.resolve(*job, InputTarget::arguments, tree, starting.failed_once,
+                                then(starting_, attempt, resolved));
+  }
   if (tree.empty()) return find_python(attempt, starting);
-  const auto found =
-      then(starting_, attempt, [this, attempt](Starting& asked, const Result<std::string>& folder) {
-        if (!folder.ok()) return fail_to_start(attempt, asked, "arguments", folder.error());
-        asked.order.description.spec.env.push_back({"GPL_INPUT", folder.value()});
-        let_read(asked.isolation, folder.value());
-        asked.has_arguments = true;
-        find_python(attempt, asked);
-      });
-  starting.pin = deps_.trees.bring(
-      *job, {tree}, starting.failed_once, [this, tree, found](const Status& brought) {
-        if (!brought.ok()) return found(Result<std::string>(brought.error()));
-        // One after the other: tasks are started in their order.
-        if (!unpacking_) unpacking_.emplace(deps_.pool);
-        unpacking_->ask(
-            [tree, &unpacked = deps_.unpacked] {
-              return unpacked.unpack(*artifact::Digest::from_bytes(tree), {"in", {}, {}}, {});
-            },
-            found, Pool::Length::lengthy);
-      });
+  const auto brought = [this, attempt, tree](Starting& asked, const Status& status) {
+    status.ok() ? unpack_arguments(attempt, tree)
+                : fail_to_start(attempt, asked, "arguments", status.error());
+  };
+  starting.pin =
+      deps_.trees.bring(*job, {tree}, starting.failed_once, then(starting_, attempt, brought));
+}
+
+void Preparation::unpack_arguments(const Fence& attempt, const ContentId& tree) {
+  const auto unpacked = [this, attempt](Starting& asked, const Result<std::string>& folder) {
+    // An attempt that was stopped and assigned again may wait twice.
+    if (asked.has_arguments) return;
+    if (!folder.ok()) return fail_to_start(attempt, asked, "arguments", folder.error());
+    asked.order.description.spec.env.push_back({"GPL_INPUT", folder.value()});
+    let_read(asked.isolation, folder.value());
+    asked.has_arguments = true;
+    find_python(attempt, asked);
+  };
+  // One after the other: tasks are started in their order.
+  if (!unpacking_) unpacking_.emplace(deps_.pool);
+  unpacking_->ask(
+      [tree, &trees = deps_.unpacked] {
+        return trees.unpack(*artifact::Digest::from_bytes(tree), {"in", {}, {}}, {});
+      },
+      then(starting_, attempt, unpacked), Pool::Length::lengthy);
 }
 
 void Preparation::fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
@@ -319,13 +345,14 @@ void Preparation::add_inputs(const Fence& attempt, const Bringing& bringing, boo
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   if (job == nullptr || job->has_ended()) return put_off(attempt);
-  if (job->description->spec.inputs->empty()) return stage(attempt, bringing, is_short);
+  if (!has_inputs_for(job->description->spec, InputTarget::directory))
+    return stage(attempt, bringing, is_short);
   const auto resolved = [this, attempt, is_short](Bringing& here, const Result<ContentId>& tree) {
     if (!tree.ok()) return fail_to_bring(attempt, here, tree.error());
     here.tree = tree.value();
     stage(attempt, here, is_short);
   };
-  deps_.inputs.resolve(*job, bringing.tree, bringing.failed_once,
+  deps_.inputs.resolve(*job, InputTarget::directory, bringing.tree, bringing.failed_once,
                        then(bringing_, attempt, resolved));
 }
 

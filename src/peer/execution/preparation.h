@@ -109,6 +109,7 @@ class Preparation {
   void find_account(const Fence& attempt, Starting& starting);
   void find_inputs(const Fence& attempt, Starting& starting);
   void find_arguments(const Fence& attempt, Starting& starting);
+  void unpack_arguments(const Fence& attempt, const ContentId& tree);
   void fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
                      const Error& why);
   void find_python(const Fence& attempt, Starting& starting);
