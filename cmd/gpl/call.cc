@@ -9,6 +9,7 @@
 #include "env_file.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
+#include "gpl/client/prepared_calls.h"
 #include "gpl/core/user_text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -16,6 +17,7 @@
 #include "job_request.h"
 #include "json.h"
 #include "json_input.h"
+#include "python_origins.h"
 #include "user_files.h"
 
 namespace gpl::cmd {
@@ -88,8 +90,9 @@ std::string take_target(ParsedOptions& options, const std::string& here) {
 }
 
 /// To its end, or to that of who listens. Returns the signal that has cancelled it, or 0.
-Result<int> stay_with(client::Session& session, FunctionCalls& calls, const int& print_failed) {
-  if (Status submitted = calls.submit(session); !submitted.ok()) return submitted.error();
+Result<int> stay_with(client::Session& session, client::CallValues& values, FunctionCalls& calls,
+                      const int& print_failed) {
+  if (Status submitted = calls.submit(session, values); !submitted.ok()) return submitted.error();
   for (int by = 0;;) {
     bool leaves = false;
     {
@@ -125,25 +128,33 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   const auto& [folders, configuration, here] = around.value();
   const auto session = client::find_cluster(cluster_choice(call.options), folders, call.voice);
   if (!session.ok()) return complain_of(session.error(), exit_failed);
-  const Json header = {{"target", take_target(call.options, here)},
-                       {"arguments", form},
-                       {"result", call.options.last("result")},
-                       {"folder", here}};
+  Json header = {{"target", take_target(call.options, here)},
+                 {"arguments", form},
+                 {"result", call.options.last("result")},
+                 {"folder", here}};
   constexpr std::size_t most_listed = 200;
   call.options.rest.resize(std::min<std::size_t>(call.options.rest.size(), 20));
   for (std::string& word : call.options.rest) word.resize(std::min(word.size(), most_listed));
   Result<client::SubmissionRequest> request =
       function_request(call.options, around.value(), session.value() != nullptr);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
-  client::choose_python(request.value(), session.value() == nullptr, call.voice);
+  const auto list_for = [&](const client::SubmissionRequest& job) {
+    add_python_origins(header, job);
+    return client::CallList{to_text(header), "", std::move(arguments)};
+  };
   told.of_waiting = [] { return true; };
-  FunctionCalls calls(std::move(request).value(), {to_text(header), "", std::move(arguments)},
-                      std::move(told), call.voice);
   if (session.value() == nullptr) {
+    client::choose_python(request.value(), true, call.voice);
+    FunctionCalls calls(request.value(), list_for(request.value()), std::move(told), call.voice);
     const Status ran = calls.run_here(configuration, folders.state);
     return ran.ok() ? calls.exit_status() : complain_of(ran.error(), exit_failed);
   }
-  const Result<int> by = stay_with(*session.value(), calls, print_failed);
+  const auto job =
+      client::PreparedCalls(*session.value(), call.voice).prepare("", [&] { return request; });
+  if (!job.ok()) return complain_of(job.error(), exit_failed);
+  client::CallValues values(*session.value(), std::nullopt, call.voice);
+  FunctionCalls calls(*job.value(), list_for(*job.value()), std::move(told), call.voice);
+  const Result<int> by = stay_with(*session.value(), values, calls, print_failed);
   if (!by.ok()) return complain_of(by.error(), exit_failed);
   return by.value() != 0 ? 128 + by.value() : calls.exit_status();
 }

@@ -1,9 +1,23 @@
 """Python environments for tests, without a package index."""
+import os
 import pathlib
 import subprocess
 import sys
 
 MINOR = "%d.%d" % sys.version_info[:2]
+
+
+def installed_pythons():
+    """One interpreter for each minor version from 3.8 to 3.13: this one, GPL_TEST_PYTHONS, Debian's and pyenv's."""
+    found = {MINOR: sys.executable}
+    pyenv = pathlib.Path(os.environ.get("PYENV_ROOT", pathlib.Path.home() / ".pyenv"))
+    for minor in (f"3.{number}" for number in range(8, 14)):
+        paths = [*map(pathlib.Path, os.environ.get("GPL_TEST_PYTHONS", "").split()), pathlib.Path(f"/usr/bin/python{minor}"),
+                 *pyenv.glob(f"versions/{minor}.*/bin/python{minor}")]
+        for path in paths:
+            if path.resolve().name == f"python{minor}" and path.exists():
+                found.setdefault(minor, str(path))
+    return list(found.values())
 
 
 class Venv:

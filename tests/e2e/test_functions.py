@@ -13,7 +13,7 @@ import pytest
 from conftest import CASES, ROOT
 from machines import cluster, machines
 from namespaces import needs_namespaces
-from pythons import Venv
+from pythons import Venv, installed_pythons
 from test_needs import card
 
 pytestmark = [needs_namespaces, pytest.mark.keeps_files]
@@ -164,7 +164,7 @@ def test_the_script_runs_as_it_was_at_the_submit_and_its_progress_comes_at_once(
         while "step 1" not in sys.stderr.getvalue(): time.sleep(0.01)
         sys.stderr = sys.__stderr__
         assert future.cancel() and gpulayer.job(future.job).wait() == 130
-        assert gpulayer.job(future.job).logs("stderr") == "step 1\\n" """)
+        assert gpulayer.job(future.job).logs("stderr").endswith("has changed\\nstep 1\\n") """)
 
 
 def test_exceptions_come_as_themselves_and_what_cannot_travel_is_named(laptop):
@@ -336,22 +336,31 @@ def test_a_pytorch_job_needs_a_torch_that_drives_the_gpu_and_a_plain_one_does_no
 
 
 def test_all_pairs_of_python_versions(pair):
-    """Of the machine's, and those in GPL_TEST_PYTHONS."""
+    """Of those that the machine has. The stage `functions` installs all."""
     laptop, box = pair
-    pythons = [sys.executable, *os.environ.get("GPL_TEST_PYTHONS", "").split()]
+    pythons = installed_pythons()
     there = [Venv(box.home / str(number), python).root for number, python in enumerate(pythons)]
     for python, environment in itertools.product(pythons, there):
         script(laptop, f"""
-            import dataclasses, pathlib
+            import dataclasses, pathlib, pickle
             there = gpulayer.function(environment="{environment}")
             @dataclasses.dataclass
             class Thing: path: pathlib.Path
             @there
             def f(thing): return Thing(thing.path / sys.prefix)
+            class Block:
+                def __init__(self, data): self.data = data
+                def __reduce__(self): return Block, (pickle.PickleBuffer(self.data),)
+            @gpulayer.actor(environment="{environment}")
+            class Echo:
+                def echo(self, value): return value
             """, f"""
             assert f.remote(Thing(pathlib.Path())) == Thing(pathlib.Path("{environment}"))
             error = error_of(f.remote, 1)
             assert type(error) is AttributeError, ("{environment}", error, error.__cause__)
+            data = bytearray(os.urandom(1 << 20))
+            with Echo.remote() as echo:
+                assert echo.echo.remote(there(lambda block: block).submit(Block(data))).data == data
             version = there(lambda: sys.version_info[:2]).remote()
             if sys.prefix == "/usr":  # which has cloudpickle
                 unwritten = eval("lambda: 5")

@@ -37,6 +37,8 @@ class StatCache {
 
   /// The chunks of a file in this state, or null. Valid until the next `record`.
   const std::vector<Digest>* find(const FileState& state);
+  /// Makes `find` return these chunks. The caller knows that the file has not changed.
+  void assume(const FileState& state, std::vector<Digest> chunks);
   /// Takes note of what the file had when it was read, no earlier than at `read_at` (time of day).
   /// Forgotten at once when the file had changed so shortly before that a later change could leave
   /// no trace in its times: git's rule for racy entries.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/client/call_values.h"
 #include "gpl/client/submission.h"
 #include "gpl/probe/configuration.h"
 
@@ -15,9 +16,13 @@ namespace gpl::client {
 struct CallList {
   std::string header;  ///< a JSON object, to which "count" and "batch" are added
   std::string function;
-  std::vector<std::string> arguments;  ///< of each call; at least one
-  std::string files = {};  ///< a folder with those that are large, which may be written to
-  std::size_t batch = 0;   ///< calls a task; 0: as is best
+  std::vector<std::string> arguments;   ///< of each call; at least one
+  std::string folder = {};              ///< with files that `arguments` name; it may be written to
+  std::size_t batch = 0;                ///< calls a task; 0: as is best
+  std::vector<std::string> files = {};  ///< further such files, by their absolute paths
+  std::vector<JobId> values = {};       ///< jobs whose stored return values are arguments
+  CallFormat format = CallFormat::plain;
+  std::uint32_t restarts = 0;  ///< of an actor
 };
 
 /// Makes a job of calls, an array where they are several, and tells what became of each, once.
@@ -31,6 +36,7 @@ class FunctionCalls {
     std::function<void(std::string_view)> printed;
     std::function<void(JobId)> taken =
         {};  ///< the log has it; without a cluster 0, once its files are copied
+    std::function<void()> due = {};         ///< `is_due` has become true
     std::function<bool()> of_waiting = {};  ///< whether it is said what the job waits for
   };
   /// The voice outlives it.
@@ -39,19 +45,22 @@ class FunctionCalls {
   /// Without a cluster: all of it, one call after the other.
   Status run_here(const probe::Configuration& configuration, const std::string& state_folder);
 
-  /// Returns once its files are with the peer; answers are told from the loop. The session outlives
-  /// it.
-  Status submit(Session& session);
+  /// Requires a request of PreparedCalls. Returns once the arguments are with the peer; answers are
+  /// told from the loop. `session` and `values` outlive it.
+  Status submit(Session& session, CallValues& values);
   /// Its job has ended: `go_on` is due, from outside of the loop.
   bool is_due() const { return (ended_ && files_ != Files::checking) || refused_; }
   /// Whether all calls have been told of. After an error the rest are not.
   Result<bool> go_on();
+  /// Withdraws a job that is not acknowledged yet.
   void cancel();
+  /// Cancels the job, and is due once the cluster has recorded that. Its worker may be unreachable.
+  void abandon();
+  /// Cancels the job, and makes `go_on` return this error.
+  void fail(Error error);
   /// For who leaves before a cancel has had its effect; from outside of the loop.
   void withdraw();
 
-  /// As it was submitted.
-  const Requirement& requirement() const { return first_.job.requirement; }
   /// That of gpl run for the last job that was lost or whose files did not come back; else 0.
   int exit_status() const { return exit_status_; }
 
@@ -64,7 +73,9 @@ class FunctionCalls {
   enum class Files { possible, checking, none };
   using StreamName = std::tuple<TaskId, AttemptId, wire::OutputStream>;
 
-  Result<SubmissionRequest> plan(bool as_one_task);
+  Result<JobDescription> plan(bool as_one_task);
+  Status add_arguments(JobDescription& job);
+  void report_if_due();
   void heard(wire::Answer&& answer);
   wire::Question anew() const;
   void say_what_it_waits_for();
@@ -88,6 +99,7 @@ class FunctionCalls {
   int exit_status_ = 0;
 
   Session* session_ = nullptr;
+  CallValues* values_ = nullptr;
   wire::SubmitJob first_;
   std::optional<JobId> job_;
   std::string peer_;
@@ -95,6 +107,7 @@ class FunctionCalls {
   std::optional<Outcome> ended_;
   std::optional<Error> refused_;
   bool cancelled_ = false;
+  bool is_abandoned_ = false;
   Files files_ = Files::possible;
   Asked question_;
   Asked cancelling_;

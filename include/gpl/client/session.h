@@ -18,6 +18,7 @@
 #include "gpl/core/time.h"
 #include "gpl/net/connection.h"
 #include "gpl/net/dialer.h"
+#include "gpl/net/listener.h"
 #include "gpl/net/secure_socket.h"
 #include "gpl/posix/loop.h"
 #include "gpl/wire/course.h"
@@ -119,6 +120,8 @@ class Session {
   void reconnect_forever() { place_.patience_again = longest_duration; }
   /// The socket or address of the peer, for further connections to it.
   const Places::Place& peer_place() const { return places_.current(); }
+  /// The peer's process, if the latest connection is to a Unix socket.
+  const std::optional<net::Credentials>& local_peer() const { return local_peer_; }
   /// The key with which this session connects, if it uses TCP.
   const std::optional<Proof>& proof() const { return place_.proof; }
 
@@ -164,6 +167,7 @@ class Session {
   std::optional<net::SecureDialer> secure_dialer_;
   std::optional<SshChannel> ssh_channel_;
   std::optional<net::Connection> connection_;
+  std::optional<net::Credentials> local_peer_;
   posix::Timer retry_;
   posix::Timer hello_deadline_;
   posix::Timer learning_;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,12 @@ namespace gpl::client {
 /// By which a question that is asked twice makes one job.
 Result<RequestId> draw_request_id();
 
+/// Returns the cluster's status, once the feature level of a new cluster has risen.
+Result<wire::ClusterStatus> settled_cluster(Session& session);
+
+/// Calls `upload` once the session is connected, and again while that fails with Code::busy.
+Status upload_with_retries(Session& session, const std::function<Status()>& upload);
+
 /// A job that is to be submitted to a peer.
 struct SubmissionRequest {
   JobDescription job;                 ///< but its tree; job 0 in `after` is the last one
@@ -39,7 +46,7 @@ struct SubmissionRequest {
   std::optional<probe::LocalPython> python;  ///< of job.requirement.python
   std::string conda_prefix;        ///< the active environment of a local run that has no `python`
   bool python_is_settled = false;  ///< job.requirement has all of it, from a job just before
-  std::string arguments;           ///< a folder with those of a function; "": none
+  std::vector<DataWish> modules;   ///< Python modules and packages from outside `source`
   std::optional<net::PeerAddress> forward;  ///< the local address of --forward
 };
 
@@ -83,7 +90,6 @@ class Submission {
   Result<Tree> take_tree(Session* session, const std::string& root,
                          const std::vector<artifact::Entry>& entries,
                          std::vector<artifact::Note>& notes, const Voice& voice) const;
-  Status take_arguments(Session* session, const Voice& voice);
   Status name_parts(Session* session, const Tree& tree, const Voice& voice);
 
   SubmissionRequest request_;

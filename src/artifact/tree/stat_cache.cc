@@ -104,6 +104,12 @@ const std::vector<Digest>* StatCache::find(const FileState& state) {
   return &at->chunks;
 }
 
+void StatCache::assume(const FileState& state, std::vector<Digest> chunks) {
+  if (chunks.size() != chunk_count(state.size_bytes)) return;
+  loaded_.insert(std::ranges::lower_bound(loaded_, state, {}, &Row::state),
+                 {state, std::move(chunks), false});
+}
+
 void StatCache::record(const FileState& state, std::vector<Digest> chunks, Instant read_at) {
   const std::int64_t read_at_ns = read_at.since_epoch_ms * 1'000'000;
   if (!is_settled(state.ctime_ns, read_at_ns) || !is_settled(state.mtime_ns, read_at_ns)) return;

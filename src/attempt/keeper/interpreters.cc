@@ -28,14 +28,15 @@ constexpr Duration warm_with_devices_for = seconds(60);
 bool is_of_task(std::string_view variable) {
   const std::string_view name = variable.substr(0, variable.find('='));
   return name == "GPL_CALLS" || name == "GPL_INPUT" || name == "GPL_JOB_ID" ||
-         name == "GPL_TASK_ID" || name == "GPL_ATTEMPT" || name.starts_with("SLURM_ARRAY_");
+         name == "GPL_TASK_ID" || name == "GPL_ATTEMPT" || name == "GPL_GIT_COMMIT" ||
+         name == "GPL_GIT_DIRTY" || name.starts_with("SLURM_ARRAY_");
 }
 
 /// Equal for the calls that one interpreter may serve.
 std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::Start& start) {
   AttemptOrder same;
   same.allocation = order.allocation;
-  same.description.tree = order.description.tree;
+  same.description.spec.folder = order.description.spec.folder;
   same.description.spec.umask = order.description.spec.umask;
   same.description.requirement.cpus = order.description.requirement.cpus;
   same.description.requirement.python = order.description.requirement.python;
@@ -48,9 +49,9 @@ std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::St
   return wire::encode(wire::PeerToKeeper(std::move(key)));
 }
 
-/// The task's variables; its stdout, its stderr and the lock of its folder.
-bool send_task(int socket, const Launch& launch) {
-  std::vector<std::string> variables;
+/// The task's tree and variables; its stdout, its stderr and the lock of its folder.
+bool send_task(int socket, const ContentId& tree, const Launch& launch) {
+  std::vector<std::string> variables = {hex_of_bytes(tree)};
   std::copy_if(launch.command.environment.begin(), launch.command.environment.end(),
                std::back_inserter(variables), is_of_task);
   if (launch.command.account) posix::share_pipe(launch.stdio.err);
@@ -137,8 +138,8 @@ struct Interpreters::Interpreter {
 /// and is told by its guard.
 class Interpreters::CallRunner : public Runner {
  public:
-  CallRunner(Interpreters& all, std::string key, std::optional<Isolation> isolation)
-      : all_(all), key_(std::move(key)), isolation_(std::move(isolation)) {}
+  CallRunner(Interpreters& all, std::string key, ContentId tree, std::optional<Isolation> isolation)
+      : all_(all), key_(std::move(key)), tree_(std::move(tree)), isolation_(std::move(isolation)) {}
 
   bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
 
@@ -162,7 +163,7 @@ class Interpreters::CallRunner : public Runner {
       swap_work();
       return started;
     }
-    if (!send_task(interpreter_->socket.get(), launch)) end(0);
+    if (!send_task(interpreter_->socket.get(), tree_, launch)) end(0);
     return success();
   }
 
@@ -225,6 +226,7 @@ class Interpreters::CallRunner : public Runner {
 
   Interpreters& all_;
   std::string key_;
+  ContentId tree_;
   std::optional<Isolation> isolation_;
   std::unique_ptr<Interpreter> interpreter_;
   std::string work_;   ///< the attempt's
@@ -238,8 +240,8 @@ Interpreters::~Interpreters() = default;
 std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
                                                  const wire::to_keeper::Start& start) {
   const JobSpec& spec = order.description.spec;
-  const bool stays =
-      spec.calls && spec.secrets.empty() && spec.staging == StagingMode::copy && can_swap();
+  const bool stays = spec.calls && !is_actor(spec) && spec.secrets.empty() &&
+                     spec.staging == StagingMode::copy && can_swap();
   const std::string key = stays ? interpreter_key(order, start) : "";
   // What they hold of memory is nowhere accounted for.
   if (order.allocation.memory_bytes > 0)
@@ -249,7 +251,7 @@ std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
   if (*start.isolation) isolation = **start.isolation;
   // The environment is the same for all calls, and stays mounted.
   if (isolation) std::erase(isolation->readable, order.allocation.environment);
-  return std::make_unique<CallRunner>(*this, key, std::move(isolation));
+  return std::make_unique<CallRunner>(*this, key, order.description.tree, std::move(isolation));
 }
 
 /// NFS cannot.

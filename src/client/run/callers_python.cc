@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "client/functions/module_files.h"
 #include "client/run/project_python.h"
 #include "client/run/python_files.h"
 #include "gpl/artifact/git_copy.h"
@@ -95,8 +96,7 @@ bool has_build_for(const PythonEnvironment& environment, AcceleratorKind kind) {
   });
 }
 
-Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
-                                               const Voice& voice) {
+Result<artifact::Selection> select_project(const SubmissionRequest& request, const Voice& voice) {
   std::vector<std::string> never;
   if (request.python)
     if (const auto below = path_inside(request.source, request.python->environment.root);
@@ -111,6 +111,13 @@ Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
       if (path_inside(source, request.source + "/" + path)) spec.stage.push_back(path);
   if (spec.stage == request.job.spec.stage) return selection;
   return select_files(spec, request.source, nullptr, voice, never);
+}
+
+Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
+                                               const Voice& voice) {
+  Result<artifact::Selection> selection = select_project(request, voice);
+  if (selection.ok()) add_modules(selection.value(), request.modules, voice);
+  return selection;
 }
 
 }  // namespace

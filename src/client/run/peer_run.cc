@@ -570,7 +570,10 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
                      reported.error().message);
     return brought;
   };
-  results = bring_results(made.value().entries(), spec, bring, voice);
+  std::vector<artifact::Entry> entries = made.value().entries();
+  if (spec.calls)
+    std::erase_if(entries, [](const artifact::Entry& entry) { return is_value_path(entry.path); });
+  results = bring_results(std::move(entries), spec, bring, voice);
   // The outcome of a lost job already names the machine, and no files were requested.
   const auto is_interrupted = [](const wire::MissingFiles& row) {
     return row.cause == wire::MissingFiles::Cause::interrupted;

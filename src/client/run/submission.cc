@@ -88,10 +88,7 @@ Result<wire::Submitted> submit_or_withdraw(Session& session, const wire::SubmitJ
 }
 
 Result<FeatureLevel> settled_level(Session& session) {
-  // A new peer postpones this request, unlike the next one, until the level has risen.
-  if (const auto waited = session.ask_once(wire::AskExplanation{}); !waited.ok())
-    return waited.error();
-  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
   if (!cluster.ok()) return cluster.error();
   return *cluster.value().feature_level;
 }
@@ -125,6 +122,25 @@ Result<RequestId> draw_request_id() {
   const Result<std::uint64_t> low = posix::drawn_number();
   if (!low.ok()) return low.error();
   return RequestId{high.value(), low.value()};
+}
+
+Result<wire::ClusterStatus> settled_cluster(Session& session) {
+  // A new peer postpones this request, unlike the next one, until the level has risen.
+  if (const auto waited = session.ask_once(wire::AskExplanation{}); !waited.ok())
+    return waited.error();
+  return session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+}
+
+Status upload_with_retries(Session& session, const std::function<Status()>& upload) {
+  for (int tries = 0; tries < most_uploads; ++tries) {
+    Status brought = session.run_until([&] { return session.connected(); });
+    if (!brought.ok()) return brought;
+    brought = upload();
+    if (brought.ok() || brought.error().code != Code::busy) return brought;
+  }
+  return Error{Code::io, "cannot upload the job's files: the connection to the peer was lost " +
+                             std::to_string(most_uploads) +
+                             " times. Run the command again to resume the upload"};
 }
 
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
@@ -306,15 +322,7 @@ Status Submission::bring_tree(Session& session, const Voice& voice) {
     const Explanation& why = said.value().explanation;
     if (why.verdict == Verdict::never) return refusal({125, headline_without_verdict(why), why});
   }
-  for (int tries = 0; tries < most_uploads; ++tries) {
-    Status brought = session.run_until([&] { return session.connected(); });
-    if (!brought.ok()) return brought;
-    brought = take_trees(&session, voice);
-    if (brought.ok() || brought.error().code != Code::busy) return brought;
-  }
-  return Error{Code::io, "cannot upload the job's files: the connection to the peer was lost " +
-                             std::to_string(most_uploads) +
-                             " times. Run the command again to resume the upload"};
+  return upload_with_retries(session, [&] { return take_trees(&session, voice); });
 }
 
 Status Submission::take_trees(Session* session, const Voice& voice) {
@@ -322,7 +330,6 @@ Status Submission::take_trees(Session* session, const Voice& voice) {
   std::erase_if(sets, [&](const DataSet& set) {
     return set.kind != DataSet::Kind::python || !request_.python_is_settled;
   });
-  if (Status taken = take_arguments(session, voice); !taken.ok()) return taken;
   std::vector<artifact::Note> notes = selection_.notes;
   if (!python_files_.empty()) {
     const PythonEnvironment& own = request_.python->environment;
@@ -358,29 +365,12 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
   Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
       root, entries, &cache, upload ? static_cast<artifact::ChunkSink&>(*upload) : nowhere,
       posix::wall_clock(), {});
-  if (root != request_.arguments)
-    (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
+  (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
   if (!taken.ok()) return std::move(taken).error();
   notes.insert(notes.end(), taken.value().notes.begin(), taken.value().notes.end());
   Result<ContentId> id = commit_to(upload, taken.value().manifest);
   if (!id.ok()) return std::move(id).error();
   return Tree{std::move(id).value(), std::move(taken.value().manifest)};
-}
-
-Status Submission::take_arguments(Session* session, const Voice& voice) {
-  if (request_.arguments.empty()) return success();
-  artifact::SelectionOptions all;
-  all.always = {"."};
-  const Result<artifact::Selection> files = artifact::select(request_.arguments, all);
-  if (!files.ok()) return files.error();
-  std::vector<artifact::Note> notes;
-  const Result<Tree> tree =
-      take_tree(session, request_.arguments, files.value().entries, notes, voice);
-  if (!tree.ok()) return tree.error();
-  request_.job.requirement.data.push_back({DataSet::Kind::arguments,
-                                           request_.job.spec.command.front(), tree.value().id,
-                                           size_of(tree.value().manifest)});
-  return success();
 }
 
 Status Submission::name_parts(Session* session, const Tree& tree, const Voice& voice) {

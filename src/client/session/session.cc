@@ -217,6 +217,10 @@ void Session::dialed(Result<Socket> socket) {
         sum(waited_, std::min(ssh() ? SshChannel::timeout : dial_limit, loop_->now() - dialed_at_));
     return try_next(std::move(socket).error());
   }
+  local_peer_.reset();
+  if constexpr (std::is_same_v<Socket, posix::Fd>)
+    if (const auto peer = net::peer_credentials(socket.value().get()); peer.ok() && !ssh())
+      local_peer_ = peer.value();
   net::Connection::Told told;
   told.frame = [this](std::string_view payload) { received(payload); };
   told.closed = [this](const net::Closing& closing) {

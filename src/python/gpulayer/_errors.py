@@ -13,6 +13,11 @@ class RemoteError(Error):
     __module__ = "gpulayer"
 
 
+class ActorError(Error):
+    """An actor has died or is closed, so a method call has no result."""
+    __module__ = "gpulayer"
+
+
 class RemoteTraceback(Exception):
     """The traceback of a remote exception, attached to it as __cause__."""
     __module__ = "gpulayer"

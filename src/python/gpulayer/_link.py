@@ -12,60 +12,27 @@ import struct
 import subprocess
 import sys
 import threading
-from typing import TYPE_CHECKING, Any, Generator, Generic, TypeVar
+import weakref
+from typing import Any
 
-from . import _commands, _pickling, _ssh
-from ._errors import Error, RemoteError, RemoteTraceback, SerializationError
+from . import _commands, _futures, _ssh, _values
+from ._errors import Error
+from ._futures import LOST, VALUE
 
-T = TypeVar("T")
-VALUE, RAISED, LOST, PRINTED, TAKEN, ENDED, BUSY, HELLO = range(8)
+PRINTED, TAKEN, ENDED, BUSY, HELLO, QUEUED = range(3, 9)
 _EVENT = struct.Struct("<QQQQ")
 
 
-class Future(concurrent.futures.Future, Generic[T]):  # type: ignore[type-arg]
-    """The pending result of one call. It can be awaited, and cancelled even while the call is running.
-
-    `job` is the job number, or None without a cluster.
-    """
-    job: int | None = None
-
-    if TYPE_CHECKING:
-        def result(self, timeout: float | None = None) -> T: ...
-
-    def __await__(self) -> Generator[Any, None, T]:
-        import asyncio
-        return asyncio.wrap_future(self).__await__()
-
-
-def outcome_of(kind, data):
-    """(value, None) or (None, exception)."""
-    if kind == LOST:
-        return None, Error(data.decode(errors="replace"))
-    if kind == VALUE:
-        try:
-            return _pickling.loads(data), None
-        except Exception as error:
-            return None, SerializationError(f"cannot deserialize the result: {error!r}")
-    text, _, pickled = data.partition(b"\0")
-    text = text.decode(errors="replace").rstrip()
-    try:
-        error = _pickling.loads(pickled)
-    except Exception:
-        error = None
-    if not isinstance(error, Exception):  # its SystemExit is not this program's
-        lines = text.rsplit("\n  File ", 1)[-1].split("\n")
-        error = RemoteError("\n".join(itertools.dropwhile(lambda line: line.startswith((" ", '"')), lines)))
-    error.__cause__ = RemoteTraceback("\n" + text)
-    return None, error
-
-
 class Calls:
-    """Those of one job. `answer(index, kind, data)` is called once for each, on the link's thread."""
+    """Those of one job. `answer(index, kind, data)` is called once for each, usually on the link's thread.
 
-    def __init__(self, count, answer, files):
-        self.open, self.answer, self.files = set(range(count)), answer, files
-        self.taken, self.job, self.refusal, self.is_busy = threading.Event(), None, None, False
-        self.cancel, self.ended = lambda: None, Future()
+    `arguments` is kept alive until the job ends. `shared` is the directory for results in shared memory.
+    """
+
+    def __init__(self, count, answer, arguments=None, shared=""):
+        self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
+        self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _futures.JobNumber(), None, False
+        self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
         self.text = codecs.getincrementaldecoder("utf-8")("replace")
 
     def tell(self, kind, number, data):
@@ -73,21 +40,33 @@ class Calls:
             with contextlib.suppress(Exception):  # a closed stream ends no call
                 sys.stderr.write(self.text.decode(data))
                 sys.stderr.flush()
-        elif kind == TAKEN:
-            self.job = number or None
-            self.taken.set()
+        elif kind in (TAKEN, QUEUED):
+            if kind == TAKEN:
+                self.number.value = number or None
+                self.number.known.set()
+            self.accepted.set()
         elif kind in (ENDED, BUSY):
-            self.files.remove()
-            with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
-                self.ended.set_result(None)
-            if not self.taken.is_set():
+            if not self.accepted.is_set():
                 self.refusal, self.is_busy = Error(data.decode(errors="replace")), kind == BUSY
-                return self.taken.set()
+                self.open.clear()
             for index in sorted(self.open):
                 self.tell(LOST, index, data)
-        elif number in self.open:
-            self.open.remove(number)
-            self.answer(number, kind, data)
+            self.answer = self.arguments = None
+            with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
+                self.ended.set_result(data.decode(errors="replace"))
+            self.number.known.set()
+            self.accepted.set()
+        else:
+            if kind == VALUE and data[:1] == _values.STORED:
+                data = _futures.Stored(self.link, self.number.value, *json.loads(data[1:]))
+            elif kind == VALUE:
+                data = _values.claim(data, self.shared)
+            answer = self.answer
+            try:
+                self.open.remove(number)
+            except KeyError:
+                return
+            answer(number, kind, data)
 
 
 class Link:
@@ -99,7 +78,8 @@ class Link:
         greeted = concurrent.futures.Future()
         threading.Thread(target=self._live, args=([_commands.program(), "python", "--serve", *words], variables, greeted),
                          name="gpulayer", daemon=True).start()
-        self.has_cluster = greeted.result()
+        self.has_cluster, self.packs = greeted.result()
+        self.pid = os.getpid()
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
     def _live(self, command, variables, greeted):
@@ -112,9 +92,12 @@ class Link:
             if not hello or hello[1] != HELLO:
                 self.process.communicate()
                 raise Error(hello[3].decode(errors="replace") if hello else "gpl exited during startup")
+            if not hello[3]:
+                self.process.communicate()
+                raise Error(f"{command[0]} is older than this gpulayer. Run 'gpl python --install'")
         except Exception as error:
             return greeted.set_exception(error)
-        greeted.set_result(hello[2] == 1)
+        greeted.set_result((hello[2] == 1, json.loads(hello[3])["packed"]))
         self._listen()
 
     def _read(self):
@@ -122,16 +105,24 @@ class Link:
         if len(head) < _EVENT.size:
             return None
         job, kind, number, size = _EVENT.unpack(head)
-        return job, kind, number, self.process.stdout.read(size)
+        data = bytearray(size)  # Arrays use it in place.
+        return (job, kind, number, data) if self.process.stdout.readinto(data) == size else None
+
+    def _take_event(self):
+        event = self._read()
+        if event:
+            job, kind, number, data = event
+            (self.jobs.pop(job) if kind in (ENDED, BUSY) else self.jobs[job]).tell(kind, number, data)
+        return event is not None
 
     def _listen(self):
-        for job, kind, number, data in iter(self._read, None):
-            (self.jobs.pop(job) if kind in (ENDED, BUSY) else self.jobs[job]).tell(kind, number, data)
+        while self._take_event():
+            pass
         self.lives = False
         self.outbox.put(None)
         self.process.stdout.close()
         why = b"gpl exited with code %d" % self.process.wait()
-        left = [str(calls.job) for calls in list(self.jobs.values()) if calls.job]
+        left = [str(calls.number.value) for calls in list(self.jobs.values()) if calls.number.value]
         while self.jobs:
             self.jobs.popitem()[1].tell(ENDED, 0, why)
         if left:
@@ -149,24 +140,44 @@ class Link:
         self.outbox.put(struct.pack("<Q", len(body)) + body)
 
     def submit(self, request, records, calls):
-        number = next(self.numbers)
-        self.jobs[number] = calls
-        calls.cancel = (lambda: self._send({"cancel": number})) if self.has_cluster else self.process.terminate
+        """A request that waits for other calls is submitted twice, first without records."""
+        if "id" not in request:
+            number = request["id"] = next(self.numbers)
+            self.jobs[number], calls.link = calls, self
+            calls.cancel = (lambda: self._send({"cancel": number})) if self.has_cluster else self.process.terminate
         try:
-            self._send({**request, "id": number}, records)
+            self._send(request, records)
         except UnicodeError:
-            del self.jobs[number]
+            del self.jobs[request["id"]]
             raise Error("an option or the script's path is not valid UTF-8") from None
-        if not self.lives and self.jobs.pop(number, None):
+        if not self.lives and self.jobs.pop(request["id"], None):
             calls.tell(ENDED, 0, b"gpl has exited")
+
+    def abandon(self):
+        """No job will be submitted after all. Only a link without a cluster waits for one."""
+        if not self.has_cluster:
+            self.process.terminate()
+
+    def download(self, job, directory):
+        """Fetch a stored result. The returned future gives the problem, or ""."""
+        calls = Calls(0, None)
+        if self.pid != os.getpid():
+            raise Error(f"the result of job {job} can be downloaded only by the process that submitted the call")
+        self.submit({"download": job, "into": directory}, [], calls)
+        return calls.ended
+
+    def release(self, job):
+        """Let the cluster delete a stored result. This is safe in a finalizer."""
+        self._send({"release": job})
 
 
 _links: dict[Any, Link] = {}
 _lone: list[Link] = []
+_lone_actors: weakref.WeakSet[Link] = weakref.WeakSet()
 _lock = threading.Lock()
 
 
-def link_for(options):
+def link_for(options, is_actor=False):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     # gpl takes the values of secrets from its own environment.
     key = (os.getpid(), *words, str(os.environ) if "secrets" in options or "env" in options else "")
@@ -175,13 +186,15 @@ def link_for(options):
             return _links[key]
         # Without a queue, as many at a time as there are processors.
         _lone[:] = [link for link in _lone if link.lives]
-        if len(_lone) >= max(os.cpu_count() or 1, 2):
+        if not is_actor and len(_lone) >= max(os.cpu_count() or 1, 2):
             _lone.pop(0).process.wait()
         if not options.get("local"):
             _ssh.log_in(options.get("peers"))
         link = Link(words, _commands.variables())
         if link.has_cluster:
             _links[key] = link
+        elif is_actor:
+            _lone_actors.add(link)
         else:
             _lone.append(link)
         return link
@@ -192,7 +205,7 @@ def _leave_links_to_the_parent():
     global _lock
     _lock = threading.Lock()
     with open(os.devnull, "wb") as null:
-        for link in [*_links.values(), *_lone]:
+        for link in [*_links.values(), *_lone, *_lone_actors]:
             if not link.process.stdin.closed:
                 os.dup2(null.fileno(), link.process.stdin.fileno(), inheritable=False)
     _lone.clear()

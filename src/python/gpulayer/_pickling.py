@@ -11,8 +11,9 @@ import typing
 from . import _source
 from ._errors import SerializationError
 
-PROTOCOL = 4  # the newest that all versions read alike
+PROTOCOL = 4  # for all but out-of-band buffers, which need 5
 MOST_CAPTURED_BYTES = 64 << 20
+reducers = {}  # for this package's own types, which other picklers treat differently
 
 
 def main_script():
@@ -21,14 +22,25 @@ def main_script():
     return path if path and os.path.isfile(path) and not hasattr(sys.modules["__main__"], "_ih") else None
 
 
-def has_name(thing, main_counts):
-    """Whether the other side finds it by its module and name."""
+def is_bound(thing):
+    """Whether its module has it under its name."""
     found = sys.modules.get(getattr(thing, "__module__", None))
-    if found is sys.modules["__main__"] and not main_counts:
-        return False
     for name in getattr(thing, "__qualname__", "?").split("."):
         found = getattr(found, name, None)
     return found is thing
+
+
+def is_in_main(thing):
+    return sys.modules.get(getattr(thing, "__module__", None)) is sys.modules["__main__"]
+
+
+def has_name(thing):
+    """Whether a worker finds it by its module and name."""
+    if is_in_main(thing):
+        script = main_script()
+        if not script or getattr(thing, "__qualname__", "?").partition(".")[0] in _source.names_under_guard(script):
+            return False
+    return is_bound(thing)
 
 
 class _Counter:
@@ -81,6 +93,7 @@ _Cached = type(_cached(len, 1))
 
 class _Pickler(pickle.Pickler):
     goes_back = False
+    override = None  # tried first for each object
     namespaces = None  # what stands for the globals of functions, by their id
 
     def mutable(self):
@@ -90,6 +103,11 @@ class _Pickler(pickle.Pickler):
                 if not isinstance(thing, fixed) and "dtype" not in type(thing).__name__.lower()}
 
     def reducer_override(self, thing):
+        reduced = self.override(thing) if self.override else NotImplemented
+        if reduced is not NotImplemented:
+            return reduced
+        if type(thing) in reducers:
+            return reducers[type(thing)](thing)
         if isinstance(thing, types.GeneratorType):
             raise SerializationError("generators are not supported. Convert it to a list")
         if isinstance(thing, io.IOBase) and not isinstance(thing, (io.BytesIO, io.StringIO)):
@@ -100,12 +118,14 @@ class _Pickler(pickle.Pickler):
             return typing.TypeVar, (thing.__name__,)
         if not isinstance(thing, (type, types.FunctionType, _Cached)) or thing.__module__ == "builtins":
             return NotImplemented
-        if has_name(thing, thing.__module__ != "__main__" or self.goes_back or main_script()):
+        if is_bound(thing) if self.goes_back else has_name(thing):
+            if is_in_main(thing):
+                self.main_names.add(thing.__qualname__.partition(".")[0])
             return NotImplemented
         if isinstance(thing, _Cached):
             return _cached, (thing.__wrapped__, thing.cache_info().maxsize)
         if isinstance(thing, type):
-            return _source.reduce_class(thing) or _by_cloudpickle(thing)
+            return _source.reduce_class(thing, main_script()) or _by_cloudpickle(thing)
         captured = _source.captured_by(thing)
         for name, value in captured.items():
             _check_size(thing, name, value)
@@ -133,9 +153,9 @@ def on_first_use_of_main(load_main):
     _Unpickler.load_main = load_main
 
 
-def dump(value, file, what, goes_back=False):
-    pickler = _Pickler(file, PROTOCOL)
-    pickler.goes_back = goes_back
+def dump(value, file, what, goes_back=False, override=None, buffer_callback=None):
+    pickler = _Pickler(file, 5 if buffer_callback else PROTOCOL, buffer_callback=buffer_callback)
+    pickler.goes_back, pickler.override, pickler.main_names = goes_back, override, set()
     try:
         pickler.dump(value)
     except Exception as error:
@@ -149,8 +169,8 @@ def dumps(value, what, goes_back=False):
     return file.getvalue()
 
 
-def load(file):
-    return _Unpickler(file).load()
+def load(file, buffers=None):
+    return _Unpickler(file, buffers=buffers).load()
 
 
 def loads(data):

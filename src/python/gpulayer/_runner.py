@@ -11,10 +11,10 @@ import array
 import contextlib
 import fcntl
 import functools
-import importlib.machinery
+import importlib
 import io
 import json
-import select
+import re
 import signal
 import socket
 import struct
@@ -22,33 +22,12 @@ import threading
 import traceback
 import types
 
-from . import _functions, _pickling, _source
+from . import _actor_server, _arguments, _functions, _jobs, _pickling, _program, _segments, _source, _values, _warm
 from ._errors import SerializationError
+from ._futures import RAISED, VALUE
 
-VALUE, RAISED = 0, 1
 OWN = os.path.dirname(__file__)
-_scripts = {}
 _kept = {}  # functions, by their pickles
-
-
-def _load_script(path, name=None, words=()):
-    """As multiprocessing does: what it does as __main__ is not done."""
-    if path not in _scripts:
-        loader = importlib.machinery.SourceFileLoader("__mp_main__", os.path.abspath(path))
-        module = types.ModuleType("__mp_main__")
-        module.__file__, module.__loader__ = loader.path, loader
-        if name:  # python -m
-            module.__spec__, module.__package__ = importlib.machinery.ModuleSpec(name, loader), name.rpartition(".")[0]
-        sys.modules["__main__"] = sys.modules["__mp_main__"] = module
-        sys.argv[:] = [path, *(os.fsdecode(bytes.fromhex(word)) for word in words)]
-        _functions.loading = path
-        try:
-            exec(loader.source_to_code(loader.get_data(path), loader.path), vars(module))
-        finally:
-            _functions.loading = None
-        _scripts[path] = module
-    sys.modules["__main__"] = sys.modules["__mp_main__"] = _scripts[path]
-    return _scripts[path]
 
 
 def _json_or_text(word, constants):
@@ -83,7 +62,7 @@ class ShellCalls:
         self.paths = [os.path.dirname(self.place) if self.place.endswith(".py") else "."]
 
     def function(self):
-        found = _load_script(self.place) if self.place.endswith(".py") else importlib.import_module(self.place)
+        found = _program.load_script(self.place) if self.place.endswith(".py") else importlib.import_module(self.place)
         try:
             return functools.reduce(getattr, self.name.split("."), found)
         except AttributeError:
@@ -103,6 +82,9 @@ class ShellCalls:
         return args, kwargs
 
     def result(self, value):
+        return [self.encoded(value)]
+
+    def encoded(self, value):
         file = self.header["result"]
         if file.endswith(".npy"):
             buffer = io.BytesIO()
@@ -126,12 +108,12 @@ class PythonCalls:
     """Of gpulayer: pickles in and out."""
 
     def __init__(self, header, function):
-        self.header, self.data, self.paths = header, function, header["paths"]
-        _functions.outer_options = header["options"]
-        load = functools.partial(_load_script, header["main"], header["module"], header["argv"])
+        self.header, self.data, self.paths, self.here = header, function, header["paths"], os.getcwd()
+        _jobs.outer_options = header["options"]
+        load = functools.partial(_program.load_script, header["main"], header["module"], header["argv"])
         _pickling.on_first_use_of_main(header["main"] and load)
-        if header["main"] in _scripts:
-            _load_script(header["main"])
+        if header["main"] in _program.scripts:
+            _program.load_script(header["main"])
 
     def function(self):
         if self.data in _kept:
@@ -147,27 +129,31 @@ class PythonCalls:
         return function
 
     def arguments(self, data):
-        def value_of(part):
-            if isinstance(part, bytes):
-                return _pickling.loads(part)
-            with open(os.path.join(os.environ["GPL_INPUT"], part), "rb") as file:
-                return _pickling.load(file)
-        parts = _pickling.loads(data)
-        values = {name: value_of(part) for name, part in parts.items()} if isinstance(parts, dict) else value_of(parts)
-        return [values.pop(name) for name in list(values) if isinstance(name, int)], values
+        directories = [*filter(None, [os.environ.get("GPL_INPUT")]), *self.header.get("directories", ())]
+        return _arguments.Reader(directories, self.header.get("futures", ())).arguments(data)
 
     def result(self, value):
-        return _pickling.dumps(value, "the result", True)
+        if "shared" not in self.header:  # the package of gpl 0.1.0
+            return [_pickling.dumps(value, "the result", True)]
+        return _values.result_pieces(value, _segments.accept(self.header["shared"]), self.header["stores"] and self.here)
 
     def exception(self, error):
         return _pickling.dumps_exception(error)
 
 
-def _traceback_of(error, here, callers_folder):
+def _with_callers_paths(text, here, header):
+    paths = {f"{here}/": header["folder"]}
+    paths.update({f"{here}/{place}/": path for place, path in header.get("modules", {}).items()})
+    paths.update({os.path.join(sys.prefix, place, ""): path for place, path in header.get("origins", {}).items()})
+    longest_first = "|".join(map(re.escape, sorted(paths, key=len, reverse=True)))
+    return re.sub(longest_first, lambda found: paths[found[0]] + "/", text)
+
+
+def _traceback_of(error, here, header):
     """Without this package's frames, and with the caller's paths."""
     told = traceback.TracebackException.from_exception(error)
     told.stack[:] = [frame for frame in told.stack if not frame.filename.startswith((OWN, "<frozen importlib"))]
-    text = "".join(told.format()).replace(here + "/", callers_folder + "/").replace("__mp_main__.", "")
+    text = _with_callers_paths("".join(told.format()), here, header).replace("__mp_main__.", "")
     return text.replace("\0", "").encode(errors="replace")
 
 
@@ -184,52 +170,45 @@ def _record(file, number):
     return file.read(end - begin)
 
 
-def run_task(answers):
-    """Its exit code."""
-    inline, here, own_pid, code = os.environ.pop("GPL_CALLS"), os.getcwd(), os.getpid(), 0
-    with io.BytesIO(bytes.fromhex(inline)) if inline else open(os.environ["GPL_INPUT"] + "/calls", "rb") as file:
-        header = json.loads(_record(file, 0))
-        first = int(os.environ["GPL_TASK_ID"]) * header["batch"]
-        calls = (ShellCalls if "target" in header else PythonCalls)(header, _record(file, 1))
+def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.environb):
+    """Its exit code. `task` has the task's variables, which `variables_of(function)` sets."""
+    inline, here, own_pid, code = task.pop(b"GPL_CALLS").decode(), os.getcwd(), os.getpid(), 0
+
+    def encode_error(error):
+        return _traceback_of(error, here, header) + b"\0" + calls.exception(error)
+
+    def after_call():
+        _flush()
+        if os.getpid() != own_pid:
+            os._exit(code)
+
+    def call(record):
+        accept = "actor" in header and _actor_server.open_endpoint(header["actor"])
+        function = calls.function()
+        args, kwargs = calls.arguments(record)
+        if not accept:
+            return calls.result(_jobs.completed(function(*args, **kwargs)))
+        server = _actor_server.ActorServer(function(*args, **kwargs), _segments.accept(header["shared"]), encode_error, after_call)
+        del args, kwargs
+        return calls.result(server.serve(accept))
+    with contextlib.ExitStack() as stack:
+        file = stack.enter_context(io.BytesIO(bytes.fromhex(inline)) if inline else open(task[b"GPL_INPUT"] + b"/calls", "rb"))
+        header, function = json.loads(_record(file, 0)), _record(file, 1)
+        stack.enter_context(variables_of(header.get("target") or hash(function)))
+        first = int(task[b"GPL_TASK_ID"]) * header["batch"]
+        calls = (ShellCalls if "target" in header else PythonCalls)(header, function)
         sys.path[1:1] = [path for path in map(os.path.abspath, calls.paths) if path not in sys.path]
         for number in range(first, min(first + header["batch"], header["count"])):
             try:
                 os.chdir(here)
-                function = calls.function()
-                args, kwargs = calls.arguments(_record(file, 2 + number))
-                value = _functions.completed(function(*args, **kwargs))
-                kind, data = VALUE, calls.result(value)
+                kind, pieces = VALUE, call(_record(file, 2 + number))
             except BaseException as error:
-                kind, data, code = RAISED, _traceback_of(error, here, header["folder"]) + b"\0" + calls.exception(error), 1
-            _flush()
-            if os.getpid() != own_pid:
-                os._exit(code)
-            answers.write(b"\n%d %d %d\n" % (number, kind, len(data)))
-            answers.write(data)
+                kind, pieces, code = RAISED, [encode_error(error)], 1
+            after_call()
+            answers.writelines([b"\n%d %d %d\n" % (number, kind, _segments.size_of(pieces)), *pieces])
             answers.flush()
+            del pieces
     return code
-
-
-class Sources:
-    """Imported files that are neither the job's nor installed, such as editable installs: they may be edited."""
-
-    def __init__(self, *fixed):
-        self.fixed, self.times, self.count = (sys.prefix, sys.base_prefix, OWN, *fixed), {}, 0
-
-    @staticmethod
-    def _time(path):
-        return os.path.exists(path) and os.stat(path).st_mtime_ns
-
-    def note(self):
-        if self.count != len(sys.modules):
-            self.count = len(sys.modules)
-            for module in list(sys.modules.values()):
-                path = type(module) is types.ModuleType and vars(module).get("__file__")
-                if isinstance(path, str) and not path.startswith(self.fixed) and "site-packages" not in path:
-                    self.times.setdefault(path, self._time(path))
-
-    def have_changed(self):
-        return any(self._time(path) != then for path, then in self.times.items())
 
 
 def _has_left_something(here):
@@ -255,32 +234,40 @@ def _leave(code):
     return code
 
 
-def serve():
+def serve(changed=None):
+    """`changed` is the file for which this interpreter has replaced another."""
     keeper, here, variables = socket.socket(fileno=os.dup(0)), os.getcwd(), dict(os.environ)
-    null, sources, of_task = os.open(os.devnull, os.O_RDWR), Sources(here), {}
+    null, state, is_warm = os.open(os.devnull, os.O_RDWR), _warm.WarmState(here), False
     os.dup2(null, 0)
     os.register_at_fork(after_in_child=keeper.close)
-    while select.select([keeper], [], []):
-        os.chdir(here)
-        if sources.have_changed():
-            os.dup2(keeper.fileno(), 0)
-            os.execve(sys.executable, [sys.executable, __file__, "--warm"], variables)
-        packet, rights, _, _ = keeper.recvmsg(1 << 17, socket.CMSG_SPACE(3 * 4), socket.MSG_CMSG_CLOEXEC)
-        if not packet:
+    keeper.setblocking(True)
+    while True:
+        tree = keeper.recv(128, socket.MSG_PEEK)
+        if not tree:
             return 0
+        os.chdir(here)
+        path = state.find_change(tree.partition(b"\0")[0].decode())
+        if path:
+            os.dup2(keeper.fileno(), 0)
+            os.execve(sys.executable, [sys.executable, __file__, "--warm", path], variables)
+        packet, rights, _, _ = keeper.recvmsg(1 << 17, socket.CMSG_SPACE(3 * 4), socket.MSG_CMSG_CLOEXEC)
         out, err, lock = array.array("i", rights[0][2])
         keeper.send(b"began %d" % os.getpid())
-        for name in of_task:
-            os.environ.pop(name, None)
-        of_task = dict(entry.split("=", 1) for entry in os.fsdecode(packet).split("\0"))
-        os.environ.update(of_task)
+        task = dict(entry.split(b"=", 1) for entry in packet.split(b"\0")[1:])
         os.dup2(err, 1), os.dup2(err, 2)
+        if changed:
+            name = re.sub(r"^\.gpl/modules/\w+/", "", os.path.relpath(changed, here) if changed.startswith(here + "/") else changed)
+            print(f"gpl: restarted the Python interpreter on {variables.get('GPL_PEER')}, because {name!r} has changed", file=sys.stderr)
         with open(out, "wb") as answers:
-            code = run_task(answers)
+            code = run_task(answers, lambda function: state.variables_of(function, task), task)
         if _has_left_something(here):
+            if is_warm:
+                os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "
+                              b"a timer or an open output file behind\n")
             return _leave(code)
         os.dup2(null, 1), os.dup2(null, 2), os.close(err), os.close(lock)
-        sources.note()
+        state.note_files()
+        changed, is_warm = None, True
         keeper.send(b"ended %d" % code)
 
 
@@ -289,9 +276,9 @@ def main():
     for stream in (sys.stdout, sys.stderr):  # whole lines, among those of other tasks
         stream.reconfigure(write_through=False, line_buffering=True)
     _source.on_worker = True
-    _scripts[None] = sys.modules["__main__"] = types.ModuleType("__main__")  # a notebook's
-    if sys.argv[1:] == ["--warm"]:
-        return serve()
+    _program.scripts[None] = sys.modules["__main__"] = types.ModuleType("__main__")  # a notebook's
+    if sys.argv[1:2] == ["--warm"]:
+        return serve(*sys.argv[2:])
     with open(os.dup(1), "wb") as answers:
         os.dup2(2, 1)
         return _leave(run_task(answers))

@@ -11,6 +11,7 @@ import sys
 import types
 
 on_worker = False  # then what arrives is found by its name in __main__, as it was at home
+received = {}  # those things, by name
 
 
 @functools.lru_cache(maxsize=64)
@@ -20,6 +21,25 @@ def _nodes_in(text):
                 if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda, ast.ClassDef))]
     except SyntaxError:
         return []
+
+
+@functools.lru_cache(maxsize=None)
+def names_under_guard(script: str) -> "set[str]":
+    """Return the functions and classes that a script defines only when it runs as the main program."""
+    try:
+        statements = ast.parse("".join(linecache.getlines(script))).body
+    except (SyntaxError, ValueError):
+        return set()
+    names = {name for each in statements for node in ast.walk(each) if isinstance(node, ast.Global) for name in node.names}
+    names -= {getattr(each, "name", "") for each in statements}
+    pending: "list[ast.AST]" = [each for each in statements if isinstance(each, ast.If) and "'__name__'" in ast.dump(each.test)]
+    while pending:
+        node = pending.pop()
+        if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
+            names.add(node.name)
+        else:
+            pending += ast.iter_child_nodes(node)
+    return names
 
 
 def _first_line(node):
@@ -110,8 +130,11 @@ def _make_function(source, file, name, free, names):
 
 
 def _known(thing):
-    if on_worker and thing.__qualname__.isidentifier() and not hasattr(sys.modules["__main__"], "__file__"):
-        setattr(sys.modules["__main__"], thing.__qualname__, thing)
+    name, main = thing.__qualname__, sys.modules["__main__"]
+    # A script's own definitions are never replaced.
+    if on_worker and name.isidentifier() and (not hasattr(main, "__file__") or vars(main).get(name, received.get(name)) is received.get(name)):
+        received[name] = thing
+        setattr(main, name, thing)
     return thing
 
 
@@ -124,24 +147,26 @@ def _fill_function(function, state):
     function.__globals__.update(captured)
 
 
-def _definition_of(cls):
+def _definition_of(cls, script):
     """From the cell of its methods, or else the last one that defines one of that name."""
     own = [each.__code__.co_filename for each in vars(cls).values() if isinstance(each, types.FunctionType)]
-    for file in [*own, *reversed(list(linecache.cache))]:
+    for file in [*own, *filter(None, [script]), *reversed(list(linecache.cache))]:
         entry = linecache.cache.get(file, ())
         text = "".join(entry[2]) if len(entry) == 4 and (entry[1] is None or file.startswith("<") or "ipykernel_" in file) else ""
+        if file == script:
+            text = "".join(linecache.getlines(file))
         for node in reversed(_nodes_in(text)) if cls.__name__ in text else ():
             if isinstance(node, ast.ClassDef) and node.name == cls.__qualname__:
                 return _text_of(node, text), file
     return None
 
 
-def reduce_class(cls):
-    """Of a notebook: its definition is run again, and then it is made as it is now. None where there is none."""
+def reduce_class(cls, script):
+    """Of a notebook or a main block: its definition is run again, and then it is made as it is now. None where there is none."""
     around, (outer, _, name) = vars(sys.modules["__main__"]), cls.__qualname__.rpartition(".")
     if outer and getattr(around.get(outer), name, None) is cls:
         return getattr, (around[outer], name)
-    definition = cls.__module__ == "__main__" and _definition_of(cls)
+    definition = cls.__module__ == "__main__" and _definition_of(cls, script)
     if not definition:
         return None
     code = compile(*definition, "exec", dont_inherit=True)

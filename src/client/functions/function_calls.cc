@@ -21,19 +21,6 @@ namespace {
 /// A task costs some milliseconds, and a call some microseconds.
 constexpr std::size_t usual_most_tasks = 128;
 
-/// What has been edited since the first job of a map is not of it.
-void keep_files(const JobDescription& first, JobDescription& next) {
-  std::vector<DataSet> sets = std::move(next.requirement.data);
-  const auto is_of_arguments = [](const DataSet& set) {
-    return set.kind == DataSet::Kind::arguments;
-  };
-  next.tree = first.tree;
-  next.requirement = first.requirement;
-  std::erase_if(next.requirement.data, is_of_arguments);
-  std::copy_if(sets.begin(), sets.end(), std::back_inserter(next.requirement.data),
-               is_of_arguments);
-}
-
 std::string loss_words(const Outcome& outcome) {
   return std::visit(
       Overloaded{[](const Exited& exited) {
@@ -54,6 +41,10 @@ std::string loss_words(const Outcome& outcome) {
       outcome);
 }
 
+bool has_ended_by_itself(const Outcome& outcome) {
+  return std::holds_alternative<Exited>(outcome) || std::holds_alternative<Signalled>(outcome);
+}
+
 }  // namespace
 
 FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told told,
@@ -67,9 +58,9 @@ FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told tol
 
 /// The job of all that have no answer yet. A time limit and retries are a task's: so each call is
 /// one then.
-Result<SubmissionRequest> FunctionCalls::plan(bool as_one_task) {
-  SubmissionRequest request = request_;
-  JobDescription& job = request.job;
+Result<JobDescription> FunctionCalls::plan(bool as_one_task) {
+  JobDescription job = request_.job;
+  job.spec.call_format = calls_.format;
   const bool each_alone = job.spec.time_limit || job.retries > 0;
   open_.clear();
   for (std::size_t call = 0; call < answered_.size(); ++call)
@@ -86,40 +77,66 @@ Result<SubmissionRequest> FunctionCalls::plan(bool as_one_task) {
   for (const std::size_t call : open_) records.push_back(calls_.arguments[call]);
   job.spec.calls = attempt::encode_lines(records);
   if (job.spec.calls->size() > most_inline_calls_bytes) {
-    if (calls_.files.empty()) {
+    if (calls_.folder.empty()) {
       Result<attempt::TempFolder> made = attempt::TempFolder::make_at(attempt::TempFolder::plan());
       if (!made.ok()) return made.error();
-      calls_.files = temp_.emplace(std::move(made).value()).path();
+      calls_.folder = temp_.emplace(std::move(made).value()).path();
     }
-    const Result<posix::Fd> folder = posix::open_folder(calls_.files);
+    const Result<posix::Fd> folder = posix::open_folder(calls_.folder);
     if (!folder.ok()) return folder.error();
     if (Status put = posix::replace_file_at(folder.value().get(), "calls",
                                             std::exchange(*job.spec.calls, {}));
         !put.ok())
       return put.error();
   }
-  request.arguments = calls_.files;
-  return request;
+  return job;
+}
+
+Status FunctionCalls::add_arguments(JobDescription& job) {
+  for (const JobId producer : calls_.values) {
+    job.spec.inputs->push_back(
+        {producer, CallValues::value_path, ".gpl/values/" + std::to_string(producer.value)});
+    if (std::ranges::count(job.after, producer, &Dependency::job) == 0)
+      job.after.push_back({producer, After::any});
+  }
+  const bool is_local = calls_.format != CallFormat::plain &&
+                        values_->keep_local(calls_.files, !is_spread(job), job.requirement);
+  if (calls_.folder.empty() && (is_local || calls_.files.empty())) return success();
+  Result<DataSet> set =
+      values_->upload(calls_.folder, is_local ? std::vector<std::string>() : calls_.files);
+  if (!set.ok()) return set.error();
+  set.value().name = job.spec.command.front();
+  std::vector<DataSet>& sets = job.requirement.data;
+  // Data that loses its name is still part of the job's tree.
+  if (sets.size() >= most_data_sets) sets.pop_back();
+  sets.insert(sets.begin(), std::move(set).value());
+  return success();
 }
 
 Status FunctionCalls::run_here(const probe::Configuration& configuration,
                                const std::string& state_folder) {
   while (std::find(answered_.begin(), answered_.end(), false) != answered_.end()) {
-    Result<SubmissionRequest> request = plan(true);
-    if (!request.ok()) return request.error();
-    request.value().job.spec.env.push_back({"GPL_INPUT", calls_.files});
+    Result<JobDescription> job = plan(true);
+    if (!job.ok()) return job.error();
+    SubmissionRequest request = request_;
+    request.job = std::move(job).value();
+    request.job.spec.env.push_back({"GPL_INPUT", calls_.folder});
     const posix::Fd answers(::memfd_create("gpl-answers", MFD_CLOEXEC));
     if (!answers.valid()) return posix::io_error("cannot create a file for the return values");
-    const Result<RunReport> report =
-        run_embedded(std::move(request).value(), {.out = answers.get()}, configuration,
-                     state_folder, voice_, [this] {
-                       if (told_.taken) told_.taken(JobId{});
-                     });
+    const Result<RunReport> report = run_embedded(std::move(request), {.out = answers.get()},
+                                                  configuration, state_folder, voice_, [this] {
+                                                    if (told_.taken) told_.taken(JobId{});
+                                                  });
     if (!report.ok()) return report.error();
     ::lseek(answers.get(), 0, SEEK_SET);
     std::string bytes = posix::read_bytes(answers.get(), SIZE_MAX).value_or("");
     take_answers(bytes);
     if (!report.value().results.complete) exit_status_ = 125;
+    if (calls_.restarts > 0 && has_ended_by_itself(*report.value().outcome) &&
+        !report.value().interrupted && !answered_.front()) {
+      --calls_.restarts;
+      continue;
+    }
     lose_task(0, *report.value().outcome);
     tell_held();
     if (report.value().interrupted || exit_status_ == 128 + SIGINT || exit_status_ == 128 + SIGTERM)
@@ -128,21 +145,20 @@ Status FunctionCalls::run_here(const probe::Configuration& configuration,
   return success();
 }
 
-Status FunctionCalls::submit(Session& session) {
+Status FunctionCalls::submit(Session& session, CallValues& values) {
   session_ = &session;
-  Result<SubmissionRequest> request = plan(false);
-  if (!request.ok()) return request.error();
-  Result<Submission> submission = Submission::begin(session, std::move(request).value(), voice_);
-  if (!submission.ok()) return submission.error();
-  if (Status brought = submission.value().bring_tree(session, voice_); !brought.ok())
-    return brought;
-  const bool is_again = std::exchange(job_, {}).has_value();
+  values_ = &values;
+  Result<JobDescription> job = plan(false);
+  if (!job.ok()) return job.error();
+  job.value().retries = std::max(job.value().retries, calls_.restarts);
+  if (Status added = add_arguments(job.value()); !added.ok()) return added;
+  const Result<RequestId> id = draw_request_id();
+  if (!id.ok()) return id.error();
+  job_.reset();
   ended_.reset();
   files_ = Files::possible;
   streams_.clear();
-  wire::SubmitJob next = submission.value().question(true);
-  if (is_again) keep_files(first_.job, next.job);
-  first_ = std::move(next);
+  first_ = {id.value(), std::move(job).value(), request_.secrets, true};
   question_ = session.ask(
       first_, [this](wire::Answer&& answer) { heard(std::move(answer)); },
       [this] { return anew(); });
@@ -188,6 +204,11 @@ void FunctionCalls::heard(wire::Answer&& answer) {
   } else if (const auto* refused = std::get_if<wire::Refused>(&answer)) {
     refused_ = refusal(*refused);
   }
+  report_if_due();
+}
+
+void FunctionCalls::report_if_due() {
+  if (told_.due && is_due()) told_.due();
 }
 
 /// Most calls save no file. Listing files in `go_on` would hold up the program's other calls, so
@@ -197,14 +218,13 @@ void FunctionCalls::check_for_files() {
   files_ = Files::checking;
   look_ = session_->loop().after(seconds(5), [this] {
     if (files_ == Files::checking) files_ = Files::possible;
+    report_if_due();
   });
   looking_ = session_->ask(wire::AskResults{*job_, std::nullopt}, [this](wire::Answer&& answer) {
     if (files_ != Files::checking) return;
     const auto* results = std::get_if<wire::Results>(&answer);
-    const bool has_none = results != nullptr && results->files.empty() &&
-                          results->lacking.empty() && results->missing->empty() &&
-                          !*results->has_more;
-    files_ = has_none ? Files::none : Files::possible;
+    files_ = results != nullptr && has_only_values(*results) ? Files::none : Files::possible;
+    report_if_due();
   });
 }
 
@@ -238,7 +258,7 @@ void FunctionCalls::take_answers(std::string& bytes) {
     const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
     // The files come before the last answer, and another try may do better.
     if ((!request_.job.spec.outputs.empty() && call + 1 == answered_.size()) ||
-        (kind == Answer::raised && request_.job.retries > 0))
+        (kind == Answer::raised && request_.job.retries > 0 && calls_.format != CallFormat::actor))
       held_[call] = {kind, std::string(data)};
     else
       told_.answer(call, kind, data);
@@ -249,8 +269,6 @@ void FunctionCalls::take_answers(std::string& bytes) {
 
 /// An interpreter that has ended by itself did so in the first call that has no answer.
 void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
-  const bool by_itself =
-      std::holds_alternative<Exited>(outcome) || std::holds_alternative<Signalled>(outcome);
   const std::string whose =
       job_ ? name_of_job(*job_) + (peer_.empty() ? "" : " on " + peer_) + ": " : "";
   for (std::size_t i = task * batch_; i < std::min((task + 1) * batch_, open_.size()); ++i) {
@@ -258,7 +276,7 @@ void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
     answered_[open_[i]] = true;
     held_[open_[i]] = {Answer::lost, whose + loss_words(outcome)};
     exit_status_ = std::max(gpl::exit_status(outcome), 1);
-    if (by_itself) return;
+    if (has_ended_by_itself(outcome)) return;
   }
 }
 
@@ -293,7 +311,7 @@ Result<bool> FunctionCalls::go_on() {
   }
   tell_held();
   if (std::find(answered_.begin(), answered_.end(), false) == answered_.end()) return true;
-  if (Status again = submit(*session_); !again.ok()) return again.error();
+  if (Status again = submit(*session_, *values_); !again.ok()) return again.error();
   return false;
 }
 
@@ -315,7 +333,27 @@ void FunctionCalls::cancel() {
   cancelled_ = true;
   if (files_ == Files::checking) files_ = Files::possible;
   if (job_ && !ended_)
-    cancelling_ = session_->ask(wire::CancelJob{*job_, std::nullopt}, [](wire::Answer&&) {});
+    cancelling_ = session_->ask(wire::CancelJob{*job_, std::nullopt}, [this](wire::Answer&&) {
+      if (is_abandoned_) fail({Code::busy, loss_words(Cancelled{})});
+    });
+  if (!job_ && !refused_)
+    cancelling_ = session_->ask(wire::WithdrawJob{first_.request}, [this](wire::Answer&& answer) {
+      if (!std::holds_alternative<wire::Done>(answer)) return;
+      question_.give_up();
+      refused_ = Error{Code::busy, loss_words(Cancelled{})};
+      report_if_due();
+    });
+  report_if_due();
+}
+
+void FunctionCalls::abandon() {
+  is_abandoned_ = true;
+  cancel();
+}
+
+void FunctionCalls::fail(Error error) {
+  if (!refused_) refused_ = std::move(error);
+  report_if_due();
 }
 
 void FunctionCalls::withdraw() {

@@ -1,0 +1,158 @@
+#include "gpl/client/prepared_calls.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <utility>
+
+#include "gpl/client/callers_python.h"
+#include "gpl/probe/folders.h"
+
+namespace gpl::client {
+namespace {
+
+/// This bounds the effect of changes that the watch cannot see, such as a global ignore file.
+constexpr Duration max_reuse_time = seconds(1);
+/// Finding out about an environment takes longer than a call.
+constexpr Duration max_python_age = seconds(2);
+constexpr Duration max_idle_watch_time = seconds(10);
+constexpr std::size_t max_watched_paths = 20'000;
+constexpr std::size_t max_known_jobs = 256;
+
+std::int64_t stamp_of_python(const SubmissionRequest& request) {
+  return request.python ? probe::stamp_of({request.python->environment}) : 0;
+}
+
+std::string parent_path_of(const std::string& path) {
+  return std::filesystem::path(path).parent_path();
+}
+
+/// Returns nothing if a watch cannot tell whether the job would still be the same.
+std::vector<std::string> paths_to_watch(const SubmissionRequest& request,
+                                        const artifact::Selection& selection) {
+  // `last` may mean another job each time.
+  if (!request.job.after.empty() || selection.entries.size() > max_watched_paths) return {};
+  std::vector<std::string> paths = {request.source};
+  if (const auto top = artifact::work_tree_above(request.source)) {
+    paths.push_back(*top + ".git");
+    for (std::string above = request.source; above.size() >= top->size() && above != "/";)
+      paths.push_back(above = parent_path_of(above));
+  }
+  std::map<std::string, std::string> data_roots;  // by name
+  for (const std::vector<DataWish>* wishes : {&request.data, &request.modules})
+    for (const DataWish& wish : *wishes) {
+      std::error_code missing;
+      const std::filesystem::path path = std::filesystem::path(request.source) / wish.path;
+      const std::string real = std::filesystem::canonical(path, missing);
+      if (!wish.job.empty()) return {};
+      paths.push_back(std::filesystem::canonical(path.parent_path(), missing));
+      if (!real.empty()) paths.push_back(data_roots[wish.name] = real);
+    }
+  if (std::ranges::any_of(paths, probe::may_be_shared)) return {};
+  for (const artifact::Entry& entry : selection.entries) {
+    // The job's .git is a copy that follows the real one.
+    if (entry.path == ".git" || entry.path.starts_with(".git/")) continue;
+    std::string path = entry.source.empty() ? request.source + "/" + entry.path : entry.source;
+    if (entry.source.empty())
+      for (const auto& [name, root] : data_roots)
+        if ((entry.path + "/").starts_with(name + "/"))
+          path = root + entry.path.substr(name.size());
+    paths.push_back(std::move(path));
+  }
+  return paths;
+}
+
+}  // namespace
+
+Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
+                                                       const MakeRequest& make_request) {
+  const Moment now = session_.loop().now();
+  check_for_changes(now);
+  auto earlier = known_.extract(key);
+  if (earlier && (now - earlier.mapped().python_found_at >= max_python_age ||
+                  earlier.mapped().connection != session_.connection() ||
+                  earlier.mapped().python_stamp != stamp_of_python(*earlier.mapped().request)))
+    earlier.mapped().python_stamp = -1;
+  const bool has_python = earlier && earlier.mapped().python_stamp != -1;
+  if (has_python && earlier.mapped().is_watched &&
+      now - earlier.mapped().prepared_at < max_reuse_time) {
+    has_watch_paid_ = true;
+    return known_.insert(std::move(earlier)).position->second.request;
+  }
+  // The watch has to be in place before the files are read, so it covers those of the last time.
+  if (earlier && now - earlier.mapped().prepared_at < max_python_age)
+    watch(earlier.mapped().paths, now);
+
+  Result<SubmissionRequest> made = make_request();
+  if (!made.ok()) return made.error();
+  SubmissionRequest& request = made.value();
+  if (has_python) {
+    request.python = earlier.mapped().request->python;
+    request.job.requirement = earlier.mapped().request->job.requirement;
+    request.python_is_settled = true;
+  } else {
+    choose_python(request, false, voice_);
+  }
+  request.job.spec.calls.emplace();
+  Known known{
+      {}, {}, now, has_python ? earlier.mapped().python_found_at : now, stamp_of_python(request)};
+  Result<Submission> submission = Submission::begin(session_, request, voice_);
+  if (!submission.ok()) return submission.error();
+  if (Status brought = submission.value().bring_tree(session_, voice_); !brought.ok())
+    return brought.error();
+  known.connection = session_.connection();
+  known.paths = paths_to_watch(request, submission.value().selection());
+  known.is_watched = !known.paths.empty() && std::ranges::all_of(known.paths, [&](auto& path) {
+    return watched_.contains(path);
+  });
+  request.job = submission.value().job();
+  known.request = std::make_shared<const SubmissionRequest>(std::move(request));
+  if (known_.size() >= max_known_jobs) known_.clear();
+  return known_.emplace(key, std::move(known)).first->second.request;
+}
+
+void PreparedCalls::check_for_changes(Moment now) {
+  if (watched_.empty() || !watch_->has_changed()) return;
+  // A path may now name another file, so all are added again.
+  watched_.clear();
+  for (auto& [key, known] : known_) known.is_watched = false;
+  // In a directory that changes between any two calls, watching only costs time.
+  if (!std::exchange(has_watch_paid_, false)) watch_again_at_ = now + max_reuse_time;
+}
+
+void PreparedCalls::watch(const std::vector<std::string>& paths, Moment now) {
+  if (paths.empty() || now < watch_again_at_) return;
+  if (!watch_) watch_ = posix::ChangeWatch::create();
+  if (!watch_) return;
+  // The user's editors need watches too.
+  watch_end_ = session_.loop().after(max_idle_watch_time, [this] { stop_watching(); });
+  if (watched_.empty()) watch_->reset();
+  for (const std::string& path : paths) {
+    if (watched_.contains(path)) continue;
+    // A path that does not exist is covered by its directory.
+    if (watched_.size() > 2 * max_watched_paths || (!watch_->add(path) && errno != ENOENT)) {
+      watch_again_at_ = now + max_idle_watch_time;
+      return stop_watching();
+    }
+    watched_.insert(path);
+  }
+}
+
+void PreparedCalls::stop_watching() {
+  watch_.reset();
+  watched_.clear();
+  for (auto& [key, known] : known_) known.is_watched = false;
+}
+
+Result<bool> supports_packed_calls(Session& session) {
+  constexpr FeatureLevel needed = decltype(JobSpec::call_format)::added_in;
+  if (session.level() < needed) return false;
+  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
+  if (!cluster.ok()) return cluster.error();
+  return *cluster.value().feature_level >= needed &&
+         std::ranges::none_of(cluster.value().peers, [](const wire::PeerSummary& peer) {
+           return *peer.keeper_version == "0.1.0";
+         });
+}
+
+}  // namespace gpl::client

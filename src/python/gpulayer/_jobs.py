@@ -1,0 +1,142 @@
+"""Submits calls as a job."""
+from __future__ import annotations
+
+import concurrent.futures
+import threading
+from typing import Any, Callable, Mapping, Sequence, Tuple
+
+from . import _arguments, _commands, _futures, _link, _pickling, _program, _segments
+from ._errors import Error
+from ._futures import FAILED, RAISED, VALUE
+
+Arguments = Tuple[Sequence[Any], Mapping[str, Any]]  # positional and keyword
+Answer = Callable[[int, int, Any], None]  # the call's index, the kind of answer and its data
+
+outer_options: list[str] | None = None  # of the call that this process is running on a worker
+
+
+def _needs(words: Sequence[str]) -> set[tuple[str, str]]:
+    """Return the options that decide where a job can run."""
+    deciding = ("--gpu", "--cpus", "--memory", "--framework", "--integration", "--environment", "--label", "--compute")
+    return {(name, value) for name, value in zip(words, words[1:])
+            if name == "--on" or (name.startswith(deciding) and "=" not in name)}
+
+
+def completed(value: Any) -> Any:
+    """Run the coroutine that an async function has returned. Any other value is returned as it is."""
+    if not hasattr(type(value), "cr_await"):
+        return value
+    import asyncio
+    with concurrent.futures.ThreadPoolExecutor(1) as beside:
+        return beside.submit(asyncio.run, value).result() if asyncio._get_running_loop() else asyncio.run(value)
+
+
+class _Submission:
+    """One job, until it has been sent to `gpl python --serve`."""
+
+    def __init__(self, function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
+                 extra: Mapping[str, Any]) -> None:
+        is_actor, self.is_staged = "actor" in extra, not options.get("no_stage")
+        program, words = _program.describe(self.is_staged), _commands.words_of(options)
+        # Calls that wait for their own calls could hold every CPU. If none is free, the inner ones run in place.
+        self.may_run_here = (outer_options is not None and not is_actor and
+                             _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
+        self.writer = _arguments.Writer()
+        self.records = [_pickling.dumps(function, "the class" if is_actor else "the function"),
+                        *self.writer.records(arguments)]
+        self.link = _link.link_for(options, is_actor)
+        if self.writer.needs_packing and not self.link.packs and not is_actor:
+            self.writer = _arguments.Writer(packs=False)
+            self.records[1:] = self.writer.records(arguments)
+        shared = _segments.offer()
+        self.calls = _link.Calls(len(arguments), answer, self.writer, shared[1])
+        name = getattr(function, "__qualname__", type(function).__name__)
+        stores = bool(extra.get("pipelines")) and self.link.packs and self.link.has_cluster and self.is_staged
+        self.header = {**program.header, "options": words, "shared": shared, "stores": stores}
+        if is_actor:
+            self.header["actor"] = None if self.link.has_cluster else extra["actor"]
+        self.request = {
+            "name": f"{program.header['main'] or 'python'}:{name}{' (actor)' if is_actor else ''}",
+            "words": [*(["--priority=1"] if self.may_run_here else []), f"--env=GPL_CALLER={program.identity}", *words,
+                      *(f"--stage={path}" for path in program.staged)],
+            "folder": program.folder, "modules": program.modules, "batch": 0, "only_now": self.may_run_here,
+            "header": self.header, **extra}
+
+    def start(self) -> None:
+        pending = [future for future in self.writer.futures if not future.done()]
+        if not pending or not self.link.has_cluster or self.may_run_here:
+            return self._send()
+        # This first request only fixes the job's files, and checks its options.
+        self.link.submit(self.request, [], self.calls)
+        self.request["resumes"] = True
+        lock, callbacks = threading.Lock(), _futures.callback_queue()
+
+        def on_done(_: object) -> None:
+            with lock:
+                pending.pop()
+                if not pending:
+                    callbacks.put(self._resume)
+        self.calls.accepted.wait()
+        for future in list(pending):
+            future.add_done_callback(on_done)
+
+    def _resume(self) -> None:
+        try:
+            if not self.calls.ended.done():
+                self._send()
+        except Exception as error:
+            self._fail(error)
+
+    def _fail(self, error: BaseException) -> None:
+        for index in sorted(self.calls.open):
+            self.calls.tell(FAILED, index, error)
+        self.calls.cancel()
+
+    def _send(self) -> None:
+        writer = self.writer
+        if writer.futures:
+            concurrent.futures.wait([future for future in writer.futures if not future.done()])
+            failure = next(filter(None, map(_arguments.failure_of, writer.futures)), None)
+            if failure and len(self.records) == 2:
+                self._fail(failure)
+                if "resumes" not in self.request:
+                    self.link.abandon()
+                    self.calls.tell(_link.QUEUED, 0, b"")
+                    self.calls.tell(_link.ENDED, 0, b"")
+                return
+            self.header["futures"] = writer.resolve_futures(lambda value: value.link is self.link and self.is_staged)
+            self.request["stored"] = [value.job for value in writer.stored]
+        if writer.segments:
+            self.header["directories"] = writer.directories()
+            self.request["segments"] = [segment.path for segment in writer.segments.values()]
+        self.request["packed"] = self.link.packs and bool(writer.segments or writer.futures)
+        self.link.submit(self.request, self.records, self.calls)
+
+
+def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
+           **extra: Any) -> _link.Calls:
+    """Submit a job with the files as they are now, or raise the cluster's refusal. `extra` is added to the request."""
+    if _program.loading:
+        raise Error(f"{_program.loading} makes a remote call at import time. Move the call under "
+                    '`if __name__ == "__main__":`')
+    submission = _Submission(function, options, arguments, answer, extra)
+    calls = submission.calls
+    try:
+        submission.start()
+        calls.accepted.wait()
+    except BaseException:
+        calls.cancel()
+        submission.link.abandon()
+        raise
+    if calls.refusal and not calls.is_busy:
+        raise calls.refusal
+    for index, (args, kwargs) in enumerate(arguments if calls.is_busy else ()):
+        try:
+            if submission.writer.futures:
+                plain = _arguments.Writer(packs=False)
+                record, = plain.records([(args, kwargs)])
+                args, kwargs = _arguments.Reader(plain.directories(), []).arguments(record)
+            answer(index, VALUE, _pickling.dumps(completed(function(*args, **kwargs)), "the result", True))
+        except Exception as error:
+            answer(index, RAISED, repr(error).encode() + b"\0" + _pickling.dumps_exception(error))
+    return calls

@@ -1,0 +1,136 @@
+"""Keeps an interpreter that serves many tasks consistent with the files and variables of each."""
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import importlib
+import os
+import sys
+import types
+from typing import Any, Iterator, Mapping, Optional, Tuple
+
+_PACKAGE = os.path.dirname(__file__)
+_MAX_HASHED_BYTES = 16 << 20  # Larger files are compared by size and time.
+_MAX_FUNCTIONS = 64
+_AUDITED = frozenset(("open", "os.putenv", "os.unsetenv"))
+
+Fingerprint = Optional[Tuple[int, object]]
+
+
+def _is_importing() -> bool:
+    frame: types.FrameType | None = sys._getframe()
+    while frame:
+        code = frame.f_code
+        if (code.co_name == "<module>" and code.co_filename == frame.f_globals.get("__file__") and
+                not code.co_filename.startswith(_PACKAGE)):
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _fingerprint(path: str, by_content: bool) -> Fingerprint:
+    try:
+        status = os.stat(path)
+        if os.path.isdir(path):
+            return 0, "directory"
+        if not by_content or status.st_size > _MAX_HASHED_BYTES or not os.path.isfile(path):
+            return status.st_size, status.st_mtime_ns
+        with open(path, "rb") as file:
+            return status.st_size, hashlib.blake2b(file.read()).digest()
+    except (OSError, ValueError):
+        return None
+
+
+def _set_variable(name: bytes, value: bytes | None) -> None:
+    if value is not None:
+        os.environb[name] = value
+    elif os.environb.pop(name, None) is None:
+        os.unsetenv(name)
+
+
+class WarmState:
+    """Tracks what imports have read and set. There is one for each process, because audit hooks are permanent.
+
+    The job's files that a module reads while it is imported count as part of it, since its globals depend on them.
+    Variables that an import sets apply to all later calls. Those that a call sets apply only to the same function.
+    """
+
+    def __init__(self, directory: str) -> None:
+        self._directory = directory + "/"
+        self._tree: str | None = None
+        self._module_count = 0
+        self._opened: set[str] = set()
+        self._job_files: dict[str, Fingerprint] = {}
+        self._other_files: dict[str, Fingerprint] = {}  # such as editable installs
+        self._variables: dict[bytes, bytes | None] = dict(os.environb)
+        self._by_function: dict[object, dict[bytes, bytes | None]] = {}
+        self._changes: dict[bytes, bytes | None] | None = None  # by the function that is running
+
+        def audit(event: str, args: tuple[Any, ...]) -> None:
+            if event in _AUDITED and self._changes is not None:
+                self._note_open(*args) if event == "open" else self._note_variable(*args)
+        sys.addaudithook(audit)
+
+    def _note_open(self, path: Any, _: Any, flags: int) -> None:
+        with contextlib.suppress(Exception):  # An exception here would fail the user's open().
+            if not isinstance(path, int) and flags & os.O_ACCMODE == os.O_RDONLY:
+                path = os.path.abspath(os.fsdecode(path))
+                if path.startswith(self._directory) and "__pycache__" not in path and _is_importing():
+                    self._opened.add(path)
+
+    def _note_variable(self, name: bytes, value: bytes | None = None) -> None:
+        if not name or b"=" in name or self._changes is None:  # The call fails.
+            return
+        if _is_importing():
+            self._variables[name] = value
+            self._changes.pop(name, None)
+        else:
+            self._changes[name] = value
+
+    def find_change(self, tree: str) -> str | None:
+        """Return the name of a loaded file that differs in the next task, whose files are in place."""
+        for path, then in self._other_files.items():
+            if _fingerprint(path, False) != then:
+                return path
+        if self._tree != tree:
+            for path, then in self._job_files.items():
+                if _fingerprint(path, True) != then:
+                    return path
+            self._tree = tree
+            importlib.invalidate_caches()
+        return None
+
+    def note_files(self) -> None:
+        """Call this after each task, while its files are still in place."""
+        paths, self._opened = self._opened, set()
+        if self._module_count != len(sys.modules):
+            self._module_count = len(sys.modules)
+            for module in list(sys.modules.values()):
+                # Other kinds of module may load themselves when they are inspected.
+                path = type(module) in (types.ModuleType,) and vars(module).get("__file__")
+                if isinstance(path, str):
+                    paths.add(os.path.normpath(path))
+        for path in paths.difference(self._job_files, self._other_files):
+            if path.startswith(self._directory):
+                self._job_files[path] = _fingerprint(path, True)
+            elif not path.startswith((sys.prefix + "/lib", sys.base_prefix + "/lib", _PACKAGE)) \
+                    and "site-packages" not in path:
+                self._other_files[path] = _fingerprint(path, False)
+
+    @contextlib.contextmanager
+    def variables_of(self, function: object, task: Mapping[bytes, bytes]) -> Iterator[None]:
+        """Set the variables for one task, and restore the common ones afterwards."""
+        changes = self._by_function.pop(function, {})
+        for name, value in {**changes, **task}.items():
+            _set_variable(name, value)
+        self._changes = changes
+        try:
+            yield
+        finally:
+            self._changes = None
+            for name in {*changes, *task}:
+                _set_variable(name, self._variables.get(name))
+            if changes:
+                self._by_function[function] = changes
+            if len(self._by_function) > _MAX_FUNCTIONS:
+                del self._by_function[next(iter(self._by_function))]

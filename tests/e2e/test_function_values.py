@@ -1,0 +1,165 @@
+"""Pipelined submits, large values, and futures as arguments."""
+import os
+import sys
+
+import pytest
+from conftest import eventually
+from machines import cluster, machines
+from namespaces import needs_namespaces
+from test_functions import caller, laptop, notebook, pair, script, with_package  # noqa: F401
+
+pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+
+DO = """
+    import numpy, signal, subprocess
+    @gpulayer.function
+    def do(text, value=None): return eval(text)
+    def warm_up(): [each.result() for each in [do.submit("1") for _ in range(5)]]
+    """
+
+
+@pytest.fixture
+def alone(gpl):
+    with machines(gpl, 1, names=["desk"]) as (desk,):
+        desk.bash("mount -t tmpfs none /dev/shm", check=True)
+        yield with_package(desk.work_on())
+
+
+def stored_bytes(machine):
+    return sum(path.lstat().st_size for path in machine.state.rglob("*") if "wal" not in str(path)
+               and path.name not in ("exits", "spare") and path.is_file())
+
+
+def test_each_submit_of_a_loop_is_a_job_that_sees_the_files_of_its_moment(alone):
+    alone.bash("git init -q && mkdir -p sub ../data && echo 0 | tee sub/n ../data/n", check=True)
+    script(alone, DO, """
+        read, futures = do.options(data="../data"), []
+        for n in range(1, 9):
+            path = "sub/n" if n % 2 else "../data/n"
+            for _ in range(10):
+                futures.append((read.submit("open('sub/n').read(), open('data/n').read(), os.listdir('sub')"),
+                                (open("sub/n").read(), open("../data/n").read(), os.listdir("sub"))))
+            if n == 4: open("sub/new", "w").close()
+            elif n == 5: open("../replacement", "w").write("r"); os.replace("../replacement", path)
+            else: open(path, "w").write(str(n))
+        for future, (one, other, names) in futures:
+            assert future.result()[:2] == (one, other) and sorted(future.result()[2]) == sorted(names)
+        assert [future.job for future, _ in futures] == list(range(1, 81))
+        assert "GPU" in str(error_of(do.options(gpus=64).submit, "1"))""")
+
+
+def test_a_submit_does_not_wait_for_the_peer_and_a_cancel_withdraws_it(alone):
+    script(alone, DO, f"""
+        for _ in range(20):  # A busy machine may miss the moment in which calls are pipelined.
+            warm_up()
+            os.kill({alone.worker.pid}, signal.SIGSTOP)
+            resume = subprocess.Popen(["sh", "-c", "sleep 1; kill -CONT {alone.worker.pid}"])
+            future = do.submit("time.sleep(0.2) or open(value, 'w').close()", os.path.abspath("../ran"))
+            was_early = "T" in open("/proc/{alone.worker.pid}/stat").read().split()[2] and future.cancel()
+            resume.wait()
+            if was_early: break
+            future.result(), os.remove("../ran")
+        assert was_early and (future.job is None or gpulayer.job(future.job).wait() == 130)
+        assert do.remote("time.sleep(0.5) or 1") == 1 and not os.path.exists("../ran")""")
+
+
+def test_arrays_and_tensors_keep_their_layout_and_are_writable(caller):  # noqa: F811
+    script(caller, DO, """
+        import torch
+        base = numpy.arange(1_200_000.).reshape(1200, 1000)
+        frozen = base.copy(); frozen.flags.writeable = False
+        for array in (base, base.T, base[::2, ::3], base[:10], frozen, base.astype("M8[s]"), base[:9].astype(object)):
+            back = do.remote("value if value.flags.writeable else None", array)
+            assert back.flags.writeable and back.dtype == array.dtype and (back == array).all()
+        assert do.remote("value", base.T).flags.f_contiguous
+        images = torch.rand(64, 3, 64, 64)
+        tensors = [images, images[5], images[5, 0, 0], images.bfloat16(), images[:, :, ::2], torch.nn.Parameter(images),
+                   images.to(memory_format=torch.channels_last), torch.ones(1).expand(1000, 1000)]
+        for tensor, back in zip(tensors, do.remote("value", tensors)):
+            assert type(back) is type(tensor) and back.requires_grad == tensor.requires_grad and back.equal(tensor)
+            assert back.storage().size() <= tensor.numel()
+            assert back.is_contiguous() or back.stride() == tensor.stride()""")
+
+
+def test_on_one_machine_large_values_bypass_the_disk_and_are_never_overwritten(alone):
+    before = stored_bytes(alone)
+    script(alone, DO + "kept = []", """
+        data = numpy.frombuffer(bytearray(os.urandom(16 << 20)), numpy.uint8)
+        sums, results = [], []
+        for n in range(6):
+            data[-1 - n] += 1
+            sums.append(int(data.sum()))
+            future = do.submit("kept.append(value) or [int(each.sum()) for each in kept]", data)
+            assert set(future.result()) <= set(sums) and future.result()[-1] == sums[-1]
+            gpulayer.job(future.job).wait()
+            results.append(do.remote("numpy.full(16 << 20, value, numpy.uint8)", n))
+        assert [(each.min(), each.max()) for each in results] == [(n, n) for n in range(6)]
+        assert do.remote("value.fill(0)", data) is None and do.remote("int(value.sum())", data) == sums[-1]
+        used = lambda: int(os.popen("du -s /dev/shm").read().split()[0])
+        before, futures = used(), [do.submit("time.sleep(0.05)", data) for _ in range(10)]
+        assert used() <= before + 1024""")
+    assert stored_bytes(alone) - before < 8 << 20
+    assert b"no longer available" in alone("rerun", "1").stderr + alone("wait", "last").stderr + \
+        alone("logs", "--stdout", "last").stdout
+    killed = "import gpulayer, os; gpulayer.function(len).remote(bytes(2 << 20)); os.kill(os.getpid(), 9)"
+    assert alone.command(sys.executable, "-c", killed).returncode == -9
+    eventually(lambda: alone.command("ls", "/dev/shm").stdout == b"")
+
+
+def test_a_small_dev_shm_is_no_obstacle(alone):
+    alone.bash("mount -o remount,size=4m /dev/shm", check=True)
+    script(alone, DO, """
+        data = os.urandom(9 << 20)
+        assert do.remote("value", data) == do.submit("value", data).result() == data""")
+
+
+def test_a_future_is_an_argument(caller):  # noqa: F811
+    script(caller, DO, """
+        slow = do.submit("time.sleep(0.3) or 20")
+        nested = do.submit("value['a'][0] + value['b']", {"a": [slow], "b": do.submit("1")})
+        assert nested.result() == 21 and do.remote("value * 2", slow) == 40
+        failed = do.submit("time.sleep(0.1) or 1 / 0")
+        assert type(do.submit("value", failed).exception()) is ZeroDivisionError
+        assert type(error_of(do.remote, "value", failed)) is ZeroDivisionError
+        one, other = do.map(["value"] * 2, [failed, slow], return_exceptions=True)
+        assert (type(one), other) == (ZeroDivisionError, 20)""")
+
+
+def test_a_call_that_waits_for_a_future_keeps_its_files_and_can_be_refused_or_cancelled(laptop):  # noqa: F811
+    script(laptop, DO, """
+        os.system("echo old > text; gpl peers drain box")
+        first = do.submit("1")
+        second, third = do.submit("open('text').read() * value", first), do.submit("value", first)
+        fourth = do.submit("value", third)
+        assert "GPU" in str(error_of(do.options(gpus=64).submit, "value", first))
+        assert third.cancel() and "was cancelled" in str(fourth.exception()) and third.job is None
+        os.system("echo new > text; gpl peers resume box")
+        assert second.result() == "old\\n" and second.job == 2""")
+
+
+def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
+    with machines(gpl, 3, names=["laptop", "one", "two"]) as (home, one, two):
+        cluster(home, one, two, join=f"--join={home.host.v4}")
+        notebook(with_package(home), """
+            import numpy
+            class Batch:
+                def __init__(self): self.data = numpy.frombuffer(bytearray(os.urandom(20_000_000)), numpy.uint8)
+            make = gpulayer.function(lambda: Batch(), on="one")
+            look = gpulayer.function(lambda batch: (len(batch.data), os.listdir()), on="two")
+            received = lambda: int(open("/proc/net/dev").read().split("eth0:")[1].split()[0])""", """
+            batch = make.submit()
+            assert look.submit(batch).result() == look.remote(batch) == (20_000_000, ["main.py"])
+            assert received() < 2e6
+            assert type(batch.result()) is Batch and batch.result() is batch.result() and received() > 20e6""")
+        assert 20e6 < two.received_bytes() < 23e6
+        eventually(lambda: not list(one.state.rglob("result")))
+        assert home.told("status", "1")["jobs"][0]["kept_files"] == 0
+
+
+def test_a_stored_result_whose_worker_is_gone_raises(pair):  # noqa: F811
+    home, box = pair
+    script(home, DO, f"""
+        future = do.submit("os.urandom(2 << 20)")
+        gpulayer.job(future.job).wait(), os.system(f"gpl forget {{future.job}}")
+        assert "cannot download the result of job 1" in str(error_of(future.result))
+        assert "job 1" in str(error_of(do.remote, "value", future))""")
