@@ -1,0 +1,136 @@
+"""gpulayer with real programs from conda-forge. tests/functions/run installs them."""
+import os
+import pathlib
+import re
+
+import pytest
+from conftest import ROOT
+from machines import cluster, machines
+from test_functions import pair, script, test_all_pairs_of_python_versions, with_package  # noqa: F401
+
+pytestmark = pytest.mark.keeps_files
+
+PYTHON = pathlib.Path(os.environ["GPL_FUNCTIONS_ENV"]) / "bin/python"
+
+MODEL = """
+    import collections, signal, subprocess, torch
+    def network(): return torch.nn.Sequential(torch.nn.Conv2d(3, 8, 3), torch.nn.ReLU(), torch.nn.Flatten(),
+                                              torch.nn.Linear(8 * 30 * 30, 10))
+    @gpulayer.actor(cpus=os.cpu_count(), replicas=2)
+    class Model:
+        def __init__(self, path):
+            self.network = network().eval()
+            self.network.load_state_dict(torch.load(path))
+            print("loaded on", os.environ["GPL_PEER"])
+        def predict(self, batch):
+            time.sleep(0.02)
+            with torch.no_grad(): return self.network(batch), os.environ["GPL_PEER"], os.getpid()
+    def infer(interrupt):
+        reference, batches = network().eval(), torch.rand(200 * 16, 3, 32, 32).split(16)
+        torch.save(reference.state_dict(), "weights.pt")
+        with Model.remote("weights.pt") as model:
+            pids = {}
+            while len(pids) < 2:
+                pids.update(each[1:] for each in model.predict.map(batches[:8]))
+            hosts = []
+            for batch, (scores, host, _) in zip(batches, model.predict.map(batches)):
+                assert torch.allclose(scores, reference(batch), atol=1e-5)
+                hosts.append(host)
+                if len(hosts) == 40: interrupt(pids)
+            assert len(hosts) == 200 and set(hosts[:40]) == {"one", "two"} and set(hosts[-20:]) == {"one"}, hosts
+    """
+
+
+@pytest.fixture
+def lab(gpl):
+    with machines(gpl, 3, names=["laptop", "one", "two"]) as (laptop, one, two):
+        for worker in (one, two):
+            worker.hide(laptop)
+            worker.bash("mount -t tmpfs none /run/lock", check=True)
+            worker.env["CONDA_PREFIX"] = str(PYTHON.parents[1])  # It need not be transferred.
+        cluster(laptop, one, two, join=f"--join={laptop.host.v4}")
+        laptop("peers", "drain", check=True)
+        yield with_package(laptop), one, two
+
+
+def test_batch_inference_loads_once_for_each_replica_and_survives_a_killed_one(lab):
+    said = script(lab[0], MODEL, """
+        infer(lambda pids: os.kill(pids["two"], signal.SIGKILL))""", PYTHON)
+    assert sorted(re.findall(r"loaded on (\w+)", said)) == ["one", "two"]
+
+
+def test_batch_inference_survives_a_replica_whose_cable_is_pulled(lab):
+    cut = ["nsenter", "-t", str(lab[2].holder.pid), "-n", "ip", "link", "set", "eth0", "down"]
+    said = script(lab[0], MODEL, f"""
+        infer(lambda _: subprocess.check_call({cut}))""", PYTHON)
+    assert said.count("loaded on") == 2
+
+
+def test_a_jupyter_kernel_keeps_a_warm_function_and_an_actor_while_the_notebook_is_saved(lab):
+    cells = ["""
+import functools, gpulayer, os, time
+@functools.lru_cache
+def load(): return os.urandom(8)
+@gpulayer.function(on="one")
+def predict(): return load()
+@gpulayer.actor
+class Counter:
+    count = 0
+    def add(self): self.count += 1; return self.count
+counter, models = Counter.remote(), set()
+def call():
+    future = predict.submit()
+    gpulayer.job(future.job).wait()
+    models.add(future.result())
+""", *(f"call(); time.sleep(0.3); assert counter.add.remote() == {n} and len(models) == 1" for n in range(1, 9))]
+    script(lab[0], """
+        import json, jupyter_client.manager, threading
+        def autosave():
+            os.makedirs(".ipynb_checkpoints")
+            while True:
+                for path in ("Untitled.ipynb", ".ipynb_checkpoints/Untitled-checkpoint.ipynb"):
+                    with open(path, "w") as file: json.dump({"saved": time.time()}, file)
+                time.sleep(0.2)
+        """, f"""
+        threading.Thread(target=autosave, daemon=True).start()
+        kernel, client = jupyter_client.manager.start_new_kernel(kernel_name="python3")
+        for cell in {cells!r}:
+            reply = client.execute_interactive(cell, timeout=50)["content"]
+            assert reply["status"] == "ok", reply
+        kernel.shutdown_kernel()""", PYTHON)
+    assert lab[0]("wait", "1").returncode in (0, 130)
+
+
+def test_the_optuna_recipe_records_parameters_and_a_copied_trial_warns(lab):
+    [recipe] = re.findall(r"<!-- stack: optuna -->\n```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.S)
+    (lab[0].work / "tune.py").write_text(recipe)
+    done = lab[0].command(PYTHON, "tune.py", text=True)
+    assert done.returncode == 0 and "'lr':" in done.stdout and "does not see" not in done.stderr, done.stderr
+    for storage in ("None", "'sqlite:///study.db'"):
+        assert "study does not see" in script(lab[0], """
+            import optuna
+            @gpulayer.function
+            def objective(trial): return trial.suggest_float("x", 0, 1)
+            """, f"""
+            optuna.create_study(storage={storage}).optimize(objective.remote, n_trials=1, catch=Exception)""", PYTHON)
+
+
+def test_calls_from_the_workers_of_joblib_dask_and_a_data_loader(lab):
+    script(lab[0], """
+        import dataclasses
+        @dataclasses.dataclass
+        class Point: x: int
+        @gpulayer.function
+        def moved(point): return Point(point.x + 1), "GPL_JOB_ID" in os.environ
+        def work(n): return moved.remote(Point(n))[0].x
+        class Data:
+            def __len__(self): return 3
+            def __getitem__(self, n): return work(n)
+        """, """
+        import distributed, joblib, torch
+        expected = [(Point(n + 1), True) for n in range(3)]
+        assert joblib.Parallel(2)(joblib.delayed(moved.remote)(Point(n)) for n in range(3)) == expected
+        assert joblib.Parallel(2)(joblib.delayed(work)(n) for n in range(3)) == [1, 2, 3]
+        assert [int(each) for each in torch.utils.data.DataLoader(Data(), num_workers=1)] == [1, 2, 3]
+        with distributed.Client(n_workers=1, dashboard_address=None, host="127.0.0.1") as client:
+            assert client.gather(client.map(work, range(3))) == [1, 2, 3]""", PYTHON)
