@@ -108,7 +108,7 @@ Level 2 is not used. A link uses the lower of the levels in its two hellos.
 Level 3 adds the versions and levels of peers and keepers, typed status fields, the
 submitter's name and umask, inputs from other jobs, batch scripts, long commands,
 task-by-task dependencies, services, tunnels, quotas, usage, preemption, members, notifications,
-limits, job accounts, pools, ephemeral workers,
+limits, job accounts, pools, ephemeral workers, actors, packed calls,
 and a record of the peers that hold each
 task's results. It also changes three rules of the state machine:
 the wording of the messages in outcomes,
@@ -585,7 +585,8 @@ Final response
 
 *46 open tunnel* (attempt, peer, port)
 	Level 3. Opens a TCP connection to a port on which the attempt listens. Port 0 is the
-	one that *gpl* gave it. _Peer_ is its worker; any other peer relays the request. The
+	one that *gpl* gave it, or the socket of an actor, which only the job's owner may open.
+	_Peer_ is its worker; any other peer relays the request. The
 	first tunnel data confirms the connection. Before that, again means that no byte has
 	reached the job, and the client may try any route. Done follows when both directions
 	have ended. Any other final response resets the connection.
@@ -1276,21 +1277,85 @@ job's data set of kind arguments.
 For each call, the task's standard output has a line "NUMBER KIND SIZE", followed by SIZE
 bytes. Kind 0 is the return value. Kind 1 is a traceback, a zero byte and the exception.
 
+## Values
+
+A value is a pickle. With out-of-band buffers, it is instead the byte B, the number of
+sections, the size of each, the pickle and the buffers. Each buffer starts at a multiple of
+64 bytes. An argument record is a pickled map from positions and names to values, or to the
+names of files that hold them. The files are in the data set of arguments, or in the
+header's _directories_. The call format _packed_ marks a job that uses such files or
+futures, and keeps it from earlier keepers.
+
+If the header has _shared_ (a host name and a directory), a result may have buffers, or be
+the byte S and the name of a file in that directory. If it has _stores_, a result may be the
+byte F and a JSON pair: its size, and the globals of the main module that it names. The
+value is then the output file _.gpl/values/result_. In a packed job, an input whose name is
+below _.gpl/values_ joins the data set of arguments instead of the job's directory.
+
+## Actors
+
+The one call of a job with the call format _actor_ constructs the object. The keeper listens
+on the socket _actor_ in the attempt directory, and passes it as standard input. A message
+on a connection is a kind, a number, an extra number, a size and that many bytes.
+
+[[ *Kind*
+:[ *Number*
+:[ *Extra*
+:[ *Bytes*
+|  8 hello
+:  0
+:  last answer received
+:  the instance's ID, if known
+|  8 its response
+:  last call received
+:  0
+:  JSON: identity, shares, files
+|  9 call
+:  from 1
+:  last answer received
+:  the method and its arguments
+|  0 value, 1 raised
+:  the call's
+:  microseconds
+:  as for a function
+|  10 file
+:  0
+:  the file's size
+:  its name; the content follows
+|  11 drop
+:  0
+:  0
+:  a file's name
+|  12 received
+:  0
+:  last answer received
+:  none
+|  13 close
+:  0
+:  last answer received
+:  none
+
+After a hello, each side repeats what the other has not received.
+
 ## Warm interpreters
 
-For each task, the keeper sends the interpreter one packet with the task's environment
-variables. The packet carries the descriptors of standard output, standard error and the
-lock of the attempt directory. The interpreter responds with "began PID" and "ended CODE".
+For each task, the keeper sends the interpreter one packet with the ID of the task's tree in
+hex and its environment variables, separated by zero bytes. The packet carries the
+descriptors of standard output, standard error and the lock of the attempt directory. The
+interpreter responds with "began PID" and "ended CODE".
 
 ## gpl python --serve
 
 An input message is a size followed by records, each prefixed with its size: a JSON
-request, the function, and the arguments of each call.
+request, the function, and the arguments of each call. A request without the other records
+only fixes the job's files; it is sent again, complete, when its futures are done. Other
+requests _cancel_ a job, and _download_ or _release_ a stored value.
 
 An output event is the request's ID, a kind, a number, a size and that many bytes. The
-kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy and hello. For
-value, raised and lost, the number identifies the call. For taken, it is the job ID. For
-hello, it is 1 if there is a cluster.
+kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hello and
+queued. For value, raised and lost, the number identifies the call. For taken, it is the job
+ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object that says
+whether calls may be _packed_. Queued lets *submit* return before the job is taken.
 
 # GANGS
 
@@ -1388,8 +1453,9 @@ submitted by@3, services...@3, notify@3, notifies@3, preemptible@3)
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
-batch?@3, has long command@3, skips empty lines@3, port?@3)
-	Staging: copy, none. _Secrets_ are names only. _Folder_ is the submitter's
+batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3)
+	Staging: copy, none. Call format: plain, packed, actor; see *FUNCTIONS*.
+	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
 	at most 0777. With _has long command_, _command_ is only the beginning. The whole command
 	is the file _.gpl/command_ in the job's tree, with a NUL byte after each argument. With

@@ -365,6 +365,12 @@ Input of *gpl map*
 Value captured by a Python function that is sent as source
 	64 MiB.
 
+Python package from outside the job's directory
+	100 MiB and 10,000 files.
+
+Replicas and restarts of an actor
+	256 and 1,000.
+
 ## Services and forwards
 
 Replicas of a service

@@ -2,7 +2,7 @@ gpulayer(3)
 
 # NAME
 
-gpulayer - run Python functions on a gpl cluster
+gpulayer - run Python functions and actors on a gpl cluster
 
 # SYNOPSIS
 
@@ -13,15 +13,22 @@ import gpulayer
                    frameworks={"jax": ">=0.4.30"})
 def f(x): ...
 
+@gpulayer.actor(gpus=1, replicas=2)
+class Model:
+    def __init__(self, path): ...
+    def predict(self, batch): ...
+
 if __name__ == "__main__":
     print(f.remote(1), list(f.map(range(100))))
+    with Model.remote("weights.pt") as model:
+        print(list(model.predict.map(batches)))
 ```
 
 # DESCRIPTION
 
 The package supports Python 3.8 to 3.13. Install it with pip or *gpl-python*(1).
 
-Each remote call is a job, and is recorded in the cluster's log before it runs. It gets a
+Each call of a function is a job, and is recorded in the cluster's log before it runs. It gets a
 copy of the current directory as it was at the time of the call. If the script is outside
 the current directory, the script's directory is copied instead. The call uses the calling
 interpreter's environment, or the worker's Python if the caller is the system Python.
@@ -48,9 +55,15 @@ f.*remote*(x)
 	Run the call as a job and return its result.
 
 f.*submit*(x)
-	Submit the call and return a concurrent.futures.Future. It can be awaited, and
-	cancelled even while the call is running. Its _job_ attribute is the job number. The
-	program waits for pending calls before it exits. If it is killed, they are cancelled.
+	Submit the call and return a concurrent.futures.Future. It can be awaited, passed as an
+	argument (see FUTURES), and cancelled even while the call is running. Its _job_
+	attribute is the job number; reading it waits until the cluster has accepted the call.
+	The program waits for pending calls before it exits. If it is killed, they are
+	cancelled.
+
+	A call that the cluster refuses raises *Error*. If the cluster has accepted a call with
+	the same options within the last 250 ms, *submit* does not wait for it. Should that call
+	be refused after all, as on a full disk, its Future raises the error.
 
 f.*map*(xs, ..., return_exceptions=False, timeout=None, chunksize=0)
 	Return an iterator of the results, in input order. The calls form one array, as in
@@ -61,6 +74,9 @@ f.*map*(xs, ..., return_exceptions=False, timeout=None, chunksize=0)
 
 f.*options*(options)
 	Return a copy of the function with these options added or replaced.
+
+*actor*(options)
+	Decorate a class so that its instances can live on workers. See ACTORS.
 
 *Executor*(options)
 	A concurrent.futures.Executor that runs each call as a job.
@@ -91,20 +107,118 @@ f.*options*(options)
 *devices*()
 	Return the output of *gpl devices --json* as a dict.
 
+# ACTORS
+
+*actor* takes the options of *function*, except _retries_, and these:
+
+_replicas_
+	The number of instances, from 1 to 256. Each is a job with the requested resources.
+	Those for which there is no room wait in the queue.
+
+_restarts_
+	How often each instance is constructed again after its process has died, from 0 to 1000.
+
+The decorator adds *remote* and *options* to the class, which otherwise stays as it is.
+Applied to an existing class, as in *actor*(Class), it returns an object with these two
+methods instead. _timeout_ limits an instance's life, and _out_ files are downloaded when
+it ends.
+
+Class.*remote*(x)
+	Start the actor and return its handle, an *Actor*, once the first instance has been
+	constructed. An exception in the constructor is raised here.
+
+Class.*options*(options)
+	Return an object whose *remote* uses these options in addition.
+
+handle.method.*remote*(x), *submit*(x), *map*(xs, ..., return_exceptions=False, timeout=None)
+	Call a method, like the function calls of the same names. An instance runs one call at a
+	time, in the order in which they were made. *map* reads all its inputs first, and uses
+	all replicas. *remote* and *submit* use one replica for as long as that lives. A Future
+	can be cancelled until its call is sent, which is about 10 ms of work ahead.
+
+handle.*close*()
+	Wait for the queued calls and end the actor. So do the end of a *with* block and of the
+	program. An exception in the block ends the actor at once. When the last reference to
+	the handle is gone, the actor ends after its queued calls.
+
+handle.*job*, handle.*jobs*
+	The job number of the replica that *remote* uses, and a list of those of all replicas.
+
+A method of the class named _close_, _job_ or _jobs_ takes precedence over the handle's.
+Attributes of the instance cannot be read through the handle. The handle works only in the
+process that created it, and cannot be an argument.
+
+When an instance dies, the calls that were sent to it raise *ActorError* and are not
+repeated. Only the inputs of a *map* are sent again, to another replica or to the rebuilt
+one. An input fails if it was running each of three times that a replica was lost. A
+restart waits for the pause of *--retries*, and uses the original files; without a cluster,
+it uses the current ones.
+
+A lost connection is opened again, and calls continue where they stopped. With several
+replicas, the inputs of a *map* that were on the unreachable one also go to the others, and
+may therefore run twice. An actor ends itself after an hour without a connection.
+
+An actor opens no network port. It listens on a Unix socket in a private directory, which
+*gpl* connects only to the job's owner. Actors need gpl 0.2.0 on all peers.
+
+# FUTURES
+
+A Future of this package can appear anywhere in the arguments of a call, which receives its
+value. The call's files are those of the moment of submission, but it gets its job when all
+its futures are done. If one has failed or was cancelled, the call fails with that
+exception. Without a cluster, *submit* waits for the futures.
+
+The result of a function's *submit* stays on its worker if it has 1 MiB or more, and that
+worker is another machine. *result*() downloads it, and raises *Error* if the worker is
+gone. A function that takes the Future fetches the value from that worker. The value is
+deleted when the Future is no longer referenced or the program ends. If the job has left
+other files, it is deleted with those.
+
+Values pass through the caller if they are smaller, come from or go to an actor, or involve
+_no_stage_. So do those beyond the first 100 of one job.
+
 # SERIALIZATION
 
-Values are serialized with pickle protocol 4. Functions and classes are sent in the first
+Values are serialized with pickle. Functions and classes are sent in the first
 of these ways that applies:
 
 . By name. The worker imports the script again, as multiprocessing does, so globals have
   the values that they get at import time.
 . As source, together with the values that they refer to. This applies to lambdas, nested
-  functions and definitions in notebooks. A captured value that is too large (see LIMITS
+  functions, and definitions in notebooks or in a script's main block. A captured value that is too large (see LIMITS
   in *gpl*(1)) is rejected; pass it as an argument instead.
 . With cloudpickle, if both machines have it and use the same minor version of Python.
 
-An argument of 64 KiB or more is identified by its content and uploaded only once. A torch
-tensor on a device that the receiver lacks is loaded onto the CPU, with a warning.
+Buffers of 64 KiB or more, such as the data of numpy arrays and CPU tensors, are sent out
+of band (pickle protocol 5). The receiver gets a private, writable copy that cannot be
+resized in place. A slice of a tensor is sent without the rest of its storage. A tensor on a
+device that the receiver lacks is loaded onto the CPU, with a warning.
+
+An argument of 64 KiB or more is written to _/dev/shm_, or to _$TMPDIR_ if that would take
+more than half of the free space. It is identified by its content and uploaded only once.
+The caller keeps up to 2 GiB of earlier arguments there for 30 seconds.
+
+Arguments of 1 MiB or more are not uploaded if your own worker on this machine can start
+the call at once, or is the only one that can run it. The call then runs on that worker,
+maps them into memory, and cannot be repeated with *gpl rerun*. Results of that size return
+the same way.
+
+Until all peers and keepers run gpl 0.2.0, values are plain pickles that pass through the
+caller, and *submit* waits for futures among its arguments.
+
+# MODULES
+
+The script and the modules that the program has imported from the job's directory are sent
+even if ignore rules exclude them.
+
+Directories on _sys.path_ outside of the job's directory and the Python environment are
+sent in part: their top-level modules, their packages with an _\_\_init\_\_.py_, and other
+packages that the program has imported. From a home directory, or one with more than 200
+modules, only those that were imported are sent. A package follows its own ignore rules,
+and is skipped with a warning if it has more than 100 MiB or 10,000 files.
+
+Tracebacks name all of these files, and those of a transferred environment, by their paths
+on the caller's machine.
 
 # ERRORS
 
@@ -113,7 +227,10 @@ its cause. The package also defines:
 
 *Error*
 	The call was rejected, or its interpreter exited. This is the base class of the next
-	two.
+	three.
+
+*ActorError*
+	An actor has died or is closed.
 
 *SerializationError*
 	A value cannot be serialized, such as a generator, an open file or a lock.
@@ -124,8 +241,16 @@ its cause. The package also defines:
 # INTERPRETERS
 
 A worker keeps an idle interpreter for five minutes, with its imports and global
-variables. It reuses the interpreter only for calls with the same submitter, script,
-files, Python, environment variables and devices.
+variables. It reuses the interpreter only for calls with the same submitter, directory,
+script, Python, environment variables and devices.
+
+Each call sees its own copy of the files. The interpreter restarts, and prints the reason,
+if a module that it has loaded differs in that copy. A file of the job's directory that was
+read during an import counts as part of the module. A file that was read during a call does
+not, so a value cached from it stays as it is.
+
+Changes that a call makes to the environment variables apply to later calls of the same
+function only. Changes made during an import apply to all later calls.
 
 An idle interpreter holds its GPU for one minute, or until another job on that worker
 needs it. *gpl devices* shows this.
