@@ -1349,7 +1349,7 @@ interpreter responds with "began PID" and "ended CODE".
 An input message is a size followed by records, each prefixed with its size: a JSON
 request, the function, and the arguments of each call. A request without the other records
 only fixes the job's files; it is sent again, complete, when its futures are done. Other
-requests _cancel_ a job, and _download_ or _release_ a stored value.
+requests _cancel_ a job or _release_ a stored value.
 
 An output event is the request's ID, a kind, a number, a size and that many bytes. The
 kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hello and

@@ -34,7 +34,7 @@ The rerun is rejected if such a job is no longer in the cluster's history.
 The new job gets the original files in any other directory, for another user's job, and
 for a Python function. *gpl rerun* reports which files it used. Secrets are deleted when a
 job ends, so a job that had secrets cannot be rerun with its original files. Nor can an
-actor, or a call whose arguments were in shared memory; see *gpulayer*(3).
+actor. The rerun of a call whose arguments were in shared memory fails; see *gpulayer*(3).
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last* or *all*. See JOBS in
 *gpl*(1). _JOB_._TASK_ and _JOB_._FIRST-LAST_ select tasks of an array, as in *14.17* and

@@ -121,7 +121,7 @@ _restarts_
 The decorator adds *remote* and *options* to the class, which otherwise stays as it is.
 Applied to an existing class, as in *actor*(Class), it returns an object with these two
 methods instead. _timeout_ limits an instance's life, and _out_ files are downloaded when
-it ends.
+it ends. After an exception in its *with* block, fetch them with *gpl-get*(1).
 
 Class.*remote*(x)
 	Start the actor and return its handle, an *Actor*, once the first instance has been
@@ -134,7 +134,8 @@ handle.method.*remote*(x), *submit*(x), *map*(xs, ..., return_exceptions=False, 
 	Call a method, like the function calls of the same names. An instance runs one call at a
 	time, in the order in which they were made. *map* reads all its inputs first, and uses
 	all replicas. *remote* and *submit* use one replica for as long as that lives. A Future
-	can be cancelled until its call is sent, which is about 10 ms of work ahead.
+	can be cancelled until its call is sent. Calls of a slow method are sent one at a time,
+	and short ones up to 10 ms in advance.
 
 handle.*close*()
 	Wait for the queued calls and end the actor. So do the end of a *with* block and of the
@@ -150,7 +151,7 @@ process that created it, and cannot be an argument.
 
 When an instance dies, the calls that were sent to it raise *ActorError* and are not
 repeated. Only the inputs of a *map* are sent again, to another replica or to the rebuilt
-one. An input fails if it was running each of three times that a replica was lost. A
+one. An input that is running when a replica is lost gets three attempts in all. A
 restart waits for the pause of *--retries*, and uses the original files; without a cluster,
 it uses the current ones.
 
@@ -169,8 +170,8 @@ its futures are done. If one has failed or was cancelled, the call fails with th
 exception. Without a cluster, *submit* waits for the futures.
 
 The result of a function's *submit* stays on its worker if it has 1 MiB or more, and that
-worker is another machine. *result*() downloads it, and raises *Error* if the worker is
-gone. A function that takes the Future fetches the value from that worker. The value is
+worker is another machine. *result*() or *exception*() downloads it, and reports *Error* if
+the worker is gone. A function that takes the Future fetches the value from that worker. The value is
 deleted when the Future is no longer referenced or the program ends. If the job has left
 other files, it is deleted with those.
 
@@ -245,9 +246,10 @@ variables. It reuses the interpreter only for calls with the same submitter, dir
 script, Python, environment variables and devices.
 
 Each call sees its own copy of the files. The interpreter restarts, and prints the reason,
-if a module that it has loaded differs in that copy. A file of the job's directory that was
-read during an import counts as part of the module. A file that was read during a call does
-not, so a value cached from it stays as it is.
+if a module that it has loaded differs in that copy. A file or directory of the job that was
+read during an import counts as part of the module, unless compiled code such as h5py read
+it. A file that was read during a call does not count, so a value cached from it stays as it
+is.
 
 Changes that a call makes to the environment variables apply to later calls of the same
 function only. Changes made during an import apply to all later calls.

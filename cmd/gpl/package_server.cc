@@ -1,23 +1,19 @@
 #include "package_server.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <sys/file.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <csignal>
-#include <cstdlib>
 #include <map>
 #include <set>
 
+#include "abandoned_values.h"
 #include "gpl/client/actor_relay.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
 #include "gpl/peer/identity.h"
-#include "gpl/posix/file.h"
 #include "job_request.h"
 #include "json.h"
 #include "package_channel.h"
@@ -170,7 +166,7 @@ class PackageServer {
  private:
   struct OpenCalls {
     std::string key;
-    bool is_actor = false;
+    std::uint64_t actor = 0;  ///< the same for all replicas; 0 for a function
     std::unique_ptr<FunctionCalls> calls = {};
     JobId job = {};
   };
@@ -179,6 +175,8 @@ class PackageServer {
     if (records.empty()) {
       is_listening_ = false;
       for (auto& [id, open] : open_) open.calls->abandon();
+      // Without a leader, the cancellations may take long.
+      clean_up_ = session_.loop().after(seconds(1), remove_abandoned_values);
       return success();
     }
     const Json asked = Json::parse(records.front());
@@ -186,8 +184,6 @@ class PackageServer {
       cancel(asked.at("cancel"));
     } else if (asked.contains("release")) {
       values_.release(JobId{asked.at("release")});
-    } else if (asked.contains("download")) {
-      end(asked.at("id"), values_.download(JobId{asked.at("download")}, asked.at("into")));
     } else if (Status begun = begin(asked, std::move(records)); !begun.ok()) {
       end(asked.at("id"), begun);
     }
@@ -207,6 +203,7 @@ class PackageServer {
     const auto open = open_.extract(id);
     if (!open) return;
     relay_.remove(open.mapped().job);
+    actor_jobs_.erase(open.mapped().job);
     if (!status.ok()) accepted_at_.erase(open.mapped().key);
   }
 
@@ -238,7 +235,7 @@ class PackageServer {
     }
     client::CallList list = package_calls(asked, std::move(records), job);
     const bool has_files = !list.files.empty();
-    OpenCalls& open = open_[id] = {key, asked.contains("actor")};
+    OpenCalls& open = open_[id] = {key, asked.value("group", std::uint64_t{0})};
     open.calls = std::make_unique<FunctionCalls>(std::move(job), std::move(list),
                                                  events_of(id, asked.value("actor", "")), voice_);
     if (Status sent = open.calls->submit(session_, values_); !sent.ok()) return sent;
@@ -282,6 +279,7 @@ class PackageServer {
       open.job = job;
       accepted_at_[open.key] = session_.loop().now();
       unacknowledged_.erase(id);
+      if (open.actor != 0) actor_jobs_[job] = open.actor;
       if (!actor_directory.empty())
         relay_.add(job, actor_directory, [&open](const Error& why) { open.calls->fail(why); });
       send(job);
@@ -289,10 +287,22 @@ class PackageServer {
     told.due = [this, id] { due_.insert(id); };
     // Of many queued calls, only the first says what it waits for. Each actor says so itself.
     told.of_waiting = [this, id] {
-      const auto is_call = [](const auto& each) { return !each.second.is_actor; };
-      return open_.at(id).is_actor || std::ranges::find_if(open_, is_call)->first == id;
+      const auto is_call = [](const auto& each) { return each.second.actor == 0; };
+      return open_.at(id).actor != 0 || std::ranges::find_if(open_, is_call)->first == id;
     };
+    told.waiting_advice = [this, id] { return advice_on_actors(open_.at(id).actor); };
     return told;
+  }
+
+  /// A program can wait forever for the resources of its own actors.
+  std::string advice_on_actors(std::uint64_t except) const {
+    const auto other =
+        std::ranges::find_if(actor_jobs_, [&](const auto& each) { return each.second != except; });
+    return other == actor_jobs_.end()
+               ? ""
+               : "this program's actors, such as " + name_of_job(other->first) +
+                     ", keep their CPUs and GPUs until they end. Call close() on an old handle "
+                     "before you replace it";
   }
 
   bool fits_now(Requirement requirement) {
@@ -313,27 +323,13 @@ class PackageServer {
   client::ActorRelay relay_;
   std::map<std::uint64_t, OpenCalls> open_;
   std::map<std::uint64_t, client::PreparedCalls::Prepared> waiting_;
+  std::map<JobId, std::uint64_t> actor_jobs_;  ///< to OpenCalls::actor
   std::set<std::uint64_t> due_;
   std::set<std::uint64_t> unacknowledged_;
   std::map<std::string, Moment> accepted_at_;  ///< by key
   bool is_listening_ = true;
+  posix::Timer clean_up_;
 };
-
-/// Each program locks its directories of shared values. Those of a killed program are left behind.
-void remove_abandoned_values(const char* parent) {
-  const Result<posix::Fd> opened = posix::open_folder(parent);
-  if (!opened.ok()) return;
-  const int at = opened.value().get();
-  for (const std::string& name : posix::names_in(at).value_or({})) {
-    if (!name.starts_with("gpulayer-values-")) continue;
-    const posix::Fd one(
-        ::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-    struct stat status {};
-    if (::fstat(one.get(), &status) == 0 && status.st_uid == ::geteuid() &&
-        ::flock(one.get(), LOCK_EX | LOCK_NB) == 0)
-      (void)posix::remove_tree_at(at, name);
-  }
-}
 
 }  // namespace
 
@@ -351,9 +347,7 @@ int serve_package(const Call& call) {
   const Status served = session.value() == nullptr
                             ? run_package_job_here(around.value())
                             : PackageServer(std::move(around).value(), *session.value()).serve();
-  const char* temporary = std::getenv("TMPDIR");
-  for (const char* parent : {"/dev/shm", temporary != nullptr ? temporary : "/tmp"})
-    remove_abandoned_values(parent);
+  remove_abandoned_values();
   return served.ok() ? 0 : complain_for("python", served.error(), exit_failed);
 }
 

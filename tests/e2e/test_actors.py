@@ -15,7 +15,7 @@ pytestmark = [needs_namespaces, pytest.mark.keeps_files]
 OPEN_TUNNEL = 46
 HELLO = b"\1" + pack([0, [0, [1, 3, b"test"]]])
 COUNTER = """
-    import concurrent.futures, gc, threading
+    import concurrent.futures, threading
     @gpulayer.actor
     class Counter:
         def __init__(self, start=0): self.count, self.seen = 0 + start, []
@@ -41,6 +41,7 @@ def test_methods_run_in_order_on_one_instance_whatever_files_change(caller):  # 
             assert counter.add.remote(counter.add.submit(1)) == 24
             assert "no method 'count'" in str(error_of(getattr, counter, "count"))
             assert ".add.remote(" in str(error_of(counter.add, 1))
+            assert "handle.METHOD.remote" in str(error_of(getattr, counter, "remote"))
             assert "only in the program" in str(error_of(counter.note.remote, counter))
             counter.do.remote("print('from the actor')")
             slow = counter.do.submit("time.sleep(0.1)")
@@ -60,8 +61,9 @@ def test_a_dead_actor_raises_and_one_with_restarts_is_rebuilt(caller):  # noqa: 
             assert type(error) is gpulayer.ActorError and "Counter has died" in str(error) and "SIGKILL" in str(error)
         counter = Counter.options(restarts=1).remote(5)
         assert counter.add.remote(1) == 6
-        assert "was not repeated" in str(error_of(counter.do.remote, "os._exit(3)"))
-        assert counter.add.remote(2) == 7
+        list(counter.note.map(range(100)))
+        dies, behind = counter.do.submit("os._exit(3)"), counter.add.submit(2)
+        assert "was not repeated" in str(dies.exception()) and behind.result() == 7
         assert "exited with code 3" in str(error_of(counter.do.remote, "os._exit(3)"))
         assert type(error_of(Counter.options(restarts=100).remote, "text")) is TypeError""")
     assert "was rebuilt" in said
@@ -73,19 +75,32 @@ def test_an_actor_is_one_job_that_ends_with_its_handle_or_its_program(laptop):  
         job = gpulayer.job(counter.job)
         assert counter.do.remote("os.environ['GPL_GPUS']") == "cuda:0"
         assert "main.py:Counter (actor)" in os.popen("gpl status").read()
-        pending = counter.do.submit("time.sleep(0.2) or open('saved', 'w').write('kept')")
+        try: counter.add.remote('text')
+        except TypeError as error: kept = error
+        gate = gpulayer.function(time.sleep).submit(60)  # The next call waits for it, and is still queued.
+        blocked = counter.note.submit(gate)
+        pending = counter.do.submit("open('saved', 'w').write('kept')")
         cancelled = counter.do.submit("os._exit(1)")
-        assert cancelled.cancel() and concurrent.futures.wait([cancelled], 10).done
+        assert cancelled.cancel() and concurrent.futures.wait([cancelled], 10).done and gate.cancel()
+        assert 'was cancelled' in str(blocked.exception())
         del counter
         assert job.wait() == 0 and pending.result() == 4 and pending.job == job.id
         last = Counter.remote()
         last.add.submit(1)""")
     assert (laptop.work / "saved").read_text() == "kept"
-    assert [job["exit_status"] for job in laptop.told("status", "1-2")["jobs"]] == [0, 0]
+    assert [job["exit_status"] for job in laptop.told("status", "1,3")["jobs"]] == [0, 0]
     assert b"is an actor" in laptop("rerun", "1").stderr
     killed = "import gpulayer, os; kept = gpulayer.actor(dict).remote(); os.kill(os.getpid(), 9)"
     assert laptop.command(sys.executable, "-c", killed).returncode == -9
-    assert laptop("wait", "3").returncode == 130
+    assert laptop("wait", "4").returncode == 130
+
+
+def test_a_call_that_waits_for_the_programs_own_actor_says_so(laptop):  # noqa: F811
+    twice = "import gpulayer\nfor _ in range(2): model = gpulayer.actor(dict, gpus=1).remote()"
+    words = [*map(str, laptop._within({})), sys.executable, "-c", twice]
+    with subprocess.Popen(words, env=laptop.env, stderr=subprocess.PIPE) as program:
+        assert any(b"actors, such as job 1, keep their CPUs and GPUs" in line for line in program.stderr)
+        program.kill()
 
 
 def test_a_map_survives_a_killed_replica_but_not_an_input_that_kills_all(caller):  # noqa: F811
@@ -99,7 +114,7 @@ def test_a_map_survives_a_killed_replica_but_not_an_input_that_kills_all(caller)
             assert list(counters.do.map(texts)) == list(range(100))
             assert counters.do.remote("os.getpid()") == max(pids)
             assert type(error_of(list, counters.do.map(["os._exit(1)"]))) is gpulayer.ActorError""")
-    assert "the others continue" in said
+    assert "continuing with the other replicas" in said
 
 
 def test_a_large_argument_reaches_an_actor_once_and_cannot_be_changed_there(pair):  # noqa: F811
@@ -129,10 +144,11 @@ if __name__ == "__main__":
         assert counter.add.remote() == calls
 """)
     words = [*map(str, home._within({})), sys.executable, "main.py"]
-    with subprocess.Popen(words, env=home.env, stdout=subprocess.PIPE) as program:
+    with subprocess.Popen(words, env=home.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as program:
         program.stdout.readline()
         box.worker.kill()
         box.worker.wait()
+        assert b"Counter, which is unreachable" in program.stderr.readline()
         box.work_on()
         (home.work / "stop").touch()
         assert program.wait(60) == 0

@@ -34,9 +34,30 @@ def test_an_interpreter_is_replaced_only_when_something_that_it_imported_changes
                                  for name in ("helper.py", "settings")]
 
 
+def test_listings_at_import_time_and_modules_of_any_kind_count_as_loaded(laptop):  # noqa: F811
+    laptop.bash("mkdir data; touch data/1; echo 'x = 1' > plugin.py", check=True)
+    script(laptop, DO + "import glob, importlib.metadata, importlib.util; FILES = glob.glob('data/*')" + """
+    list(importlib.metadata.distributions())
+    @gpulayer.function
+    def plugin(loaded=[]):
+        if not loaded:
+            spec = importlib.util.spec_from_file_location("plugin", "plugin.py")
+            loaded.append(importlib.util.module_from_spec(spec))
+            spec.loader.exec_module(loaded[0])
+        return loaded[0].x, id(loaded[0]), len(FILES), time.__dict__.setdefault("start", time.time())
+    """, """
+        first = call(plugin)
+        os.system("touch new.ipynb")
+        assert call(plugin) == first
+        os.system("echo 'x = 22' > plugin.py")
+        assert call(plugin)[0] == 22
+        os.system("touch data/2")
+        assert call(plugin)[2] == 2""")
+
+
 def test_variables_that_a_call_sets_stay_with_its_function(laptop):  # noqa: F811
     (laptop.work / "late.py").write_text("import os\nos.environ['BY_LATE_IMPORT'] = '1'\n")
-    script(laptop, DO + """os.environ["BY_IMPORT"] = "1"
+    script(laptop, DO + """import subprocess; os.environ["BY_IMPORT"] = "1"
     @gpulayer.function
     def change():
         import late
@@ -45,8 +66,8 @@ def test_variables_that_a_call_sets_stay_with_its_function(laptop):  # noqa: F81
         return os.getpid(), earlier
     """, """
         pid, _ = call(change)
-        shown = "os.getpid(), os.popen('echo $BY_IMPORT,$BY_LATE_IMPORT,$BY_CALL,$UNSEEN,${HOME+home}').read()"
-        assert call(do, shown) == (pid, "1,1,,,home\\n") and call(do, "os.environ.get('BY_CALL')") is None
+        shown = "os.getpid(), subprocess.getoutput('echo $BY_IMPORT,$BY_LATE_IMPORT,$BY_CALL,$UNSEEN,${HOME+home}')"
+        assert call(do, shown) == (pid, "1,1,,,home") and call(do, "os.environ.get('BY_CALL')") is None
         assert call(change) == (pid, "1")""")
 
 

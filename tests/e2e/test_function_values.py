@@ -1,5 +1,4 @@
 """Pipelined submits, large values, and futures as arguments."""
-import os
 import sys
 
 import pytest
@@ -35,6 +34,7 @@ def test_each_submit_of_a_loop_is_a_job_that_sees_the_files_of_its_moment(alone)
     script(alone, DO, """
         read, futures = do.options(data="../data"), []
         for n in range(1, 9):
+            time.sleep(0.15)  # Files that are newer are always read again.
             path = "sub/n" if n % 2 else "../data/n"
             for _ in range(10):
                 futures.append((read.submit("open('sub/n').read(), open('data/n').read(), os.listdir('sub')"),
@@ -46,6 +46,26 @@ def test_each_submit_of_a_loop_is_a_job_that_sees_the_files_of_its_moment(alone)
             assert future.result()[:2] == (one, other) and sorted(future.result()[2]) == sorted(names)
         assert [future.job for future, _ in futures] == list(range(1, 81))
         assert "GPU" in str(error_of(do.options(gpus=64).submit, "1"))""")
+
+
+def test_calls_see_writes_through_a_mapping_and_a_link_that_is_repointed(alone):
+    alone.bash("mkdir ../1 ../2; echo 1 > ../1/model; echo 2 > ../2/model; ln -s 1 ../latest", check=True)
+    script(alone, DO, """
+        read = do.options(data="../latest/model")
+        mapped = numpy.lib.format.open_memmap("x.npy", "w+", shape=(1,))
+        for n in (1, 2, 1):
+            for change in (mapped.flush, lambda: os.system(f"ln -sfn {n} ../latest")):
+                time.sleep(0.15)
+                [read.remote("1") for _ in range(4)]
+                if change == mapped.flush: mapped[0] = n
+                change()
+                expected = (mapped[0], open("../latest/model").read())
+                assert read.remote("float(numpy.load('x.npy')[0]), open('model').read()") == expected""")
+
+
+def test_a_map_can_follow_an_array_task_by_task(alone):
+    alone("submit", "--array", "0-1", "--", "true", check=True)
+    assert alone("map", "--after", "1:each", "builtins:abs", input=b"-1\n-2\n").stdout == b"1\n2\n"
 
 
 def test_a_submit_does_not_wait_for_the_peer_and_a_cancel_withdraws_it(alone):
@@ -106,11 +126,13 @@ def test_on_one_machine_large_values_bypass_the_disk_and_are_never_overwritten(a
     eventually(lambda: alone.command("ls", "/dev/shm").stdout == b"")
 
 
-def test_a_small_dev_shm_is_no_obstacle(alone):
+def test_a_small_or_emptied_dev_shm_is_no_obstacle(alone):
     alone.bash("mount -o remount,size=4m /dev/shm", check=True)
     script(alone, DO, """
         data = os.urandom(9 << 20)
-        assert do.remote("value", data) == do.submit("value", data).result() == data""")
+        assert do.remote("value", data) == do.submit("value", data).result() == data
+        do.remote("1", data[:100_000]), os.system("rm -r /dev/shm/*")
+        assert do.remote("len(value)", data[:100_000]) == 100_000""")
 
 
 def test_a_future_is_an_argument(caller):  # noqa: F811
@@ -122,7 +144,11 @@ def test_a_future_is_an_argument(caller):  # noqa: F811
         assert type(do.submit("value", failed).exception()) is ZeroDivisionError
         assert type(error_of(do.remote, "value", failed)) is ZeroDivisionError
         one, other = do.map(["value"] * 2, [failed, slow], return_exceptions=True)
-        assert (type(one), other) == (ZeroDivisionError, 20)""")
+        assert (type(one), other) == (ZeroDivisionError, 20)
+        import queue
+        first, later, results = do.submit("time.sleep(0.1)"), do.submit("time.sleep(0.4) or 2"), queue.Queue()
+        first.add_done_callback(lambda _: results.put(do.remote("value", later)))
+        assert results.get() == 2""")
 
 
 def test_a_call_that_waits_for_a_future_keeps_its_files_and_can_be_refused_or_cancelled(laptop):  # noqa: F811
@@ -133,8 +159,10 @@ def test_a_call_that_waits_for_a_future_keeps_its_files_and_can_be_refused_or_ca
         fourth = do.submit("value", third)
         assert "GPU" in str(error_of(do.options(gpus=64).submit, "value", first))
         assert third.cancel() and "was cancelled" in str(fourth.exception()) and third.job is None
-        os.system("echo new > text; gpl peers resume box")
-        assert second.result() == "old\\n" and second.job == 2""")
+        writes = do.options(out="text").submit("open('text', 'w').write('remote')", second)
+        os.system("sleep 0.1; echo new > text; gpl peers resume box")
+        assert second.result() == "old\\n" and second.job == 2
+        assert writes.result() and open("text").read() == "new\\n" """)
 
 
 def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
@@ -156,10 +184,22 @@ def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
         assert home.told("status", "1")["jobs"][0]["kept_files"] == 0
 
 
-def test_a_stored_result_whose_worker_is_gone_raises(pair):  # noqa: F811
+def test_a_download_that_hangs_or_fails_holds_up_no_other_call(pair):  # noqa: F811
     home, box = pair
     script(home, DO, f"""
-        future = do.submit("os.urandom(2 << 20)")
-        gpulayer.job(future.job).wait(), os.system(f"gpl forget {{future.job}}")
-        assert "cannot download the result of job 1" in str(error_of(future.result))
-        assert "job 1" in str(error_of(do.remote, "value", future))""")
+        import asyncio, concurrent.futures
+        async def awaited(future): return await future
+        assert len(asyncio.run(awaited(do.submit("bytes(2 << 20)")))) == 2 << 20
+        future, forgotten = [do.submit("os.urandom(2 << 20)") for _ in range(2)]
+        os.system(f"gpl wait {{future.job}} {{forgotten.job}}; gpl forget {{forgotten.job}}; gpl peers resume")
+        assert "cannot download the result of job 3" in str(error_of(forgotten.result))
+        async def wrapped(future): return await asyncio.wrap_future(future)
+        for form in (awaited, wrapped): assert type(error_of(asyncio.run, form(forgotten))) is gpulayer.Error
+        assert "job 3" in str(error_of(do.remote, "value", forgotten))
+        os.kill({box.worker.pid}, signal.SIGSTOP)
+        try:
+            assert type(error_of(future.result, 0.2)) is concurrent.futures.TimeoutError
+            assert "GPU" in str(error_of(do.options(gpus=64).submit, "1"))
+        finally:
+            os.kill({box.worker.pid}, signal.SIGCONT)
+        assert len(future.result()) == 2 << 20""")

@@ -66,6 +66,17 @@ def test_batch_inference_survives_a_replica_whose_cable_is_pulled(lab):
     assert said.count("loaded on") == 2
 
 
+def test_python_3_12_finishes_its_calls_at_exit_although_the_actor_restarts(lab):
+    assert "second call" in script(lab[0], """
+        @gpulayer.actor(restarts=1)
+        class Fragile:
+            def die(self): time.sleep(0.5); os._exit(1)
+            def say(self): print("second call")
+        """, """
+        fragile = Fragile.remote()
+        fragile.die.submit(), fragile.say.submit()""", PYTHON)
+
+
 def test_a_jupyter_kernel_keeps_a_warm_function_and_an_actor_while_the_notebook_is_saved(lab):
     cells = ["""
 import functools, gpulayer, os, time

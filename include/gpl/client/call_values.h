@@ -13,8 +13,8 @@
 
 namespace gpl::client {
 
-/// Moves the large arguments and results of one program's calls. The methods that return a result
-/// must be called outside of the session's loop.
+/// Places the large arguments of one program's calls, and releases their stored results. The
+/// methods that return a result must be called outside of the session's loop.
 class CallValues {
  public:
   /// `own_peer` is the ID of this user's peer on this machine, if there is one. `session` and
@@ -32,8 +32,6 @@ class CallValues {
 
   /// Notes that a job has left its return value on its worker, as the output file `value_path`.
   void add_stored(JobId job) { stored_.insert(job); }
-  /// Downloads that file to the same relative path in `directory`.
-  Status download(JobId job, const std::string& directory);
   /// Lets the cluster delete it, in the background.
   void release(JobId job);
   /// Releases all stored values, and waits a few seconds for the responses.

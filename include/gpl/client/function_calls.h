@@ -38,6 +38,8 @@ class FunctionCalls {
         {};  ///< the log has it; without a cluster 0, once its files are copied
     std::function<void()> due = {};         ///< `is_due` has become true
     std::function<bool()> of_waiting = {};  ///< whether it is said what the job waits for
+    /// Returns a line to print after that, or "". If it has one, the wait is reported early.
+    std::function<std::string()> waiting_advice = {};
   };
   /// The voice outlives it.
   FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);
@@ -75,6 +77,7 @@ class FunctionCalls {
 
   Result<JobDescription> plan(bool as_one_task);
   Status add_arguments(JobDescription& job);
+  void upload_again();
   void report_if_due();
   void heard(wire::Answer&& answer);
   wire::Question anew() const;

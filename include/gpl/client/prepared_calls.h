@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gpl/client/submission.h"
@@ -19,7 +20,7 @@ namespace gpl::client {
 /// the session's loop.
 class PreparedCalls {
  public:
-  /// Its `job` is complete, except for the calls and their arguments.
+  /// Its `job` is complete, except for its shape, the calls and their arguments.
   using Prepared = std::shared_ptr<const SubmissionRequest>;
   using MakeRequest = std::function<Result<SubmissionRequest>()>;
 
@@ -30,6 +31,9 @@ class PreparedCalls {
   /// which is called only if there is nothing to reuse.
   Result<Prepared> prepare(const std::string& key, const MakeRequest& make_request);
 
+  /// Paths, and what stat(2) must still return for them.
+  using StatChecks = std::vector<std::pair<std::string, artifact::FileState>>;
+
  private:
   struct Known {
     Prepared request;
@@ -37,8 +41,8 @@ class PreparedCalls {
     Moment prepared_at;
     Moment python_found_at;
     std::int64_t python_stamp = 0;
-    std::uint32_t connection = 0;  ///< keeps the peer from deleting the files
-    bool is_watched = false;       ///< since before the files were read
+    StatChecks checks = {};
+    bool is_watched = false;  ///< since before the files were read
   };
 
   void check_for_changes(Moment now);

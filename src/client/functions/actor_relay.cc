@@ -33,7 +33,10 @@ void ActorRelay::add(JobId job, std::string directory, Refused refused) {
 }
 
 void ActorRelay::remove(JobId job) {
-  if (const auto actor = actors_.extract(job)) workers_.forget(actor.mapped().request);
+  const auto actor = actors_.extract(job);
+  if (!actor) return;
+  actor.mapped().routes.give_up();
+  workers_.forget(actor.mapped().request);
 }
 
 void ActorRelay::set_routes(Actor& actor, const wire::Routes& routes) {

@@ -8,7 +8,6 @@
 
 #include "client/run/tree_upload.h"
 #include "gpl/artifact/tree_snapshot.h"
-#include "gpl/client/fetch.h"
 #include "gpl/client/submission.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
@@ -112,20 +111,6 @@ Result<DataSet> CallValues::upload(const std::string& directory,
   });
   if (!uploaded.ok()) return uploaded.error();
   return set;
-}
-
-Status CallValues::download(JobId job, const std::string& directory) {
-  Result<JobFiles> files = JobFiles::ask(session_, {job, std::nullopt, true});
-  if (!files.ok()) return files.error();
-  std::vector<artifact::Entry> wanted = files.value().entries();
-  std::erase_if(wanted, [](const artifact::Entry& file) { return file.path != value_path; });
-  if (wanted.empty())
-    return Error{Code::not_found,
-                 files.value().lacking().empty() ? "it was deleted" : files.value().lacking()};
-  const Result<artifact::Delivered> brought = files.value().bring(wanted, directory);
-  if (!brought.ok()) return brought.error();
-  if (brought.value().failed.empty()) return success();
-  return Error{Code::io, "its file " + brought.value().failed.front().reason};
 }
 
 void CallValues::release(JobId job) {

@@ -53,7 +53,7 @@ FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told tol
       calls_(std::move(calls)),
       told_(std::move(told)),
       voice_(voice),
-      taken_at_(posix::wall_clock()),
+      taken_at_(request_.selected_at.value_or(posix::wall_clock())),
       answered_(calls_.arguments.size()) {}
 
 /// The job of all that have no answer yet. A time limit and retries are a task's: so each call is
@@ -61,6 +61,7 @@ FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told tol
 Result<JobDescription> FunctionCalls::plan(bool as_one_task) {
   JobDescription job = request_.job;
   job.spec.call_format = calls_.format;
+  job.shape = Single{};
   const bool each_alone = job.spec.time_limit || job.retries > 0;
   open_.clear();
   for (std::size_t call = 0; call < answered_.size(); ++call)
@@ -145,13 +146,27 @@ Status FunctionCalls::run_here(const probe::Configuration& configuration,
   return success();
 }
 
+/// Another peer may lack the files. If they have changed since, it refuses the job and says so.
+void FunctionCalls::upload_again() {
+  SubmissionRequest request = request_;
+  request.python_is_settled = false;
+  std::erase_if(request.data, [](const DataWish& wish) { return !wish.job.empty(); });
+  const Voice quiet{true};
+  if (Result<Submission> files = Submission::begin(*session_, std::move(request), quiet);
+      files.ok())
+    (void)files.value().bring_tree(*session_, quiet);
+}
+
 Status FunctionCalls::submit(Session& session, CallValues& values) {
   session_ = &session;
   values_ = &values;
+  if (std::exchange(request_.connection, session.connection()) != session.connection())
+    upload_again();
   Result<JobDescription> job = plan(false);
   if (!job.ok()) return job.error();
   job.value().retries = std::max(job.value().retries, calls_.restarts);
   if (Status added = add_arguments(job.value()); !added.ok()) return added;
+  if (Status valid = validate(job.value()); !valid.ok()) return valid;
   const Result<RequestId> id = draw_request_id();
   if (!id.ok()) return id.error();
   job_.reset();
@@ -162,21 +177,26 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   question_ = session.ask(
       first_, [this](wire::Answer&& answer) { heard(std::move(answer)); },
       [this] { return anew(); });
-  look_ = session.loop().after(seconds(voice_.shows_progress() ? 2 : 10),
+  const bool has_advice = told_.waiting_advice && !told_.waiting_advice().empty();
+  look_ = session.loop().after(seconds(has_advice || voice_.shows_progress() ? 2 : 10),
                                [this] { say_what_it_waits_for(); });
   return success();
 }
 
 /// Of the many calls that a program may have queued, the first speaks.
 void FunctionCalls::say_what_it_waits_for() {
-  if (!job_) return voice_.say("waiting for the cluster to accept the call. See 'gpl status'");
   if (!streams_.empty() || !told_.of_waiting || !told_.of_waiting()) return;
+  if (!job_) return voice_.say("waiting for the cluster to accept the call. See 'gpl status'");
   looking_ =
       session_->ask(wire::AskExplanation{job_, {}}, [this, job = *job_](wire::Answer&& answer) {
         const auto* said = std::get_if<wire::Explained>(&answer);
-        if (said != nullptr && said->explanation.verdict != Verdict::fits &&
-            !wire::has_started_tasks(said->explanation))
-          voice_.say(name_of_job(job) + ": " + said->explanation.headline);
+        if (said == nullptr || said->explanation.verdict == Verdict::fits ||
+            wire::has_started_tasks(said->explanation))
+          return;
+        voice_.say(name_of_job(job) + ": " + said->explanation.headline);
+        if (const std::string advice = told_.waiting_advice ? told_.waiting_advice() : "";
+            !advice.empty())
+          voice_.say(advice);
       });
 }
 

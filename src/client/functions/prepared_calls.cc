@@ -1,5 +1,7 @@
 #include "gpl/client/prepared_calls.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
@@ -17,6 +19,9 @@ constexpr Duration max_reuse_time = seconds(1);
 constexpr Duration max_python_age = seconds(2);
 constexpr Duration max_idle_watch_time = seconds(10);
 constexpr std::size_t max_watched_paths = 20'000;
+constexpr std::size_t max_stat_checks = 128;
+/// A file that is this new could change again without getting another time.
+constexpr std::int64_t unsettled_ns = 100'000'000;
 constexpr std::size_t max_known_jobs = 256;
 
 std::int64_t stamp_of_python(const SubmissionRequest& request) {
@@ -25,6 +30,11 @@ std::int64_t stamp_of_python(const SubmissionRequest& request) {
 
 std::string parent_path_of(const std::string& path) {
   return std::filesystem::path(path).parent_path();
+}
+
+/// The job's .git is a copy that follows the real one.
+bool is_of_git_copy(const artifact::Entry& entry) {
+  return entry.path == ".git" || entry.path.starts_with(".git/");
 }
 
 /// Returns nothing if a watch cannot tell whether the job would still be the same.
@@ -49,17 +59,51 @@ std::vector<std::string> paths_to_watch(const SubmissionRequest& request,
       if (!real.empty()) paths.push_back(data_roots[wish.name] = real);
     }
   if (std::ranges::any_of(paths, probe::may_be_shared)) return {};
+  std::set<std::uint64_t> devices;
   for (const artifact::Entry& entry : selection.entries) {
-    // The job's .git is a copy that follows the real one.
-    if (entry.path == ".git" || entry.path.starts_with(".git/")) continue;
+    if (is_of_git_copy(entry)) continue;
     std::string path = entry.source.empty() ? request.source + "/" + entry.path : entry.source;
     if (entry.source.empty())
       for (const auto& [name, root] : data_roots)
         if ((entry.path + "/").starts_with(name + "/"))
           path = root + entry.path.substr(name.size());
+    if (entry.type == artifact::EntryType::file &&
+        (entry.ctime_ns > request.selected_at->since_epoch_ms * 1'000'000 - unsettled_ns ||
+         (devices.insert(entry.device).second && probe::may_be_shared(path))))
+      return {};
     paths.push_back(std::move(path));
   }
   return paths;
+}
+
+artifact::FileState state_at(const std::string& path) {
+  struct stat status {};
+  return ::stat(path.c_str(), &status) == 0 ? artifact::FileState::of(status)
+                                            : artifact::FileState();
+}
+
+/// A watch misses writes through a mapping, and links or directories above a path that now lead
+/// elsewhere. These checks cover the paths that the user named, and the files that changed last.
+PreparedCalls::StatChecks stat_checks_for(const SubmissionRequest& request,
+                                          const artifact::Selection& selection) {
+  const std::filesystem::path source = request.source;
+  std::vector<std::filesystem::path> named;
+  for (const DataWish& wish : request.data) named.push_back(source / wish.path);
+  std::vector<const artifact::Entry*> files;
+  for (const artifact::Entry& entry : selection.entries) {
+    if (entry.type == artifact::EntryType::file && !is_of_git_copy(entry)) files.push_back(&entry);
+    if (!entry.source.empty() && std::ranges::count(request.job.spec.stage, entry.path) > 0)
+      named.push_back(source / entry.path);
+  }
+  PreparedCalls::StatChecks checks;
+  for (const std::filesystem::path& path : named) checks.emplace_back(path, state_at(path));
+  std::ranges::sort(files, std::greater(), &artifact::Entry::ctime_ns);
+  files.resize(std::min(files.size(), max_stat_checks));
+  for (const artifact::Entry* file : files)
+    checks.emplace_back(file->source.empty() ? request.source + "/" + file->path : file->source,
+                        artifact::FileState{file->device, file->inode, file->size_bytes,
+                                            file->mtime_ns, file->ctime_ns});
+  return checks;
 }
 
 }  // namespace
@@ -69,13 +113,14 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   const Moment now = session_.loop().now();
   check_for_changes(now);
   auto earlier = known_.extract(key);
-  if (earlier && (now - earlier.mapped().python_found_at >= max_python_age ||
-                  earlier.mapped().connection != session_.connection() ||
-                  earlier.mapped().python_stamp != stamp_of_python(*earlier.mapped().request)))
-    earlier.mapped().python_stamp = -1;
-  const bool has_python = earlier && earlier.mapped().python_stamp != -1;
+  const bool has_python =
+      earlier && now - earlier.mapped().python_found_at < max_python_age &&
+      earlier.mapped().request->connection == session_.connection() &&
+      earlier.mapped().python_stamp == stamp_of_python(*earlier.mapped().request);
+  const auto holds = [](const auto& check) { return state_at(check.first) == check.second; };
   if (has_python && earlier.mapped().is_watched &&
-      now - earlier.mapped().prepared_at < max_reuse_time) {
+      now - earlier.mapped().prepared_at < max_reuse_time &&
+      std::ranges::all_of(earlier.mapped().checks, holds)) {
     has_watch_paid_ = true;
     return known_.insert(std::move(earlier)).position->second.request;
   }
@@ -94,17 +139,21 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
     choose_python(request, false, voice_);
   }
   request.job.spec.calls.emplace();
+  // The real shape is validated later. Until then, the options of a map must be valid.
+  request.job.shape = Array{};
+  request.selected_at = posix::wall_clock();
   Known known{
       {}, {}, now, has_python ? earlier.mapped().python_found_at : now, stamp_of_python(request)};
   Result<Submission> submission = Submission::begin(session_, request, voice_);
   if (!submission.ok()) return submission.error();
   if (Status brought = submission.value().bring_tree(session_, voice_); !brought.ok())
     return brought.error();
-  known.connection = session_.connection();
+  request.connection = session_.connection();
   known.paths = paths_to_watch(request, submission.value().selection());
   known.is_watched = !known.paths.empty() && std::ranges::all_of(known.paths, [&](auto& path) {
     return watched_.contains(path);
   });
+  if (known.is_watched) known.checks = stat_checks_for(request, submission.value().selection());
   request.job = submission.value().job();
   known.request = std::make_shared<const SubmissionRequest>(std::move(request));
   if (known_.size() >= max_known_jobs) known_.clear();

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import atexit
 import functools
+import gc
 import os
 import queue
 import sys
@@ -45,9 +46,14 @@ class ActorMethod:
         except KeyboardInterrupt:
             self._replicas.withdraw([call])
             raise
-        if error is not None:
+        if error is None:
+            return value
+        # A traceback that is kept, as in a notebook, must not keep the actor alive.
+        del self
+        try:
             raise error
-        return value
+        finally:
+            del error
 
     def submit(self, /, *args: Any, **kwargs: Any) -> Future[Any]:
         """Queue the call and return a Future. It can be cancelled until the call is sent to the actor."""
@@ -88,6 +94,11 @@ class ActorMethod:
                                      lambda: replicas.withdraw(list(unanswered.values())), return_exceptions, timeout)
 
 
+def _member_of(cls: type, name: str) -> Any:
+    """Unlike getattr, this ignores the metaclass and descriptors."""
+    return next((vars(each)[name] for each in cls.__mro__ if name in vars(each)), None)
+
+
 class Actor:
     """A handle to an object on a worker, created by `Class.remote()`. Its attributes are the object's methods.
 
@@ -104,8 +115,11 @@ class Actor:
         if name.startswith("_gpl_") or (name.startswith("__") and name != "__call__"):
             raise AttributeError(name)
         # The class's own methods take precedence over those of the handle.
-        if any(name in vars(each) for each in self._gpl_class.__mro__) and callable(getattr(self._gpl_class, name)):
+        member = _member_of(self._gpl_class, name)
+        if not isinstance(member, _ClassAttribute) and member is not None and callable(getattr(self._gpl_class, name)):
             return ActorMethod(self, name)
+        if name in ("remote", "submit", "map"):
+            raise AttributeError(f"name a method of the actor, as in handle.METHOD.{name}(...)")
         if name == "close":
             return functools.partial(self._gpl_replicas.close, True)
         if name in ("job", "jobs"):
@@ -114,6 +128,10 @@ class Actor:
             return numbers if name == "jobs" else numbers[self._gpl_replicas.all.index(primary) if primary else 0]
         raise AttributeError(f"the actor {self._gpl_replicas.name} has no method {name!r}. To read an attribute, add "
                              "a method that returns it")
+
+    @property
+    def __call__(self) -> Any:
+        return self.__getattr__("__call__")
 
     def __dir__(self) -> Iterable[str]:
         methods = [name for name in dir(self._gpl_class) if callable(getattr(self._gpl_class, name, None))]
@@ -160,6 +178,8 @@ class ActorClass:
 
     def remote(self, /, *args: Any, **kwargs: Any) -> Actor:
         """Start an actor and return its handle once it is constructed, or raise the constructor's exception."""
+        if _live:  # An actor that only a reference cycle keeps alive may hold the resources that this one needs.
+            gc.collect()
         replicas = Replicas(self._class.__qualname__)
         replicas.start(self._class, self._options, (args, kwargs), self._replicas, self._restarts)
         return Actor(self._class, replicas)
@@ -190,13 +210,13 @@ def actor(cls: Any = None, /, **options: Any) -> Any:
     # A class that exists already may be used elsewhere, and is left unchanged.
     if _pickling.is_bound(cls):
         return factory
-    if not isinstance(vars(cls).get("remote", _ClassAttribute("", {})), _ClassAttribute):
+    free = [name for name in ("remote", "options")
+            if not hasattr(cls, name) or isinstance(_member_of(cls, name), _ClassAttribute)]
+    if "remote" not in free:
         raise TypeError(f"{cls.__qualname__} defines `remote`, which gpulayer.actor needs. Rename it")
     # The class stays itself, so that isinstance, super() and pickle work as before.
-    for name in ("remote", "options"):
-        if name == "remote" or isinstance(next((vars(each)[name] for each in cls.__mro__ if name in vars(each)),
-                                               _ClassAttribute("", {})), _ClassAttribute):
-            setattr(cls, name, _ClassAttribute(name, options))
+    for name in free:
+        setattr(cls, name, _ClassAttribute(name, options))
     return cls
 
 

@@ -14,7 +14,7 @@ from typing import Any, Callable, Mapping, NoReturn, Sequence, Union
 
 from . import _pickling, _segments, _values
 from ._errors import Error, SerializationError
-from ._futures import Future, Stored
+from ._futures import Future, Stored, avoid_deadlock
 
 Part = Union[bytes, str]
 
@@ -30,11 +30,6 @@ def _warn_of_trial(trial: Any) -> None:
         warnings.warn("a remote call gets a copy of the Optuna trial, so the study does not see the parameters that it "
                       "suggests. Call trial.suggest_*() in a local objective and pass the values: "
                       "`def objective(trial): return train.remote(trial.suggest_float(...))`", stacklevel=2)
-
-
-def failure_of(future: Future[Any]) -> BaseException | None:
-    """Requires a future that is done."""
-    return Error("a Future among the arguments was cancelled") if future.cancelled() else future.exception()
 
 
 def _raise(error: BaseException) -> NoReturn:
@@ -66,6 +61,7 @@ class Writer:
 
     def _reduce(self, thing: Any) -> Any:
         if isinstance(thing, Future):
+            avoid_deadlock(thing)
             if not self._packs:
                 return tuple.__getitem__, ((thing.result(),), 0)
             self.needs_packing = True
@@ -116,7 +112,7 @@ class Writer:
         entries = []
         for future in self.futures:
             concurrent.futures.wait([] if future.done() else [future])
-            failure, stored, job = failure_of(future), future._stored(), ""
+            failure, stored, job = future._failure(), future._stored(), ""
             if failure:
                 value: Any = _Raises(failure)
             elif stored and takes_stored(stored) and len(self.stored) < _MAX_STORED_INPUTS:

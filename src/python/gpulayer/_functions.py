@@ -48,8 +48,15 @@ def await_at_exit(future):
 @atexit.register
 def wait_for_the_rest():
     """As with any executor, the program's end waits for what was submitted; but not after Ctrl-C."""
-    if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
+    uncaught = getattr(sys, "last_value", None)
+    if isinstance(uncaught, KeyboardInterrupt):
+        return
+    try:
+        if uncaught and concurrent.futures.wait(list(_unsettled), 2).not_done:
+            print("gpl: waiting for the submitted calls before exiting. Press Ctrl-C to cancel them", file=sys.stderr)
         concurrent.futures.wait(list(_unsettled))
+    except KeyboardInterrupt as interrupt:
+        sys.last_value = interrupt  # The other exit handlers do not wait either.
 
 
 os.register_at_fork(after_in_child=_unsettled.clear)
@@ -102,7 +109,7 @@ def _in_order(name, count, answers, unanswered, cancel, until):
                     number, *early[number] = answers.get(timeout=max(0, min(0.25, until - time.monotonic())))
                 except queue.Empty:
                     if time.monotonic() >= until:
-                        raise concurrent.futures.TimeoutError() from None
+                        raise concurrent.futures.TimeoutError(f"the map of {name} has timed out") from None
             if progress.is_in_the_way:
                 progress.clear()
             yield _futures.outcome_of(*early.pop(index))

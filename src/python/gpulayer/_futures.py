@@ -7,7 +7,6 @@ import functools
 import itertools
 import os
 import queue
-import shutil
 import tempfile
 import threading
 import time
@@ -20,6 +19,8 @@ from ._errors import Error, RemoteError, RemoteTraceback, SerializationError
 T = TypeVar("T")
 # The kinds of answer. FAILED arises in this process, and has an exception as its data.
 FAILED, VALUE, RAISED, LOST = range(-1, 3)
+_COLLECTION_SECONDS = 60
+_thread = threading.local()
 
 
 class JobNumber:
@@ -37,39 +38,43 @@ class JobNumber:
 class Stored:
     """A large result that is still on its worker. It is deleted there with the last reference."""
 
-    def __init__(self, link: Any, job: int, size: int, main_names: list[str]) -> None:
-        self.link, self.job, self.main_names, self._size = link, job, main_names, size
+    def __init__(self, link: Any, job: int, has_ended: threading.Event, size: int, main_names: list[str]) -> None:
+        self.link, self.job, self.main_names, self._has_ended, self._size = link, job, main_names, has_ended, size
         self._lock = threading.Lock()
-        self._download: tuple[str, concurrent.futures.Future[str]] | None = None
-        self._outcome: tuple[Any, BaseException | None] | None = None
+        self._download: concurrent.futures.Future[Any] | None = None
+        self._pid = os.getpid()
         weakref.finalize(self, link.release, job).atexit = False
 
-    def load(self, timeout: float | None = None) -> Any:
-        """Download the value, once. After a timeout or an error, a later call tries again."""
+    def download(self) -> concurrent.futures.Future[Any]:
+        """Start the download, unless it is in progress or has succeeded."""
         with self._lock:
-            if not self._outcome and not self._download:
-                directory = tempfile.mkdtemp(dir=_segments.directory_for(self._size))
-                self._download = directory, self.link.download(self.job, directory)
             download = self._download
-        if download:
-            problem = download[1].result(timeout)
-            with self._lock:
-                if self._download is download:
-                    self._download = None
-                    self._take(download[0], problem)
-            if problem:
-                raise Error(f"cannot download the result of job {self.job}: {problem}")
-        assert self._outcome
-        if self._outcome[1]:
-            raise self._outcome[1]
-        return self._outcome[0]
+            if not download or (download.exception() if download.done() else self._pid != os.getpid()):
+                download = self._download = concurrent.futures.Future()
+                self._pid = os.getpid()
+                download.set_running_or_notify_cancel()
+                try:
+                    threading.Thread(target=self._fetch, args=(download,), name="gpulayer", daemon=True).start()
+                except RuntimeError:  # The program is exiting.
+                    self._fetch(download)
+            return download
 
-    def _take(self, directory: str, problem: str) -> None:
+    def _fetch(self, download: concurrent.futures.Future[Any]) -> None:
+        # The answer arrives shortly before the worker has collected the file.
+        self._has_ended.wait(_COLLECTION_SECONDS)
         try:
-            if not problem:
-                self._outcome = _deserialized(_values.load_file, os.path.join(directory, _values.STORED_PATH))
-        finally:
-            shutil.rmtree(directory, ignore_errors=True)
+            with tempfile.TemporaryDirectory(dir=_segments.directory_for(self._size)) as directory:
+                problem = self.link.download(self.job, directory)
+                if problem:
+                    raise Error(f"cannot download the result of job {self.job}: {problem}")
+                value, error = _deserialized(_values.load_file, os.path.join(directory, _values.STORED_PATH))
+        except Exception as failure:
+            value, error = None, failure
+        download.set_exception(error) if error else download.set_result(value)
+
+
+def _time_left(began: float, timeout: float | None) -> float | None:
+    return None if timeout is None else max(0, began + timeout - time.monotonic())
 
 
 class Future(concurrent.futures.Future, Generic[T]):
@@ -78,30 +83,52 @@ class Future(concurrent.futures.Future, Generic[T]):
     The call of a function can be cancelled even while it is running.
     """
     _number: JobNumber | None = None
-    _is_awaited = False
 
     @property
     def job(self) -> int | None:
         """The job number, or None without a cluster. Waits until the cluster has accepted the call."""
         return self._number.wait() if self._number else None
 
+    def _failure(self) -> BaseException | None:
+        """Like `exception`, without a download. Requires a future that is done."""
+        return Error("a Future among the arguments was cancelled") if self.cancelled() else super().exception()
+
     def _stored(self) -> Stored | None:
-        value = super().result() if self.done() and not self.cancelled() and not self.exception() else None
+        value = super().result() if self.done() and not self._failure() else None
         return value if isinstance(value, Stored) else None
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        """Agrees with `result`, so it also downloads a result that is still on its worker."""
+        began = time.monotonic()
+        error, stored = super().exception(timeout), self._stored()
+        return stored.download().exception(_time_left(began, timeout)) if stored else error
 
     def result(self, timeout: float | None = None) -> T:
         began = time.monotonic()
         value = super().result(timeout)
         if isinstance(value, Stored):
-            return value.load(None if timeout is None else max(0, began + timeout - time.monotonic()))
+            return value.download().result(_time_left(began, timeout))
         return value
 
     def __await__(self) -> Generator[Any, None, T]:
         import asyncio
-        self._is_awaited = True
-        if self._stored():  # A download must not block the event loop.
-            return asyncio.get_running_loop().run_in_executor(None, self.result).__await__()
-        return asyncio.wrap_future(self).__await__()
+        # wrap_future(self) would download a stored value on the event loop's thread.
+        arrived: concurrent.futures.Future[T] = concurrent.futures.Future()
+
+        def copy(source: concurrent.futures.Future[Any]) -> None:
+            stored = source._stored() if isinstance(source, Future) else None
+            if stored:
+                return stored.download().add_done_callback(copy)
+            with contextlib.suppress(concurrent.futures.InvalidStateError):
+                if source.cancelled():
+                    arrived.cancel()
+                elif source.exception():
+                    arrived.set_exception(source.exception())
+                else:
+                    arrived.set_result(source.result())
+        arrived.add_done_callback(lambda done: done.cancelled() and self.cancel())
+        self.add_done_callback(copy)
+        return asyncio.wrap_future(arrived).__await__()
 
 
 def _deserialized(load: Callable[..., Any], *source: Any) -> tuple[Any, BaseException | None]:
@@ -142,9 +169,6 @@ def outcome_of(kind: int, data: Any) -> tuple[Any, BaseException | None]:
 
 def settle(future: Future[Any], kind: int, data: Any) -> None:
     value, error = outcome_of(kind, data)
-    if isinstance(value, Stored) and future._is_awaited:
-        with contextlib.suppress(Error):  # `result` raises it.
-            value.load()
     with contextlib.suppress(concurrent.futures.InvalidStateError):  # It was cancelled meanwhile.
         future.set_result(value) if error is None else future.set_exception(error)
 
@@ -154,6 +178,7 @@ def _callback_queue(_pid: int) -> queue.SimpleQueue[Callable[[], object]]:
     work: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
 
     def run() -> None:
+        _thread.callbacks = work
         while True:
             work.get()()
     threading.Thread(target=run, name="gpulayer", daemon=True).start()
@@ -163,3 +188,10 @@ def _callback_queue(_pid: int) -> queue.SimpleQueue[Callable[[], object]]:
 def callback_queue() -> queue.SimpleQueue[Callable[[], object]]:
     """Its tasks run in order, on a thread that reads no connection. A future's callback may therefore submit."""
     return _callback_queue(os.getpid())
+
+
+def avoid_deadlock(future: Future[Any]) -> None:
+    """Call this before waiting for a future. The callback thread would have to settle it itself, and does so here."""
+    while getattr(_thread, "callbacks", None) and not future.done():
+        with contextlib.suppress(queue.Empty):
+            _thread.callbacks.get(timeout=0.05)()

@@ -96,7 +96,7 @@ class _Submission:
         writer = self.writer
         if writer.futures:
             concurrent.futures.wait([future for future in writer.futures if not future.done()])
-            failure = next(filter(None, map(_arguments.failure_of, writer.futures)), None)
+            failure = next(filter(None, (future._failure() for future in writer.futures)), None)
             if failure and len(self.records) == 2:
                 self._fail(failure)
                 if "resumes" not in self.request:

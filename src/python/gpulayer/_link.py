@@ -33,6 +33,7 @@ class Calls:
         self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
         self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _futures.JobNumber(), None, False
         self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
+        self.has_ended = threading.Event()
         self.text = codecs.getincrementaldecoder("utf-8")("replace")
 
     def tell(self, kind, number, data):
@@ -52,13 +53,14 @@ class Calls:
             for index in sorted(self.open):
                 self.tell(LOST, index, data)
             self.answer = self.arguments = None
+            self.has_ended.set()
             with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
-                self.ended.set_result(data.decode(errors="replace"))
+                self.ended.set_result(None)
             self.number.known.set()
             self.accepted.set()
         else:
             if kind == VALUE and data[:1] == _values.STORED:
-                data = _futures.Stored(self.link, self.number.value, *json.loads(data[1:]))
+                data = _futures.Stored(self.link, self.number.value, self.has_ended, *json.loads(data[1:]))
             elif kind == VALUE:
                 data = _values.claim(data, self.shared)
             answer = self.answer
@@ -79,7 +81,7 @@ class Link:
         threading.Thread(target=self._live, args=([_commands.program(), "python", "--serve", *words], variables, greeted),
                          name="gpulayer", daemon=True).start()
         self.has_cluster, self.packs = greeted.result()
-        self.pid = os.getpid()
+        self.variables = variables
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
     def _live(self, command, variables, greeted):
@@ -159,12 +161,11 @@ class Link:
             self.process.terminate()
 
     def download(self, job, directory):
-        """Fetch a stored result. The returned future gives the problem, or ""."""
-        calls = Calls(0, None)
-        if self.pid != os.getpid():
-            raise Error(f"the result of job {job} can be downloaded only by the process that submitted the call")
-        self.submit({"download": job, "into": directory}, [], calls)
-        return calls.ended
+        """Fetch a stored result, in a process of its own so that other calls continue. Returns the problem, or ""."""
+        done = subprocess.run([self.process.args[0], "get", "--quiet", "--into", directory, *self.process.args[3:], str(job),
+                               _values.STORED_PATH], env=self.variables, stdin=subprocess.DEVNULL, capture_output=True,
+                              start_new_session=True)
+        return "" if done.returncode == 0 else done.stderr.decode(errors="replace").strip() or "gpl get failed"
 
     def release(self, job):
         """Let the cluster delete a stored result. This is safe in a finalizer."""
@@ -175,6 +176,11 @@ _links: dict[Any, Link] = {}
 _lone: list[Link] = []
 _lone_actors: weakref.WeakSet[Link] = weakref.WeakSet()
 _lock = threading.Lock()
+
+
+def has_links():
+    """Whether this process has made remote calls."""
+    return bool(_links or _lone or _lone_actors)
 
 
 def link_for(options, is_actor=False):

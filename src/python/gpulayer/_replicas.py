@@ -12,6 +12,7 @@ import socket
 import sys
 import tempfile
 import threading
+import time
 import weakref
 from typing import Any, Callable, Mapping, Sequence
 
@@ -24,6 +25,7 @@ _MAX_LOSSES = 3  # of one input of a map, which may be what kills the replicas
 # Calls that were sent cannot be cancelled, so only this much work is sent ahead.
 _SECONDS_AHEAD = 0.01
 _MAX_CALLS_AHEAD = 64
+_QUIET_SECONDS = 5
 
 
 class MethodCall:
@@ -54,6 +56,7 @@ class Replicas:
         self.mapped: collections.deque[MethodCall] = collections.deque()
         self.is_closing = False
         self.has_started = False
+        self.seconds: dict[str, float] = {}  # that a call of each method is expected to take
         self._failure: BaseException | None = None  # of the last replica that ended
         self._positions = itertools.count()
 
@@ -188,8 +191,9 @@ class Replica:
         self._last_sent = self._last_answered = 0
         self._has_large_answer = self._was_told_to_close = False
         self._resent: set[int] = set()  # among `sent`, to other replicas
-        self._call_seconds = _SECONDS_AHEAD
-        self._failure: BaseException | None = None  # once the job has ended
+        self._lost_at: float | None = None  # the connection, until that has been reported
+        self._end: tuple[int, Any] | None = None  # the job's answer
+        self._greeting: tuple[Connection, Mapping[str, Any], list[tuple[int, MethodCall]]] | None = None
         self.sent: dict[int, MethodCall] = {}  # and not answered, by number
         self.connection: Connection | None = None
         self.has_ended = self.is_cancelled = False
@@ -205,13 +209,15 @@ class Replica:
             listener.bind(os.path.join(directory, SOCKET_NAME))
             listener.listen()
             self._job = _jobs.submit(cls, options, [arguments], self._on_job_answer, actor=directory,
-                                     restarts=self._restarts)
+                                     restarts=self._restarts, group=id(self._group))
         except BaseException:
             listener.close()
             shutil.rmtree(directory, ignore_errors=True)
             self.has_ended = True
             raise
+        # Python 3.12 starts no thread while the program waits for its calls at exit, so these two are permanent.
         threading.Thread(target=self._live, args=(listener, directory), name="gpulayer", daemon=True).start()
+        threading.Thread(target=self._send_calls, name="gpulayer", daemon=True).start()
 
     def cancel(self) -> None:
         if self._job and not self.is_cancelled and not self.has_ended:
@@ -219,23 +225,21 @@ class Replica:
         self.is_cancelled = True
 
     def has_room_for(self, call: MethodCall) -> bool:
-        ahead = min(_MAX_CALLS_AHEAD, int(_SECONDS_AHEAD / self._call_seconds))
-        return len(self.sent) < max(ahead, 2 if call.is_of_map else 1)
+        if len(self.sent) < (2 if call.is_of_map else 1):
+            return True
+        ahead = sum(self._group.seconds.get(each.method, _SECONDS_AHEAD) for each in self.sent.values())
+        return ahead < _SECONDS_AHEAD and len(self.sent) < _MAX_CALLS_AHEAD
 
     def _on_job_answer(self, _: int, kind: int, data: Any) -> None:
         """The job's one call is the constructor. It has an answer if that fails, and when the actor ends."""
-        def note() -> None:
-            name, error = self._group.name, _futures.outcome_of(kind, data)[1]
-            with self._group.changed:
-                if kind in (RAISED, FAILED):
-                    self._failure = error
-                    if self._restarts:
-                        self.cancel()
-                else:
-                    reason = error or "its program was unreachable for an hour"
-                    self._failure = ActorError(f"the actor {name} has died: {reason}")
-        # Unpickling must not hold up the link, and the callback thread may be the one that waits for this actor.
-        threading.Thread(target=note, name="gpulayer", daemon=True).start() if kind == RAISED else note()
+        self._end = kind, data
+
+    def _cause_of_end(self) -> BaseException:
+        assert self._end
+        error = _futures.outcome_of(*self._end)[1]
+        if error and self._end[0] in (RAISED, FAILED):
+            return error
+        return ActorError(f"the actor {self._group.name} has died: {error or 'it was not reached for an hour'}")
 
     def _live(self, listener: socket.socket, directory: str) -> None:
         assert self._job
@@ -250,23 +254,33 @@ class Replica:
                 self.connection.shut_down()
         self._job.ended.add_done_callback(wake)
         listener.settimeout(0.1)
-        while not (self._job.ended.done() and self._failure):
+        while not self._job.has_ended.is_set():
             with group.changed:
-                if group.is_finished() and not self._was_told_to_close and not self.is_cancelled:
+                # A constructor that has raised an exception is not tried again.
+                has_failed = self._restarts and self._end and self._end[0] == RAISED
+                if (has_failed or (group.is_finished() and not self._was_told_to_close)) and not self.is_cancelled:
                     self.cancel()
                     group.changed.notify_all()
-            with contextlib.suppress(OSError):
+                self._warn_if_unreachable()
+            with contextlib.suppress(OSError, ValueError, MemoryError):
                 self._converse(Connection(listener.accept()[0]))
         listener.close()
         shutil.rmtree(directory, ignore_errors=True)
+        cause = self._cause_of_end()
         with group.changed:
-            assert self._failure
             self.has_ended = True
-            self._lose_instance(group.error_for(self._failure))
+            self._lose_instance(group.error_for(cause))
             if group.has_started and not group.is_closing and any(not each.has_ended for each in group.all):
-                _warn(f"a replica has ended, and the others continue: {group.error_for(self._failure)}")
-            group.on_end(self._failure)
+                _warn(f"continuing with the other replicas, because one instance of {group.error_for(cause)}")
+            group.on_end(cause)
             group.changed.notify_all()
+
+    def _warn_if_unreachable(self) -> None:
+        if self._lost_at and time.monotonic() > self._lost_at + _QUIET_SECONDS and not self.is_cancelled:
+            self._lost_at = None
+            job = self.number and self.number.value
+            if job and not self._end and not self._was_told_to_close:
+                _warn(f"waiting for the actor {self._group.name}, which is unreachable. See 'gpl status {job}'")
 
     def _lose_instance(self, error: ActorError) -> None:
         lost = {number: call for number, call in self.sent.items() if call.answer and number not in self._resent}
@@ -289,18 +303,18 @@ class Replica:
                     _warn(f"the actor {group.name} has died and was rebuilt. Its earlier state is lost")
                     self._lose_instance(ActorError(f"the actor {group.name} died during this call, which was not "
                                                    "repeated. The actor has been rebuilt"))
-                self._identity, self.connection = hello["identity"], connection
+                self._identity, self.connection, self._lost_at = hello["identity"], connection, None
                 group.primary = group.primary or self
                 missed = [each for each in self.sent.items() if each[0] > head.number]
+                self._greeting = connection, hello, missed
                 group.changed.notify_all()
-            threading.Thread(target=self._send_calls, args=(connection, hello, missed), name="gpulayer",
-                             daemon=True).start()
             while True:
                 self._take_answer(connection)
         finally:
             connection.shut_down()
             with group.changed:
-                self.connection = None
+                if self.connection:
+                    self.connection, self._lost_at = None, time.monotonic()
                 if sum(not each.has_ended for each in group.all) > 1:
                     waiting = {number: call for number, call in self.sent.items()
                                if call.is_of_map and call.answer and number not in self._resent}
@@ -313,7 +327,7 @@ class Replica:
         assert self._job
         while not connection.is_readable(0.1):
             with self._group.changed:
-                if self._group.is_finished() or self._job.ended.done():
+                if self._group.is_finished() or self._end:
                     raise ConnectionError("the actor has ended")
 
     def _take_answer(self, connection: Connection) -> None:
@@ -324,13 +338,22 @@ class Replica:
                 return
             self._resent.discard(head.number)
             self._last_answered, self._has_large_answer = head.number, head.size >= _segments.MIN_SHARED_BYTES
-            self._call_seconds = max(head.extra / 1e6, self._call_seconds / 2, 1e-6)
+            seconds = self._group.seconds
+            seconds[call.method] = max(head.extra / 1e6, seconds.get(call.method, _SECONDS_AHEAD) / 2)
             call.finish(head.kind, _values.claim(data, self._shared) if head.kind == VALUE else data)
             if self._group.mapped or self._group.direct or self._group.is_closing or self._has_large_answer:
                 self._group.changed.notify_all()
 
-    def _send_calls(self, connection: Connection, hello: Mapping[str, Any],
-                    missed: list[tuple[int, MethodCall]]) -> None:
+    def _send_calls(self) -> None:
+        while self._send_on_next_connection():
+            pass
+
+    def _send_on_next_connection(self) -> bool:
+        with self._group.changed:
+            self._group.changed.wait_for(lambda: self._greeting or self.has_ended)
+            if not self._greeting:
+                return False
+            (connection, hello, missed), self._greeting = self._greeting, None
         files: dict[str, Callable[[], object]] = {name: lambda: None for name in hello["files"]}
         try:
             while missed:
@@ -339,6 +362,7 @@ class Replica:
                 pass
         except OSError:
             connection.shut_down()
+        return True
 
     def _send_next(self, connection: Connection, files: dict[str, Callable[[], object]] | None) -> bool:
         group = self._group

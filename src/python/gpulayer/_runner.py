@@ -22,7 +22,7 @@ import threading
 import traceback
 import types
 
-from . import _actor_server, _arguments, _functions, _jobs, _pickling, _program, _segments, _source, _values, _warm
+from . import _actor_server, _arguments, _functions, _jobs, _link, _pickling, _program, _segments, _source, _values, _warm
 from ._errors import SerializationError
 from ._futures import RAISED, VALUE
 
@@ -261,7 +261,7 @@ def serve(changed=None):
         with open(out, "wb") as answers:
             code = run_task(answers, lambda function: state.variables_of(function, task), task)
         if _has_left_something(here):
-            if is_warm:
+            if is_warm and not _link.has_links():
                 os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "
                               b"a timer or an open output file behind\n")
             return _leave(code)

@@ -106,7 +106,7 @@ class Segment:
 
     def equals(self, pieces: Sequence[Piece]) -> bool:
         chunk = bytearray(_COMPARE_BYTES)
-        with open(self.path, "rb") as file:
+        with contextlib.suppress(FileNotFoundError), open(self.path, "rb") as file:
             for view in map(memoryview, pieces):
                 for start in range(0, len(view), _COMPARE_BYTES):
                     part = view[start:start + _COMPARE_BYTES]
@@ -114,7 +114,8 @@ class Segment:
                     found = chunk if len(part) == len(chunk) else bytearray(len(part))
                     if file.readinto(found) != len(part) or found != part:
                         return False
-        return True
+            return True
+        return False
 
 
 def _discard(pid: int, path: str, size: int) -> None:
@@ -141,13 +142,14 @@ class _Store:
 
     def directory_in(self, parent: str) -> str:
         with self.lock:
-            if parent not in self.directories:
+            # systemd-logind empties /dev/shm when a user logs out.
+            if not os.path.isdir(self.directories.get(parent, "")):
                 # `gpl python --serve` deletes directories with the final name that nobody has locked.
                 made = tempfile.mkdtemp(prefix="gpulayer-new-", dir=parent)
                 self.descriptors.append(os.open(made, os.O_RDONLY))
                 with contextlib.suppress(OSError):
                     fcntl.flock(self.descriptors[-1], fcntl.LOCK_SH)
-                path = os.path.join(parent, "gpulayer-values-" + os.urandom(8).hex())
+                path = self.directories.get(parent) or os.path.join(parent, "gpulayer-values-" + os.urandom(8).hex())
                 os.rename(made, path)
                 self.directories[parent] = path
             return self.directories[parent]

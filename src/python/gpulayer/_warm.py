@@ -7,32 +7,34 @@ import importlib
 import os
 import sys
 import types
-from typing import Any, Iterator, Mapping, Optional, Tuple
+from typing import Any, Callable, Iterator, Mapping, Optional, Tuple
 
 _PACKAGE = os.path.dirname(__file__)
 _MAX_HASHED_BYTES = 16 << 20  # Larger files are compared by size and time.
 _MAX_FUNCTIONS = 64
-_AUDITED = frozenset(("open", "os.putenv", "os.unsetenv"))
 
 Fingerprint = Optional[Tuple[int, object]]
 
 
-def _is_importing() -> bool:
+def _files_up_to_import() -> list[str] | None:
+    """Return the source files on the stack, up to the module that is being imported. None outside of an import."""
+    files = []
     frame: types.FrameType | None = sys._getframe()
     while frame:
         code = frame.f_code
+        files.append(code.co_filename)
         if (code.co_name == "<module>" and code.co_filename == frame.f_globals.get("__file__") and
                 not code.co_filename.startswith(_PACKAGE)):
-            return True
+            return files
         frame = frame.f_back
-    return False
+    return None
 
 
 def _fingerprint(path: str, by_content: bool) -> Fingerprint:
     try:
         status = os.stat(path)
         if os.path.isdir(path):
-            return 0, "directory"
+            return 0, sorted(name for name in os.listdir(path) if not name.startswith((".", "__pycache__")))
         if not by_content or status.st_size > _MAX_HASHED_BYTES or not os.path.isfile(path):
             return status.st_size, status.st_mtime_ns
         with open(path, "rb") as file:
@@ -51,7 +53,8 @@ def _set_variable(name: bytes, value: bytes | None) -> None:
 class WarmState:
     """Tracks what imports have read and set. There is one for each process, because audit hooks are permanent.
 
-    The job's files that a module reads while it is imported count as part of it, since its globals depend on them.
+    The job's files and directories that a module reads while it is imported count as part of it, since its globals
+    depend on them.
     Variables that an import sets apply to all later calls. Those that a call sets apply only to the same function.
     """
 
@@ -66,22 +69,39 @@ class WarmState:
         self._by_function: dict[object, dict[bytes, bytes | None]] = {}
         self._changes: dict[bytes, bytes | None] | None = None  # by the function that is running
 
+        handlers: dict[str, Callable[..., None]] = {
+            "exec": self._note_code, "open": self._note_open, "sqlite3.connect": self._note_open,
+            "os.listdir": self._note_listing, "os.scandir": self._note_listing,
+            "os.putenv": self._note_variable, "os.unsetenv": self._note_variable}
+
         def audit(event: str, args: tuple[Any, ...]) -> None:
-            if event in _AUDITED and self._changes is not None:
-                self._note_open(*args) if event == "open" else self._note_variable(*args)
+            if event in handlers and self._changes is not None:
+                with contextlib.suppress(Exception):  # It would fail the user's call.
+                    handlers[event](*args)
         sys.addaudithook(audit)
 
-    def _note_open(self, path: Any, _: Any, flags: int) -> None:
-        with contextlib.suppress(Exception):  # An exception here would fail the user's open().
-            if not isinstance(path, int) and flags & os.O_ACCMODE == os.O_RDONLY:
-                path = os.path.abspath(os.fsdecode(path))
-                if path.startswith(self._directory) and "__pycache__" not in path and _is_importing():
-                    self._opened.add(path)
+    def _note_code(self, code: types.CodeType) -> None:
+        # Not every module is in sys.modules.
+        if code.co_name == "<module>" and code.co_filename.endswith(".py"):
+            self._opened.add(os.path.abspath(code.co_filename))
+
+    def _note_open(self, path: Any, _: Any = None, flags: int = os.O_RDONLY) -> None:
+        if not isinstance(path, int) and flags & os.O_ACCMODE == os.O_RDONLY:
+            path = os.path.abspath(os.fsdecode(path))
+            if path.startswith(self._directory) and "__pycache__" not in path and _files_up_to_import():
+                self._opened.add(path)
+
+    def _note_listing(self, path: Any) -> None:
+        path = os.path.abspath(os.fsdecode(path or ".")) + "/"
+        files = path.startswith(self._directory) and _files_up_to_import()
+        # The import system and libraries that look for plug-ins list the job's directory too.
+        if files and files[-1].startswith(self._directory) and not any("importlib" in each for each in files):
+            self._opened.add(path)
 
     def _note_variable(self, name: bytes, value: bytes | None = None) -> None:
         if not name or b"=" in name or self._changes is None:  # The call fails.
             return
-        if _is_importing():
+        if _files_up_to_import():
             self._variables[name] = value
             self._changes.pop(name, None)
         else:

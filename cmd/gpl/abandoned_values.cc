@@ -1,0 +1,41 @@
+#include "abandoned_values.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <string>
+
+#include "gpl/posix/file.h"
+#include "gpl/probe/folders.h"
+
+namespace gpl::cmd {
+namespace {
+
+void remove_abandoned_values_in(const char* parent) {
+  const Result<posix::Fd> opened = posix::open_folder(parent);
+  // A lock there may not be visible to other machines.
+  if (!opened.ok() || probe::may_be_shared(parent)) return;
+  const int at = opened.value().get();
+  for (const std::string& name : posix::names_in(at).value_or({})) {
+    if (!name.starts_with("gpulayer-values-")) continue;
+    const posix::Fd one(
+        ::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    struct stat status {};
+    if (::fstat(one.get(), &status) == 0 && status.st_uid == ::geteuid() &&
+        ::flock(one.get(), LOCK_EX | LOCK_NB) == 0)
+      (void)posix::remove_tree_at(at, name);
+  }
+}
+
+}  // namespace
+
+void remove_abandoned_values() {
+  const char* temporary = std::getenv("TMPDIR");
+  remove_abandoned_values_in("/dev/shm");
+  remove_abandoned_values_in(temporary != nullptr ? temporary : "/tmp");
+}
+
+}  // namespace gpl::cmd
