@@ -275,24 +275,28 @@ Status AttemptRun::prepare() {
 }
 
 Status AttemptRun::prepare_command() {
+  // Creating and removing a directory would be a fifth of the keeper's work for a warm call.
+  const bool uses_temp_folder = has_temp_folder_ || !runner_->has_temp_folder();
+  if (!uses_temp_folder) temp_folder_.clear();
   // Written down before it is made, so that it is found when this process is killed.
   if (Status noted = folder_.write_order(order_, {temp_folder_, std::nullopt}); !noted.ok())
     return noted;
-  if (!has_temp_folder_) {
+  if (uses_temp_folder && !has_temp_folder_) {
     Result<TempFolder> temp = TempFolder::make_at(temp_folder_);
     if (!temp.ok()) return temp.error();
     temp_folder_ = temp.value().release();
     has_temp_folder_ = true;
   }
-  temp_folder_lock_ = protect_from_cleaning(temp_folder_);
+  if (uses_temp_folder) temp_folder_lock_ = protect_from_cleaning(temp_folder_);
   if (Status chosen = choose_port(); !chosen.ok()) return chosen;
   if (!view_) mount("");
   if (!isolated_.ok()) return isolated_;
-  Result<posix::Command> command = command_of(
-      order_, site_, secrets_, temp_folder_, folder_, view_ ? view_->holder().pid : 0, other_cards_,
-      port_, isolation_ ? std::optional(isolation_->account) : std::nullopt);
+  Result<posix::Command> command =
+      command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,
+                 view_ ? view_->holder().pid : 0, other_cards_, port_,
+                 isolation_ ? std::optional(isolation_->account) : std::nullopt);
   if (!command.ok()) return command.error();
-  if (isolation_)
+  if (isolation_ && uses_temp_folder)
     if (Status given = hand_over_temp_folder(temp_folder_, isolation_->account); !given.ok())
       return given;
   secrets_.clear();

@@ -88,6 +88,8 @@ class Runner {
   }
   /// Whether it has processes already, which hold the attempt's devices; asked just before `start`.
   virtual bool take_held_devices() { return false; }
+  /// Whether the command gets a temporary directory of the runner's instead of the attempt's.
+  virtual bool has_temp_folder() const { return false; }
   enum class Turn { awaited, come, missed };
   /// Of one that was made by `start_next`. Missed: nothing has begun, nor will.
   virtual Turn turn() const { return Turn::come; }

@@ -141,6 +141,7 @@ class Interpreters::CallRunner : public Runner {
   CallRunner(Interpreters& all, std::string key, ContentId tree, std::optional<Isolation> isolation)
       : all_(all), key_(std::move(key)), tree_(std::move(tree)), isolation_(std::move(isolation)) {}
 
+  bool has_temp_folder() const override { return true; }
   bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
 
   Status start(const Launch& launch) override {

@@ -263,12 +263,17 @@ void FunctionCalls::take_output(wire::Output output) {
 /// Each is a line "NUMBER KIND SIZE" and so many bytes. Other lines were printed while Python
 /// began.
 void FunctionCalls::take_answers(std::string& bytes) {
+  constexpr std::size_t max_reserved_bytes = std::size_t{4} << 30U;
+  std::size_t expected_bytes = 0;
   std::string_view rest = bytes;
   for (std::size_t end = rest.find('\n'); end != rest.npos; end = rest.find('\n')) {
     const std::vector<std::string_view> words = split(rest.substr(0, end), ' ');
     const auto number = words.size() == 3 ? number_in<std::size_t>(words[0]) : std::nullopt;
     const std::size_t size = number ? number_in<std::size_t>(words[2]).value_or(0) : 0;
-    if (size > rest.size() - end - 1) break;
+    if (size > rest.size() - end - 1) {
+      expected_bytes = end + 1 + size;
+      break;
+    }
     const std::string_view data = rest.substr(end + 1, size);
     rest.remove_prefix(end + 1 + size);
     if (!number || *number >= open_.size()) continue;
@@ -285,6 +290,8 @@ void FunctionCalls::take_answers(std::string& bytes) {
   }
   bytes.erase(0, bytes.size() - rest.size());
   if (bytes.empty()) bytes.shrink_to_fit();
+  // Growing step by step would copy a large value several times.
+  if (expected_bytes <= max_reserved_bytes) bytes.reserve(expected_bytes);
 }
 
 /// An interpreter that has ended by itself did so in the first call that has no answer.
