@@ -48,6 +48,13 @@ no more than its caller requested, it runs as a plain call in the caller's proce
 	time limit in seconds. _frameworks_, _env_ and _labels_ accept a dict. With
 	_preemptible_=True, a call uses idle capacity and may be stopped and repeated.
 
+	With _coalesce_=True, calls of *submit* in quick succession share a job, which is much
+	faster for short calls. They then share its number, log and output files, and see the
+	files as they are when it is submitted, usually within 50 ms. Cancelling such a call
+	stops it only if it has not been sent or the job has no other pending call. A job has
+	up to 4,096 calls in 16 tasks. A call with a Future or an argument of 64 KiB or more
+	still gets its own job.
+
 f(x)
 	Call the function locally.
 

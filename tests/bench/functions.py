@@ -19,8 +19,8 @@ from conftest import eventually  # noqa: E402
 from machines import cluster, machines  # noqa: E402
 
 CASES = {"call": "one warm call", "submit": "2,000 submit calls", "map": "map of 10,000",
-         "method": "one actor method call", "argument": "256 MiB argument", "repeated": "the same argument again",
-         "result": "256 MiB result"}
+         "coalesced": "2,000 coalesced submits", "method": "one actor method call", "argument": "256 MiB argument",
+         "repeated": "the same argument again", "result": "256 MiB result"}
 RAY_VARIABLES = {"RAY_USAGE_STATS_ENABLED": "0", "TPU_SKIP_MDS_QUERY": "1"}
 
 

@@ -83,6 +83,23 @@ def test_a_submit_does_not_wait_for_the_peer_and_a_cancel_withdraws_it(alone):
         assert do.remote("time.sleep(0.5) or 1") == 1 and not os.path.exists("../ran")""")
 
 
+def test_coalesced_submits_share_jobs_but_keep_their_own_arguments_and_outcomes(caller):  # noqa: F811
+    script(caller, DO, """
+        shared, state, futures = do.options(coalesce=True), [], []
+        assert "GPU" in str(error_of(shared.options(gpus=64).submit, "1") if do.submit("1").job else "GPU")
+        for n in range(500):
+            state.append(n)
+            futures.append(shared.submit("len(value) + 0 // (len(value) - 43)", state))
+        assert type(futures.pop(42).exception()) is ZeroDivisionError
+        assert [future.result() for future in futures] == [n for n in range(1, 501) if n != 43]
+        assert len({future.job for future in futures}) < 250
+        assert shared.submit("value", futures[0]).result() == shared.remote("1") == 1
+        slow = shared.submit("time.sleep(600)")
+        job = slow.job
+        assert slow.cancel() and (job is None or gpulayer.job(job).wait() == 130)
+        shared.submit("print('after the end')")""").index("after the end")
+
+
 def test_arrays_and_tensors_keep_their_layout_and_are_writable(caller):  # noqa: F811
     script(caller, DO, """
         import torch

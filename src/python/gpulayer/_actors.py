@@ -69,7 +69,7 @@ class ActorMethod:
                 replicas.withdraw(list(filter(None, [queued()])))
         replicas.add([call])
         future.add_done_callback(on_done)
-        _functions.await_at_exit(future)
+        _futures.await_at_exit(future)
         return future
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False,
@@ -223,7 +223,7 @@ def actor(cls: Any = None, /, **options: Any) -> Any:
 @atexit.register
 def _close_all() -> None:
     """After Ctrl-C, `gpl python --serve` cancels them instead."""
-    _functions.wait_for_the_rest()
+    _futures.wait_for_the_rest()
     if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
         for wait in (False, True):
             for replicas in list(_live):

@@ -1,7 +1,6 @@
 """Functions, and their calls as jobs."""
 from __future__ import annotations
 
-import atexit
 import concurrent.futures
 import functools
 import os
@@ -10,13 +9,11 @@ import sys
 import time
 from typing import Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar, overload
 
-from . import _futures, _jobs, _pickling, _program
+from . import _coalescing, _futures, _jobs, _pickling, _program
 from ._errors import SerializationError
 from ._futures import Future
 
 T = TypeVar("T")
-
-_unsettled: set[Future[Any]] = set()
 
 
 def _future_of(function, options, args, kwargs):
@@ -25,41 +22,9 @@ def _future_of(function, options, args, kwargs):
                          lambda _, *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)), pipelines=True)
     future._number = calls.number
     # The program's exit also waits for the end of the job, when its output files are announced.
-    _awaited(calls.ended, calls)
+    _futures.awaited(calls.ended, calls)
     future.add_done_callback(lambda done: done.cancelled() and calls.ended.cancel())
-    return _awaited(future, calls)
-
-
-def _awaited(future, calls):
-    def on_done(done):
-        if done.cancelled():
-            calls.cancel()
-            done.set_running_or_notify_cancel()
-    await_at_exit(future)
-    future.add_done_callback(on_done)
-    return future
-
-
-def await_at_exit(future):
-    _unsettled.add(future)
-    future.add_done_callback(_unsettled.discard)
-
-
-@atexit.register
-def wait_for_the_rest():
-    """As with any executor, the program's end waits for what was submitted; but not after Ctrl-C."""
-    uncaught = getattr(sys, "last_value", None)
-    if isinstance(uncaught, KeyboardInterrupt):
-        return
-    try:
-        if uncaught and concurrent.futures.wait(list(_unsettled), 2).not_done:
-            print("gpl: waiting for the submitted calls before exiting. Press Ctrl-C to cancel them", file=sys.stderr)
-        concurrent.futures.wait(list(_unsettled))
-    except KeyboardInterrupt as interrupt:
-        sys.last_value = interrupt  # The other exit handlers do not wait either.
-
-
-os.register_at_fork(after_in_child=_unsettled.clear)
+    return _futures.awaited(future, calls)
 
 
 class _Progress:
@@ -95,7 +60,7 @@ def _map(function, options, arguments, return_exceptions=False, timeout=None, ba
     calls = _jobs.submit(function, options, arguments, lambda *answer: answers.put(answer), batch=batch)
     results = MapResults(getattr(function, "__name__", "map"), len(arguments), answers, calls.open, calls.cancel,
                          return_exceptions, None if timeout is None else began + timeout - time.monotonic())
-    results.ended = _awaited(calls.ended, calls)
+    results.ended = _futures.awaited(calls.ended, calls)
     return results
 
 
@@ -188,7 +153,8 @@ class Function(Generic[T]):
 
     def submit(self, /, *args: Any, **kwargs: Any) -> Future[T]:
         """Submit the call as a job. Returns a Future, or raises the cluster's refusal."""
-        return _future_of(self, self._options, args, kwargs)
+        shared = self._options.get("coalesce") and _coalescing.submit(self, self._options, (args, kwargs))
+        return shared or _future_of(self, self._options, args, kwargs)
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False, timeout: float | None = None,
             chunksize: int = 0) -> Iterator[T]:

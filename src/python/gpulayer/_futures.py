@@ -1,12 +1,14 @@
 """Futures, and the results that they hold."""
 from __future__ import annotations
 
+import atexit
 import concurrent.futures
 import contextlib
 import functools
 import itertools
 import os
 import queue
+import sys
 import tempfile
 import threading
 import time
@@ -195,3 +197,39 @@ def avoid_deadlock(future: Future[Any]) -> None:
     while getattr(_thread, "callbacks", None) and not future.done():
         with contextlib.suppress(queue.Empty):
             _thread.callbacks.get(timeout=0.05)()
+
+
+_unsettled: set[Future[Any]] = set()
+os.register_at_fork(after_in_child=_unsettled.clear)
+
+
+def await_at_exit(future: Future[Any]) -> None:
+    _unsettled.add(future)
+    future.add_done_callback(_unsettled.discard)  # type: ignore[arg-type]
+
+
+def awaited(future: Future[T], calls: Any) -> Future[T]:
+    """Make the program wait for the future at exit, and make its cancellation cancel the job of `calls`."""
+    def on_done(done: concurrent.futures.Future[Any]) -> None:
+        if done.cancelled():
+            calls.cancel()
+            done.set_running_or_notify_cancel()
+    await_at_exit(future)
+    future.add_done_callback(on_done)
+    return future
+
+
+@atexit.register
+def wait_for_the_rest() -> None:
+    """As with any executor, the program waits for the calls that it has submitted, except after Ctrl-C."""
+    uncaught = getattr(sys, "last_value", None)
+    if isinstance(uncaught, KeyboardInterrupt):
+        return
+    try:
+        if uncaught and concurrent.futures.wait(list(_unsettled), 2).not_done:
+            print("gpl: waiting for the submitted calls before exiting. Press Ctrl-C to cancel them", file=sys.stderr)
+        # A batch that is still to be sent adds its job.
+        for _ in range(2):
+            concurrent.futures.wait(list(_unsettled))
+    except KeyboardInterrupt as interrupt:
+        sys.last_value = interrupt  # The other exit handlers do not wait either.

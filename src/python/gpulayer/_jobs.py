@@ -35,15 +35,16 @@ class _Submission:
     """One job, until it has been sent to `gpl python --serve`."""
 
     def __init__(self, function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
-                 extra: Mapping[str, Any]) -> None:
+                 records: list[bytes] | None, extra: Mapping[str, Any]) -> None:
         is_actor, self.is_staged = "actor" in extra, not options.get("no_stage")
-        program, words = _program.describe(self.is_staged), _commands.words_of(options)
+        program = _program.describe(self.is_staged)
+        words = _commands.words_of({name: value for name, value in options.items() if name != "coalesce"})
         # Calls that wait for their own calls could hold every CPU. If none is free, the inner ones run in place.
         self.may_run_here = (outer_options is not None and not is_actor and
                              _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
         self.writer = _arguments.Writer()
-        self.records = [_pickling.dumps(function, "the class" if is_actor else "the function"),
-                        *self.writer.records(arguments)]
+        self.records = records or [_pickling.dumps(function, "the class" if is_actor else "the function"),
+                                   *self.writer.records(arguments)]
         self.link = _link.link_for(options, is_actor)
         if self.writer.needs_packing and not self.link.packs and not is_actor:
             self.writer = _arguments.Writer(packs=False)
@@ -114,12 +115,15 @@ class _Submission:
 
 
 def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
-           **extra: Any) -> _link.Calls:
-    """Submit a job with the files as they are now, or raise the cluster's refusal. `extra` is added to the request."""
+           records: list[bytes] | None = None, **extra: Any) -> _link.Calls:
+    """Submit a job with the files as they are now, or raise the cluster's refusal.
+
+    `records` are the function and the arguments, if they are serialized already. `extra` is added to the request.
+    """
     if _program.loading:
         raise Error(f"{_program.loading} makes a remote call at import time. Move the call under "
                     '`if __name__ == "__main__":`')
-    submission = _Submission(function, options, arguments, answer, extra)
+    submission = _Submission(function, options, arguments, answer, records, extra)
     calls = submission.calls
     try:
         submission.start()

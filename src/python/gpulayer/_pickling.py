@@ -18,7 +18,9 @@ reducers = {}  # for this package's own types, which other picklers treat differ
 
 def main_script():
     """The file of __main__; None in a notebook."""
-    path = getattr(sys.modules["__main__"], "__file__", None)
+    main = sys.modules["__main__"]
+    # Python deletes __file__ at the end of the script, while calls may still be submitted.
+    path = getattr(main, "__file__", None) or getattr(getattr(main, "__loader__", None), "path", None)
     return path if path and os.path.isfile(path) and not hasattr(sys.modules["__main__"], "_ih") else None
 
 

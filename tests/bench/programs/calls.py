@@ -54,6 +54,9 @@ class Gpl(Executor):
     def call(self, function, value):
         return self.package.function(function).remote(value)
 
+    def coalesced(self, function, values):
+        return Executor(self.package.Executor(coalesce=True)).submit_all(function, values)
+
     def method(self):
         return self.package.actor(Counter).remote().add.remote
 
@@ -70,7 +73,7 @@ class Ray:
     def submit_all(self, function, values):
         return self.ray.get([self.remote[function].remote(value) for value in values])
 
-    map = submit_all
+    map = coalesced = submit_all
 
     def method(self):
         counter = self.ray.remote(num_cpus=1)(Counter).remote()
@@ -95,6 +98,8 @@ def time_case(tool, case, rounds):
         return [timed(call, n) for n in range(300 * (rounds + 1))][300:]
     if case == "submit":
         return [timed(tool.submit_all, negate, range(2000)) for _ in range(rounds)]
+    if case == "coalesced":
+        return [timed(tool.coalesced, negate, range(2000)) for _ in range(rounds)]
     if case == "map":
         return [timed(lambda: list(tool.map(negate, range(10_000)))) for _ in range(rounds)]
     if case == "result":
