@@ -73,7 +73,10 @@ void add_modules(artifact::Selection& selection, const std::vector<DataWish>& mo
     entry.mode = 0755;
   }
   std::ranges::stable_sort(entries, {}, &artifact::Entry::path);
-  entries.erase(std::ranges::unique(entries, {}, &artifact::Entry::path).begin(), entries.end());
+  const auto same_path = [](const artifact::Entry& one, const artifact::Entry& other) {
+    return one.path == other.path;
+  };
+  entries.erase(std::unique(entries.begin(), entries.end(), same_path), entries.end());
 }
 
 }  // namespace gpl::client
