@@ -52,8 +52,10 @@ no more than its caller requested, it runs as a plain call in the caller's proce
 	faster for short calls. They then share its number, log and output files, and see the
 	files as they are when it is submitted, usually within 50 ms. Cancelling such a call
 	stops it only if it has not been sent or the job has no other pending call. A job has
-	up to 4,096 calls in 16 tasks. A call with a Future or an argument of 64 KiB or more
-	still gets its own job.
+	up to 4,096 calls, and up to 16 tasks unless _timeout_ or _retries_ gives each call its
+	own. Results always go to the caller. A call still gets its own job if it has _out_, a
+	Future or an argument of 64 KiB or more, if another call makes it, or if there is no
+	cluster.
 
 f(x)
 	Call the function locally.
@@ -180,7 +182,9 @@ The result of a function's *submit* stays on its worker if it has 1 MiB or more,
 worker is another machine. *result*() or *exception*() downloads it, and reports *Error* if
 the worker is gone. A function that takes the Future fetches the value from that worker. The value is
 deleted when the Future is no longer referenced or the program ends. If the job has left
-other files, it is deleted with those.
+other files, it is deleted with those. Up to 8 values are downloaded at once.
+*concurrent.futures.wait* with FIRST_EXCEPTION calls *exception*(), so it downloads them
+too, regardless of its timeout.
 
 Values pass through the caller if they are smaller, come from or go to an actor, or involve
 _no_stage_. So do those beyond the first 100 of one job.

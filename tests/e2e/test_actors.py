@@ -155,6 +155,18 @@ if __name__ == "__main__":
     assert home("wait", "1").returncode == 0
 
 
+def test_a_lost_call_is_sent_again_while_the_next_one_waits_for_its_result(laptop):  # noqa: F811
+    script(laptop, COUNTER, """
+        from gpulayer._actor_messages import Connection
+        counter, send = Counter.remote(), Connection.send
+        [counter.add.remote(1) for _ in range(10)]
+        def lose(connection, *_):
+            Connection.send = send
+            threading.Timer(0.3, connection.shut_down).start()
+        Connection.send = lose
+        assert counter.add.submit(counter.add.submit(1)).result(20) == 22""")
+
+
 def open_tunnel(machine, worker):
     """Returns the first response to a request for a tunnel to the cluster's first attempt."""
     with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as responses:

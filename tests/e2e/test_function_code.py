@@ -1,8 +1,10 @@
 """Warm interpreters, and functions as people write them."""
+import sys
+
 import pytest
 from namespaces import needs_namespaces
 from pythons import Venv
-from test_functions import caller, laptop, pair, script  # noqa: F401
+from test_functions import caller, laptop, pair, script, with_package  # noqa: F401
 
 pytestmark = [needs_namespaces, pytest.mark.keeps_files]
 
@@ -128,3 +130,10 @@ def test_a_trial_of_an_in_memory_optuna_study_draws_a_warning(laptop):  # noqa: 
         "class InMemoryStorage: pass\nclass Trial:\n    storage = InMemoryStorage()\n")
     assert "study does not see" in script(laptop, "import optuna.trial", """
         gpulayer.function(bool).remote(optuna.trial.Trial())""")
+
+
+def test_a_function_from_the_prompt_replaces_that_of_the_script_before_it(run):
+    (with_package(run).work / "first.py").write_text("import gpulayer\n@gpulayer.function\ndef f(): return 'old'\n")
+    typed = "@gpulayer.function\ndef f(): return 'new'\n\nprint(f.remote())\n"
+    done = run.command(sys.executable, "-i", "first.py", input=typed, text=True)
+    assert done.stdout == "new\n", done.stderr

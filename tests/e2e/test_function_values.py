@@ -83,10 +83,10 @@ def test_a_submit_does_not_wait_for_the_peer_and_a_cancel_withdraws_it(alone):
         assert do.remote("time.sleep(0.5) or 1") == 1 and not os.path.exists("../ran")""")
 
 
-def test_coalesced_submits_share_jobs_but_keep_their_own_arguments_and_outcomes(caller):  # noqa: F811
-    script(caller, DO, """
+def test_coalesced_submits_share_jobs_but_keep_their_own_arguments_and_outcomes(laptop):  # noqa: F811
+    script(laptop, DO, """
         shared, state, futures = do.options(coalesce=True), [], []
-        assert "GPU" in str(error_of(shared.options(gpus=64).submit, "1") if do.submit("1").job else "GPU")
+        assert "GPU" in str(error_of(shared.options(gpus=64).submit, "1"))
         for n in range(500):
             state.append(n)
             futures.append(shared.submit("len(value) + 0 // (len(value) - 43)", state))
@@ -96,8 +96,40 @@ def test_coalesced_submits_share_jobs_but_keep_their_own_arguments_and_outcomes(
         assert shared.submit("value", futures[0]).result() == shared.remote("1") == 1
         slow = shared.submit("time.sleep(600)")
         job = slow.job
-        assert slow.cancel() and (job is None or gpulayer.job(job).wait() == 130)
+        assert slow.cancel() and gpulayer.job(job).wait() == 130
         shared.submit("print('after the end')")""").index("after the end")
+
+
+def test_a_coalesced_submit_keeps_the_options_of_its_moment_and_can_be_cancelled_alone(alone):
+    script(alone, DO, """
+        warm_up()
+        variables, futures = {}, []
+        shared = do.options(coalesce=True, env=variables)
+        for n in (0, 1):
+            variables["N"] = n
+            futures += [shared.submit("int(os.environ['N'])") for _ in range(5)]
+        assert [future.result() for future in futures] == [0] * 5 + [1] * 5
+        shared.submit("1")
+        wanted, hung = shared.submit("time.sleep(0.3) or 1"), shared.submit("time.sleep(600)")
+        assert hung.job and hung.cancel() and wanted.result() == 1 and gpulayer.job(hung.job).wait() == 130
+        saves = do.options(coalesce=True, out="*.txt")
+        futures = [saves.submit("time.sleep(value / 10) or open(f'{value}.txt', 'w').close()", n) for n in range(4)]
+        assert all(future.result() or os.path.exists(f"{n}.txt") for n, future in enumerate(futures))""")
+
+
+def test_without_a_cluster_calls_are_not_coalesced(run):
+    script(with_package(run), DO, """
+        futures = [do.options(coalesce=True).submit("1") for _ in range(3)]
+        assert len({id(future._number) for future in futures}) == sum(future.result() for future in futures) == 3""")
+
+
+def test_a_callback_can_pass_on_a_future_that_depends_on_its_own(alone):
+    script(alone, DO, """
+        import queue
+        first, results = do.submit("time.sleep(0.5) or 1"), queue.Queue()
+        first.add_done_callback(lambda _: results.put(do.submit("value + 1", second)))
+        second = do.submit("value + 1", first)
+        assert results.get(timeout=20).result() == 3""")
 
 
 def test_arrays_and_tensors_keep_their_layout_and_are_writable(caller):  # noqa: F811

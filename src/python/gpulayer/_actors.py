@@ -42,6 +42,7 @@ class ActorMethod:
         call = self._call(args, kwargs, lambda kind, data: answers.put((kind, data)))
         try:
             self._replicas.add([call])
+            _futures.avoid_deadlock(call.writer.futures)
             value, error = _futures.outcome_of(*answers.get())
         except KeyboardInterrupt:
             self._replicas.withdraw([call])
@@ -88,8 +89,9 @@ class ActorMethod:
             answers.put((index, kind, data))
         for index, args in enumerate(zip(*iterables)):
             unanswered[index] = self._call(args, {}, functools.partial(answer, index), is_of_map=True)
-        count = len(unanswered)
-        replicas.add(list(unanswered.values()))
+        count, calls = len(unanswered), list(unanswered.values())
+        replicas.add(calls)
+        _futures.avoid_deadlock(future for call in calls for future in call.writer.futures)
         return _functions.MapResults(self._name, count, answers, unanswered,
                                      lambda: replicas.withdraw(list(unanswered.values())), return_exceptions, timeout)
 

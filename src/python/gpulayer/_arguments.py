@@ -61,8 +61,8 @@ class Writer:
 
     def _reduce(self, thing: Any) -> Any:
         if isinstance(thing, Future):
-            avoid_deadlock(thing)
             if not self._packs:
+                avoid_deadlock([thing])
                 return tuple.__getitem__, ((thing.result(),), 0)
             self.needs_packing = True
             if self._positions.setdefault(id(thing), len(self.futures)) == len(self.futures):

@@ -3,12 +3,13 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import os
 import threading
 import time
-from typing import Any, Callable, Mapping
+from typing import Any, Callable, Hashable, Mapping, Tuple
 
-from . import _arguments, _commands, _futures, _jobs, _pickling
+from . import _arguments, _futures, _jobs, _pickling
 from ._futures import FAILED, Future
 
 _MAX_CALLS = 4096  # of one job
@@ -18,12 +19,14 @@ _ACCEPTED_SECONDS = 1
 _PAUSE_SECONDS = 0.001
 _MAX_DELAY_SECONDS = 0.05
 
+_Key = Tuple[Hashable, str]  # The second part is the options.
+
 
 class _Batch:
-    """Calls of one function with the same options."""
+    """Calls of one function with the same options and context."""
 
-    def __init__(self, function: Any, pickled: bytes, options: Mapping[str, Any]) -> None:
-        self._function, self._pickled, self._options = function, pickled, options
+    def __init__(self, function: Any, pickled: bytes, options: Mapping[str, Any], context: _jobs.Context) -> None:
+        self._function, self._pickled, self._options, self._context = function, pickled, options, context
         self.calls: list[tuple[bytes, Future[Any]]] = []
         self.created_at = time.monotonic()
         self._number = _futures.JobNumber()
@@ -50,7 +53,8 @@ class _Batch:
             if not calls:
                 return
             job = _jobs.submit(self._function, self._options, [((), {})] * len(calls), answer,
-                               [self._pickled, *(record for record, _ in calls)], batch=-(-len(calls) // _MAX_TASKS))
+                               [self._pickled, *(record for record, _ in calls)], self._context,
+                               batch=-(-len(calls) // _MAX_TASKS))
             self._number.value = job.number.wait()
             _futures.awaited(job.ended, job)
         except BaseException as error:
@@ -61,10 +65,13 @@ class _Batch:
             self._number.known.set()
             self._sent.set_result(None)
 
-        def cancel_unless_wanted(done: Any) -> None:
-            if done.cancelled() and all(future.done() for future in list(futures.values())):
+        finished = itertools.count(1)
+
+        def cancel_unless_wanted(_: object) -> None:
+            # Only cancelled calls are then still unanswered.
+            if next(finished) == len(calls) and futures:
                 job.ended.cancel()
-        for future in list(futures.values()):
+        for _, future in calls:
             future.add_done_callback(cancel_unless_wanted)
 
 
@@ -73,11 +80,11 @@ class _Coalescer:
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
-        self._pending: dict[tuple[bytes, str], _Batch] = {}
+        self._pending: dict[_Key, _Batch] = {}
         self._accepted_at: dict[str, float] = {}  # by options
         threading.Thread(target=self._run, name="gpulayer", daemon=True).start()
 
-    def add(self, key: tuple[bytes, str], record: bytes, new_batch: Callable[[], _Batch]) -> Future[Any]:
+    def add(self, key: _Key, record: bytes, new_batch: Callable[[], _Batch]) -> Future[Any]:
         with self._changed:
             self._changed.wait_for(lambda: key not in self._pending or len(self._pending[key].calls) < _MAX_CALLS)
             if time.monotonic() < self._accepted_at.get(key[1], float("-inf")) + _ACCEPTED_SECONDS:
@@ -91,7 +98,7 @@ class _Coalescer:
         self._send(key, batch)
         return future
 
-    def _send(self, key: tuple[bytes, str], batch: _Batch) -> None:
+    def _send(self, key: _Key, batch: _Batch) -> None:
         try:
             batch.send()
         except BaseException:
@@ -125,13 +132,17 @@ def _coalescer(_pid: int) -> _Coalescer:
 
 
 def submit(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> Future[Any] | None:
-    """Return None if the call needs a job of its own: it is nested, or has a large argument or a Future."""
-    if _jobs.outer_options is not None:
+    """Return None if the call needs a job of its own, as gpulayer(3) lists. So does the call that opens the link."""
+    if _jobs.outer_options is not None or options.get("out"):
+        return None
+    context = _jobs.context_for(options)
+    if not context.link:
         return None
     writer = _arguments.Writer()
     record, = writer.records([arguments])
     if writer.segments or writer.futures:
         return None
     pickled = _pickling.dumps(function, "the function")
-    return _coalescer(os.getpid()).add((pickled, repr(_commands.words_of(options))), record,
-                                       lambda: _Batch(function, pickled, options))
+    # A batch keeps its program and its link alive, so their ids are unique.
+    key = (pickled, id(context.program), id(context.link)), repr(context.words)
+    return _coalescer(os.getpid()).add(key, record, lambda: _Batch(function, pickled, options, context))

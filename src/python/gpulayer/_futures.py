@@ -13,7 +13,7 @@ import tempfile
 import threading
 import time
 import weakref
-from typing import Any, Callable, Generator, Generic, TypeVar
+from typing import Any, Callable, Generator, Generic, Iterable, TypeVar
 
 from . import _pickling, _segments, _values
 from ._errors import Error, RemoteError, RemoteTraceback, SerializationError
@@ -22,6 +22,7 @@ T = TypeVar("T")
 # The kinds of answer. FAILED arises in this process, and has an exception as its data.
 FAILED, VALUE, RAISED, LOST = range(-1, 3)
 _COLLECTION_SECONDS = 60
+_MAX_DOWNLOADS = 8  # at once
 _thread = threading.local()
 
 
@@ -35,6 +36,11 @@ class JobNumber:
     def wait(self) -> int | None:
         self.known.wait()
         return self.value
+
+
+@functools.lru_cache(maxsize=None)
+def _download_slots(_pid: int) -> threading.Semaphore:
+    return threading.Semaphore(_MAX_DOWNLOADS)
 
 
 class Stored:
@@ -66,7 +72,8 @@ class Stored:
         self._has_ended.wait(_COLLECTION_SECONDS)
         try:
             with tempfile.TemporaryDirectory(dir=_segments.directory_for(self._size)) as directory:
-                problem = self.link.download(self.job, directory)
+                with _download_slots(os.getpid()):
+                    problem = self.link.download(self.job, directory)
                 if problem:
                     raise Error(f"cannot download the result of job {self.job}: {problem}")
                 value, error = _deserialized(_values.load_file, os.path.join(directory, _values.STORED_PATH))
@@ -175,15 +182,18 @@ def settle(future: Future[Any], kind: int, data: Any) -> None:
         future.set_result(value) if error is None else future.set_exception(error)
 
 
+def _start_callback_thread(work: queue.SimpleQueue[Callable[[], object]]) -> None:
+    def run() -> None:
+        _thread.callbacks = work
+        while _thread.callbacks:
+            work.get()()
+    threading.Thread(target=run, name="gpulayer", daemon=True).start()
+
+
 @functools.lru_cache(maxsize=None)
 def _callback_queue(_pid: int) -> queue.SimpleQueue[Callable[[], object]]:
     work: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
-
-    def run() -> None:
-        _thread.callbacks = work
-        while True:
-            work.get()()
-    threading.Thread(target=run, name="gpulayer", daemon=True).start()
+    _start_callback_thread(work)
     return work
 
 
@@ -192,11 +202,16 @@ def callback_queue() -> queue.SimpleQueue[Callable[[], object]]:
     return _callback_queue(os.getpid())
 
 
-def avoid_deadlock(future: Future[Any]) -> None:
-    """Call this before waiting for a future. The callback thread would have to settle it itself, and does so here."""
-    while getattr(_thread, "callbacks", None) and not future.done():
-        with contextlib.suppress(queue.Empty):
-            _thread.callbacks.get(timeout=0.05)()
+def avoid_deadlock(futures: Iterable[Future[Any]]) -> None:
+    """Call this before waiting for futures. The callback thread settles them, so another one must replace it."""
+    for future in futures:
+        while getattr(_thread, "callbacks", None) and not future.done():
+            try:
+                _start_callback_thread(_thread.callbacks)
+                _thread.callbacks = None
+            except RuntimeError:  # The program is exiting.
+                with contextlib.suppress(queue.Empty):
+                    _thread.callbacks.get(timeout=0.05)()
 
 
 _unsettled: set[Future[Any]] = set()

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import threading
-from typing import Any, Callable, Mapping, Sequence, Tuple
+from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
 from . import _arguments, _commands, _futures, _link, _pickling, _program, _segments
 from ._errors import Error
@@ -31,21 +31,33 @@ def completed(value: Any) -> Any:
         return beside.submit(asyncio.run, value).result() if asyncio._get_running_loop() else asyncio.run(value)
 
 
+class Context(NamedTuple):
+    """What a job takes from the program at the moment of the call."""
+    program: _program.Program
+    words: list[str]
+    link: _link.Link | None  # if one to a cluster is open
+
+
+def context_for(options: Mapping[str, Any]) -> Context:
+    return Context(_program.describe(not options.get("no_stage")),
+                   _commands.words_of({name: value for name, value in options.items() if name != "coalesce"}),
+                   _link.open_link_for(options))
+
+
 class _Submission:
     """One job, until it has been sent to `gpl python --serve`."""
 
     def __init__(self, function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
-                 records: list[bytes] | None, extra: Mapping[str, Any]) -> None:
+                 records: list[bytes] | None, context: Context, extra: Mapping[str, Any]) -> None:
         is_actor, self.is_staged = "actor" in extra, not options.get("no_stage")
-        program = _program.describe(self.is_staged)
-        words = _commands.words_of({name: value for name, value in options.items() if name != "coalesce"})
+        program, words, link = context
         # Calls that wait for their own calls could hold every CPU. If none is free, the inner ones run in place.
         self.may_run_here = (outer_options is not None and not is_actor and
                              _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
         self.writer = _arguments.Writer()
         self.records = records or [_pickling.dumps(function, "the class" if is_actor else "the function"),
                                    *self.writer.records(arguments)]
-        self.link = _link.link_for(options, is_actor)
+        self.link = link or _link.link_for(options, is_actor)
         if self.writer.needs_packing and not self.link.packs and not is_actor:
             self.writer = _arguments.Writer(packs=False)
             self.records[1:] = self.writer.records(arguments)
@@ -64,6 +76,8 @@ class _Submission:
             "header": self.header, **extra}
 
     def start(self) -> None:
+        if not self.request.get("pipelines"):  # The caller is going to wait for the answers.
+            _futures.avoid_deadlock(self.writer.futures)
         pending = [future for future in self.writer.futures if not future.done()]
         if not pending or not self.link.has_cluster or self.may_run_here:
             return self._send()
@@ -96,6 +110,7 @@ class _Submission:
     def _send(self) -> None:
         writer = self.writer
         if writer.futures:
+            _futures.avoid_deadlock(writer.futures)
             concurrent.futures.wait([future for future in writer.futures if not future.done()])
             failure = next(filter(None, (future._failure() for future in writer.futures)), None)
             if failure and len(self.records) == 2:
@@ -115,7 +130,7 @@ class _Submission:
 
 
 def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
-           records: list[bytes] | None = None, **extra: Any) -> _link.Calls:
+           records: list[bytes] | None = None, context: Context | None = None, **extra: Any) -> _link.Calls:
     """Submit a job with the files as they are now, or raise the cluster's refusal.
 
     `records` are the function and the arguments, if they are serialized already. `extra` is added to the request.
@@ -123,7 +138,7 @@ def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Argume
     if _program.loading:
         raise Error(f"{_program.loading} makes a remote call at import time. Move the call under "
                     '`if __name__ == "__main__":`')
-    submission = _Submission(function, options, arguments, answer, records, extra)
+    submission = _Submission(function, options, arguments, answer, records, context or context_for(options), extra)
     calls = submission.calls
     try:
         submission.start()

@@ -183,10 +183,20 @@ def has_links():
     return bool(_links or _lone or _lone_actors)
 
 
-def link_for(options, is_actor=False):
+def _key_for(options):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     # gpl takes the values of secrets from its own environment.
-    key = (os.getpid(), *words, str(os.environ) if "secrets" in options or "env" in options else "")
+    return os.getpid(), tuple(words), str(os.environ) if "secrets" in options or "env" in options else ""
+
+
+def open_link_for(options):
+    """Return the link to a cluster that `link_for` would reuse, or None."""
+    link = _links.get(_key_for(options))
+    return link if link and link.lives else None
+
+
+def link_for(options, is_actor=False):
+    key = _key_for(options)
     with _lock:
         if key in _links and _links[key].lives:
             return _links[key]
@@ -196,7 +206,7 @@ def link_for(options, is_actor=False):
             _lone.pop(0).process.wait()
         if not options.get("local"):
             _ssh.log_in(options.get("peers"))
-        link = Link(words, _commands.variables())
+        link = Link(key[1], _commands.variables())
         if link.has_cluster:
             _links[key] = link
         elif is_actor:

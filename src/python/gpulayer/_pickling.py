@@ -19,8 +19,10 @@ reducers = {}  # for this package's own types, which other picklers treat differ
 def main_script():
     """The file of __main__; None in a notebook."""
     main = sys.modules["__main__"]
+    path = getattr(main, "__file__", None)
     # Python deletes __file__ at the end of the script, while calls may still be submitted.
-    path = getattr(main, "__file__", None) or getattr(getattr(main, "__loader__", None), "path", None)
+    if not path and not hasattr(sys, "ps1"):
+        path = getattr(getattr(main, "__loader__", None), "path", None)
     return path if path and os.path.isfile(path) and not hasattr(sys.modules["__main__"], "_ih") else None
 
 

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import collections
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -394,6 +395,11 @@ class Replica:
     def _send_call(self, connection: Connection, files: dict[str, Callable[[], object]] | None, number: int,
                    call: MethodCall) -> None:
         """`files` has the segments that the replica has a copy of. It is None if the replica reads the originals."""
+        # An earlier call that one of the futures needs may have to be sent again, by this thread.
+        while pending := [future for future in call.writer.futures if not future.done()]:
+            concurrent.futures.wait(pending, 0.1)
+            if self.connection is not connection:
+                raise ConnectionError("the connection was lost")
         try:
             futures = call.writer.resolve_futures(lambda _: False)
         except Exception as error:
