@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "env_file.h"
+#include "gpl/client/call_values.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"

@@ -10,6 +10,7 @@
 
 #include "abandoned_values.h"
 #include "gpl/client/actor_relay.h"
+#include "gpl/client/call_values.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
