@@ -19,8 +19,9 @@ DO = """
 
 
 def test_an_interpreter_is_replaced_only_when_something_that_it_imported_changes(laptop):  # noqa: F811
-    laptop.bash("echo 'x = 1' > helper.py; echo 1 > settings; echo old > data; git init -q; git add .; "
-                "git -c user.name=a -c user.email=a@b commit -qm a", check=True)
+    # Python reuses bytecode if the source has the same size and was modified in the same second.
+    laptop.bash("echo 'x = 1' > helper.py; touch -d yesterday helper.py; echo 1 > settings; echo old > data; "
+                "git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm a", check=True)
     said = script(laptop, DO + "import helper; setting = open('settings').read()", """
         look = lambda: call(do, "os.getpid(), helper.__dict__.setdefault('id', os.urandom(8)), helper.x, setting")
         first = look()
