@@ -27,6 +27,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/signals.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/set_up_check.h"
@@ -146,6 +147,8 @@ std::string describe(const peer::Peer& peer, bool has_learnt_key) {
             ". The workers share its CPUs, memory and devices without overbooking them";
   if (::geteuid() == 0)
     line += "\nwarning: jobs run as root here, because root started this worker";
+  if (const Status usable = posix::check_inspection_tools(); !usable.ok())
+    line += "\nwarning: " + usable.error().message;
   if (!has_learnt_key)
     line +=
         "\nto add a machine, run here:  gpl key show | ssh HOST gpl key set"

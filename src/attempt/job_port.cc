@@ -10,6 +10,7 @@
 #include "gpl/core/text.h"
 #include "gpl/net/address.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/random.h"
 #include "gpl/posix/socket.h"
 #include "gpl/posix/tcp_sockets.h"
@@ -67,12 +68,6 @@ wire::from_keeper::ListenerFound find_listener(const std::vector<pid_t>& process
   const std::map<std::uint64_t, std::string> own = posix::sockets_of(processes);
   wire::from_keeper::ListenerFound found;
   found.port = port;
-  if (posix::visible_sockets() == posix::VisibleSockets::none) {
-    // A test connection would disturb the server, and a test bind could take the port from it.
-    found.host = "127.0.0.1";
-    found.descriptor = posix::assumed_socket_path;
-    return found;
-  }
   std::set<std::uint16_t> other_ports;
   for (const posix::TcpListener& listener : listeners) {
     const auto descriptor = own.find(listener.inode);
@@ -89,7 +84,9 @@ wire::from_keeper::ListenerFound find_listener(const std::vector<pid_t>& process
 
   found.is_foreign = std::ranges::count(listeners, port, &posix::TcpListener::port) > 0;
   found.problem = found.is_foreign ? "port " + std::to_string(port) + " belongs to another program"
-                                   : format_no_listener(port);
+                                   : "nothing listens on port " + std::to_string(port) + " yet";
+  if (const Status usable = posix::check_inspection_tools(); !usable.ok())
+    found.problem = usable.error().message;
   std::vector<std::string> names;
   for (const std::uint16_t other : other_ports)
     if (names.size() < max_named_ports) names.push_back(std::to_string(other));
@@ -97,19 +94,6 @@ wire::from_keeper::ListenerFound find_listener(const std::vector<pid_t>& process
     found.problem += ", but the job listens on " + in_words(names) + ". If that is the server, " +
                      (is_assigned ? "make it use {port}" : "select it with --remote-port");
   return found;
-}
-
-bool is_assumed(const wire::from_keeper::ListenerFound& listener) {
-  return listener.descriptor == posix::assumed_socket_path;
-}
-
-std::string format_no_listener(std::uint16_t port) {
-  return "nothing listens on port " + std::to_string(port) + " yet";
-}
-
-std::string format_assumption(std::uint16_t port) {
-  return "warning: the portable build of gpl cannot check that the server at 127.0.0.1:" +
-         std::to_string(port) + " belongs to the job, or whether other machines can reach it";
 }
 
 std::string format_exposure(std::uint16_t port, std::string_view peer) {

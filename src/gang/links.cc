@@ -193,8 +193,7 @@ bool is_taken_by_stranger(std::uint16_t port) {
   std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
   std::erase_if(listeners, [&](const auto& each) { return each.port != port; });
   // A socket that is not visible counts as foreign. A wrong guess costs one restart of the ranks.
-  if (listeners.empty())
-    return posix::visible_sockets() != posix::VisibleSockets::all && posix::is_port_bound(port);
+  if (listeners.empty()) return !posix::can_see_all_sockets() && posix::is_port_bound(port);
   const auto own = posix::sockets_of(posix::descendants(false));
   return std::ranges::any_of(listeners,
                              [&](const auto& each) { return !own.contains(each.inode); });

@@ -34,7 +34,8 @@ LeftoverProcesses::LeftoverProcesses(std::string directory)
 bool LeftoverProcesses::should_wait() {
   const Instant now = awake_clock();
   std::map<pid_t, Process> current = inspect_all();
-  bool holds_result = false;
+  // If open files cannot be listed, any process may be writing a result.
+  bool holds_result = !check_inspection_tools().ok();
   for (const auto& [pid, process] : current) {
     const auto before = processes_.find(pid);
     const bool is_new = before == processes_.end();
@@ -53,6 +54,9 @@ bool LeftoverProcesses::should_wait() {
 
 std::string LeftoverProcesses::format_kill_notice() {
   constexpr std::size_t max_named = 3;
+  if (const Status usable = check_inspection_tools(); !usable.ok())
+    return "killed the command's background processes. Output files may be incomplete, because " +
+           usable.error().message;
   if (std::map<pid_t, Process> current = inspect_all(); !current.empty())
     processes_ = std::move(current);
   if (processes_.empty()) return "";
@@ -91,7 +95,6 @@ std::map<pid_t, LeftoverProcesses::Process> LeftoverProcesses::inspect_all() con
 void LeftoverProcesses::inspect_files(pid_t pid, Process& process) const {
   const OpenFiles files = open_files_of(pid, max_inspected_descriptors);
   process.is_writer = files.reads_pipe || !files.written.empty();
-  process.holds_result = files.is_unknown;
   for (const OpenFiles::Written& file : files.written) {
     process.written += file.size_bytes;
     if (!file.path.starts_with(directory_) || process.holds_result) continue;

@@ -14,11 +14,11 @@
 
 #include "gpl/auth/key.h"
 #include "gpl/core/text.h"
-#include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/probe/configuration.h"
 #include "gpl/probe/job_accounts.h"
 #include "gpl/probe/membership_file.h"
@@ -236,10 +236,8 @@ std::vector<Finding> check_process(const User& user, Instant now, const std::str
   std::vector<Finding> findings = {judge_clock(now), judge_open_files(open_file_limit()),
                                    judge_user(user)};
   if (!posix::is_macos()) findings.push_back(check_lingering(user, root));
-  if (posix::stray_scan_interval() && !posix::can_see_processes())
-    findings.push_back(
-        {Level::warn, "processes",
-         "cannot be listed, so a job's background processes may outlive it. Install ps"});
+  if (const Status usable = posix::check_inspection_tools(); !usable.ok())
+    findings.push_back({Level::warn, "processes", usable.error().message});
   if (user.home == system_home) findings.push_back(judge_isolation());
   return findings;
 }

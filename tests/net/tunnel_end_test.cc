@@ -36,9 +36,7 @@ struct Tunnel {
                                    }})
                 .value();
     };
-    net::ForwardListener listener(*loop, adopt, [](const std::string& text) {
-      REQUIRE_MESSAGE(posix::visible_sockets() == posix::VisibleSockets::none, text);
-    });
+    net::ForwardListener listener(*loop, adopt, [](const std::string& text) { FAIL(text); });
     REQUIRE(listener.listen({"127.0.0.1", 0}).ok());
     const net::Dialer dialer =
         net::Dialer::tcp(*loop, listener.address(),
@@ -115,9 +113,7 @@ TEST_CASE_FIXTURE(Tunnel, "a stream that was cut does not look complete") {
   CHECK(read_to_end() == "part<reset>");
 }
 
-TEST_CASE_FIXTURE(Tunnel,
-                  "a closed socket belongs to nobody" *
-                      doctest::skip(posix::visible_sockets() == posix::VisibleSockets::none)) {
+TEST_CASE_FIXTURE(Tunnel, "a closed socket belongs to nobody") {
   CHECK(posix::user_at_other_end(program.get()) == ::geteuid());
   end->receive({"", 0, false, true});
   end.reset();

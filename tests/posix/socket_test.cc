@@ -113,8 +113,7 @@ TEST_CASE("a half-close differs from a reset") {
     REQUIRE(socket_becomes_readable(listener));
     const Fd accepted = accept_socket(listener.get(), nullptr, nullptr);
     CHECK((::fcntl(accepted.get(), F_GETFL) & O_NONBLOCK) != 0);
-    CHECK(user_at_other_end(accepted.get()).has_value() ==
-          (visible_sockets() != VisibleSockets::none));
+    CHECK(user_at_other_end(accepted.get()) == ::geteuid());
     CHECK(remote_end_of(accepted.get()) == RemoteEnd::open);
     REQUIRE(set_socket_option(client.get(), SOL_SOCKET, SO_LINGER, linger{1, 0}));
     if (expected == RemoteEnd::reset)

@@ -24,11 +24,6 @@ std::string with_port(std::string text, std::uint16_t port);
 /// `is_assigned`: gpl gave the job this port.
 wire::from_keeper::ListenerFound find_listener(const std::vector<pid_t>& processes,
                                                std::uint16_t port, bool is_assigned);
-/// Returns true if sockets are not visible, so that only a connection can show whether it exists.
-bool is_assumed(const wire::from_keeper::ListenerFound& listener);
-std::string format_no_listener(std::uint16_t port);
-/// The warning for `is_assumed`.
-std::string format_assumption(std::uint16_t port);
 /// The warning for ListenerFound::is_exposed.
 std::string format_exposure(std::uint16_t port, std::string_view peer);
 

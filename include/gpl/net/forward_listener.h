@@ -17,7 +17,6 @@
 namespace gpl::net {
 
 /// The local port of a forward. On a loopback address, it admits only this process's own user.
-/// Where sockets have no visible owner, it admits every local user, and `listen` warns about that.
 class ForwardListener {
  public:
   using Accepted = std::function<void(posix::Fd)>;
@@ -40,8 +39,6 @@ class ForwardListener {
   void warn(const std::string& text);
 
  private:
-  Status add_all(const PeerAddress& address);
-  bool checks_users() const;
   Status add(const PeerAddress& address);
   void admit(posix::Fd socket);
 

@@ -14,6 +14,9 @@
 /// denied, or if the back end cannot read that fact.
 namespace gpl::posix {
 
+/// Fails if the back end needs a program for this that is not installed.
+Status check_inspection_tools();
+
 struct ProcessStatus {
   pid_t pid = 0;
   pid_t parent = 0;
@@ -34,6 +37,9 @@ std::string process_first_argument(pid_t pid);
 /// These two return what the process was started with, or Code::unsupported.
 Result<std::vector<std::string>> process_arguments(pid_t pid);
 Result<std::vector<std::string>> process_environment(pid_t pid);
+/// For a process of the last `inspectable_processes`. The portable back end splits the variables at
+/// spaces, and adds the arguments.
+std::vector<std::string> searchable_environment(pid_t pid);
 std::string process_directory(pid_t pid);
 std::string descriptor_path(pid_t pid, int descriptor);
 
@@ -45,7 +51,6 @@ struct OpenFiles {
   };
   std::vector<Written> written;  ///< regular files that have a name and are open for writing
   bool reads_pipe = false;       ///< on standard input
-  bool is_unknown = false;       ///< the back end cannot see open files
 };
 /// Inspects up to `max_descriptors`, and only files whose path starts with `prefix`.
 OpenFiles open_files_of(pid_t pid, std::size_t max_descriptors, const std::string& prefix = "");

@@ -9,12 +9,11 @@
 #include <vector>
 
 /// Finds out who owns the TCP sockets of this network namespace. Linux uses sock_diag(7), or the
-/// slower /proc/net/tcp on kernels without it. macOS uses libproc. POSIX offers no way.
+/// slower /proc/net/tcp on kernels without it. macOS uses libproc. The portable back end runs lsof.
 namespace gpl::posix {
 
-/// The sockets that the functions below are certain to find.
-enum class VisibleSockets { all, own_user, none };
-VisibleSockets visible_sockets();
+/// Returns false if the functions below may miss the sockets of other users.
+bool can_see_all_sockets();
 
 struct TcpListener {
   std::string host;  ///< numeric; an IPv4-mapped address is given as IPv4
@@ -42,7 +41,5 @@ bool has_unread_data(int socket);
 std::map<std::uint64_t, std::string> sockets_of(const std::vector<pid_t>& processes);
 /// Whether a path from `sockets_of` still refers to that socket.
 bool is_socket_at(const std::string& path, std::uint64_t inode);
-/// With VisibleSockets::none, `is_socket_at` accepts this path without a check.
-inline constexpr const char* assumed_socket_path = "assumed";
 
 }  // namespace gpl::posix

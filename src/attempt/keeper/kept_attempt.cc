@@ -205,8 +205,6 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   for (const auto& [number, exec] : execs_) add_tree_of(exec->pid());
   auto found = find_listener(processes, wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
   found.request = {order().fence, wanted_port};
-  if (is_assumed(found) && assumed_ports_.insert(found.port).second)
-    tell_user(format_assumption(found.port));
   if (found.is_exposed && exposed_ports_.insert(found.port).second)
     tell_user(format_exposure(found.port, site().offer.name));
   return found;

@@ -86,7 +86,6 @@ class KeptAttempt : public AttemptRun {
   std::optional<ReadinessProbe> probe_;
   std::optional<wire::ReplicaHealth> health_;
   std::set<std::uint16_t> exposed_ports_;
-  std::set<std::uint16_t> assumed_ports_;  ///< whose listener cannot be identified
   std::vector<wire::KeeperToPeer> news_;
 };
 

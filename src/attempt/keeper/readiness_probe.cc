@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "gpl/attempt/job_port.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/tcp_sockets.h"
 
@@ -52,8 +51,6 @@ void ReadinessProbe::probe() {
   });
   dialer_ =
       net::Dialer::tcp(loop_, {listener_.host, listener_.port}, [this](Result<posix::Fd> socket) {
-        if (!socket.ok() && is_assumed(listener_) && socket.error().code == Code::not_found)
-          return conclude(format_no_listener(listener_.port));
         if (!socket.ok()) return conclude(socket.error().message);
         path_.empty() ? conclude("") : send_request(std::move(socket).value());
       });

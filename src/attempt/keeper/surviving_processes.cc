@@ -14,7 +14,7 @@ bool may_have_survivors(const AttemptFolder& attempt, JobId job, TaskId task) {
   const std::string below = std::filesystem::weakly_canonical(attempt.path(), none).string() + "/";
   const std::string temp_folder = attempt.read_trace().temp_folder;
   return std::ranges::any_of(*processes, [&](pid_t pid) {
-    const std::vector<std::string> environment = posix::process_environment(pid).value_or({});
+    const std::vector<std::string> environment = posix::searchable_environment(pid);
     const auto has = [&](const std::string& variable) {
       return std::ranges::any_of(environment,
                                  [&](const std::string& each) { return each.ends_with(variable); });

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/this_process.h"
 
 namespace gpl::client {
@@ -55,6 +56,7 @@ void PortForward::connect(PeerId peer, const net::Connection::Told& told,
 
 Status listen_for_user(net::ForwardListener& listener, const net::PeerAddress& address,
                        const Voice& voice) {
+  if (Status usable = posix::check_inspection_tools(); !usable.ok()) return usable.error();
   if (Status bound = listener.listen(address); !bound.ok())
     return Error{Code::io, bound.error().message +
                                (bound.error().code == Code::not_found

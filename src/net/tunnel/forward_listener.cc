@@ -11,20 +11,6 @@
 namespace gpl::net {
 
 Status ForwardListener::listen(const PeerAddress& wanted) {
-  if (Status listening = add_all(wanted); !listening.ok()) return listening;
-  if (is_loopback_host(address().host) && !checks_users())
-    warn("warning: every user of this machine can connect to port " +
-         std::to_string(address().port) +
-         ", because the portable build of gpl cannot identify them");
-  return success();
-}
-
-bool ForwardListener::checks_users() const {
-  return is_loopback_host(address().host) &&
-         posix::visible_sockets() != posix::VisibleSockets::none;
-}
-
-Status ForwardListener::add_all(const PeerAddress& wanted) {
   if (!wanted.host.empty()) return add(wanted);
   if (Status v4 = add({"127.0.0.1", wanted.port}); !v4.ok()) return v4;
   // Many programs try ::1 first for "localhost". The machine may have no IPv6.
@@ -46,15 +32,20 @@ Status ForwardListener::add(const PeerAddress& wanted) {
 
 void ForwardListener::admit(posix::Fd socket) {
   reset_on_close(socket.get());
-  if (!checks_users()) return accepted_(std::move(socket));
+  if (!is_loopback_host(address().host)) return accepted_(std::move(socket));
   const std::optional<uid_t> user = posix::user_at_other_end(socket.get());
   if (user == ::geteuid() || (user && other_users_.contains(*user)))
     return accepted_(std::move(socket));
-  if (user || (posix::visible_sockets() == posix::VisibleSockets::own_user &&
-               posix::remote_end_of(socket.get()) == posix::RemoteEnd::open))
-    warn("refused a connection from " +
-         (user ? "user ID " + std::to_string(*user) : "another user") + ": port " +
-         std::to_string(address().port) + " is only for the user who forwards it");
+  const std::string rule =
+      "port " + std::to_string(address().port) + " is only for the user who forwards it";
+  if (user)
+    warn("refused a connection from user ID " + std::to_string(*user) + ": " + rule);
+  else if (!posix::can_see_all_sockets() &&
+           posix::remote_end_of(socket.get()) == posix::RemoteEnd::open)
+    warn(
+        "refused a connection that came from another user, or was closed before its user could be "
+        "checked: " +
+        rule);
   else if (posix::has_unread_data(socket.get()))
     warn(
         "dropped the data of a connection that was closed before its user could be checked. Make "
@@ -65,7 +56,8 @@ bool ForwardListener::is_abandoned(int socket) const {
   const posix::RemoteEnd end = posix::remote_end_of(socket);
   if (end == posix::RemoteEnd::open) return false;
   // After a half-close, the program still waits for the response.
-  return end == posix::RemoteEnd::reset || (checks_users() && !posix::user_at_other_end(socket));
+  return end == posix::RemoteEnd::reset ||
+         (is_loopback_host(address().host) && !posix::user_at_other_end(socket));
 }
 
 void ForwardListener::warn(const std::string& text) {

@@ -5,7 +5,6 @@
 
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/attempt_folder.h"
-#include "gpl/attempt/job_port.h"
 #include "gpl/core/service.h"
 #include "gpl/net/dialer.h"
 #include "gpl/net/tunnel_end.h"
@@ -50,19 +49,13 @@ class TunnelAnswer : public Answering {
 
  private:
   void connect(const JobPorts::Listener& listener) {
-    if (!listener.problem.empty()) return report_no_listener(listener.problem, listener.is_foreign);
-    const auto dialed = [this, port = listener.port,
-                         is_assumed = attempt::is_assumed(listener)](Result<posix::Fd> socket) {
-      if (is_assumed && !socket.ok() && socket.error().code == Code::not_found)
-        return report_no_listener(attempt::format_no_listener(port), false);
-      open(std::move(socket));
-    };
-    dialer_ = net::Dialer::tcp(context().local.loop, {listener.host, listener.port}, dialed);
-  }
-
-  void report_no_listener(const std::string& problem, bool is_foreign) {
-    const bool is_final = request_.port != 0 && (is_foreign || !may_listen_later_);
-    is_final ? refuse({Code::not_found, problem}) : answer(wire::Again{problem});
+    if (!listener.problem.empty()) {
+      const bool is_final = request_.port != 0 && (listener.is_foreign || !may_listen_later_);
+      return is_final ? refuse({Code::not_found, listener.problem})
+                      : answer(wire::Again{listener.problem});
+    }
+    dialer_ = net::Dialer::tcp(context().local.loop, {listener.host, listener.port},
+                               [this](Result<posix::Fd> socket) { open(std::move(socket)); });
   }
 
   void open(Result<posix::Fd> socket) {

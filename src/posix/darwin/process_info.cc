@@ -90,6 +90,8 @@ bool is_marked_orphan(pid_t pid, const ProcessMark& mark) {
 
 }  // namespace
 
+Status check_inspection_tools() { return success(); }
+
 std::optional<std::vector<pid_t>> inspectable_processes() {
   constexpr int spare_entries = 256;
   const int expected = std::max(::proc_listallpids(nullptr, 0), 0) + spare_entries;
@@ -144,6 +146,10 @@ Result<std::vector<std::string>> process_environment(pid_t pid) {
   Result<StartStrings> strings = read_start_strings(pid);
   if (!strings.ok()) return strings.error();
   return std::move(strings.value().environment);
+}
+
+std::vector<std::string> searchable_environment(pid_t pid) {
+  return process_environment(pid).value_or({});
 }
 
 std::string process_directory(pid_t pid) {

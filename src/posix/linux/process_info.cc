@@ -50,6 +50,8 @@ std::optional<ProcessStatus> process_status(pid_t pid) {
                        (field(16) + field(17)) * 1000 / ticks_per_second};
 }
 
+Status check_inspection_tools() { return success(); }
+
 std::optional<std::vector<pid_t>> inspectable_processes() {
   std::vector<pid_t> pids = pids_in("/proc");
   if (pids.empty() || !can_see_processes()) return std::nullopt;
@@ -69,6 +71,10 @@ Result<std::vector<std::string>> process_arguments(pid_t pid) {
 
 Result<std::vector<std::string>> process_environment(pid_t pid) {
   return read_proc_strings(pid, "environ");
+}
+
+std::vector<std::string> searchable_environment(pid_t pid) {
+  return process_environment(pid).value_or({});
 }
 
 std::string process_directory(pid_t pid) { return read_proc_link(pid, "cwd"); }

@@ -132,7 +132,7 @@ constexpr std::array<std::uint8_t, 2> tcp_families = {AF_INET, AF_INET6};
 
 }  // namespace
 
-VisibleSockets visible_sockets() { return VisibleSockets::all; }
+bool can_see_all_sockets() { return true; }
 
 bool would_shadow_listener(const std::string&, std::uint16_t) { return false; }
 

@@ -3,18 +3,18 @@
 #include <utmpx.h>
 
 #include "gpl/core/text.h"
-#include "gpl/posix/spawn.h"
 #include "posix/clock_ids.h"
 #include "posix/first_line.h"
+#include "posix/portable/utility.h"
 
 namespace gpl::posix {
 namespace {
 
 // POSIX offers only the boot record of the accounting database, which containers lack.
 std::string query_boot_id() {
-  ToolRun sysctl({{"sysctl", "-n", "kernel.random.boot_id"}, {"PATH=/sbin:/usr/sbin:/bin"}, "/"});
-  if (sysctl.failure() == 0 && sysctl.wait_for_status() == 0)
-    return std::string(trimmed(sysctl.out()));
+  if (const std::string text = read_utility({"sysctl", "-n", "kernel.random.boot_id"});
+      !text.empty())
+    return std::string(trimmed(text));
   utmpx wanted = {};
   wanted.ut_type = BOOT_TIME;
   ::setutxent();

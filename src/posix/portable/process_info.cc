@@ -1,19 +1,18 @@
 #include "gpl/posix/process_info.h"
 
-#include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <map>
 
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
-#include "gpl/posix/file.h"
 #include "gpl/posix/process_usage.h"
-#include "gpl/posix/spawn.h"
+#include "posix/portable/lsof.h"
 #include "posix/portable/process_list.h"
+#include "posix/portable/utility.h"
 
-// POSIX has no call that lists or inspects processes, only the ps utility.
+// POSIX has no call that lists or inspects processes, so this file runs ps and lsof.
 namespace gpl::posix {
 namespace {
 
@@ -22,6 +21,7 @@ struct PsRow {
   std::string first_argument;
   std::uint64_t resident_bytes = 0;
   bool is_marked = false;
+  std::string line;
 };
 
 /// The last output of ps. It also answers the queries about each process that follow a listing.
@@ -42,31 +42,10 @@ std::uint64_t parse_ps_time_ms(std::string_view text) {
   return total * 1000;
 }
 
-/// The option e, which appends the environment, and the columns state and rss come from BSD. The
-/// output goes through a pipe, because environments can hold secrets.
-std::string read_ps_output() {
-  const Command command{{"ps", "axeww", "-o", "pid=", "-o", "ppid=", "-o", "state=", "-o",
-                         "rss=", "-o", "time=", "-o", "args="},
-                        {"PATH=/bin:/usr/bin", "LC_ALL=C"},
-                        "/"};
-  Program program = find_program(command);
-  Result<Pipe> pipe = make_pipe();
-  const Fd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
-  if (program.failure.errno_value != 0 || !pipe.ok()) return "";
-  const pid_t pid = spawn(program.path, command, {null.get(), pipe.value().write.get(), null.get()},
-                          program.failure, signals_not_by_default());
-  if (pid < 0) return "";
-  pipe.value().write.reset();
-  const std::string text = read_bytes(pipe.value().read.get(), 256U << 20U).value_or("");
-  pipe.value().read.reset();
-  int status = 0;
-  while (::waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-  }
-  return status == 0 ? text : "";
-}
-
+/// The option e, which appends the environment, and the columns state and rss come from BSD.
 void run_ps(std::string_view mark = {}) {
-  const std::string text = read_ps_output();
+  const std::string text = read_utility({"ps", "axeww", "-o", "pid=", "-o", "ppid=", "-o",
+                                         "state=", "-o", "rss=", "-o", "time=", "-o", "args="});
   ps_table = {{}, awake_clock()};
   for (const std::string_view line : split(text, '\n')) {
     std::vector<std::string_view> columns = split(line, ' ');
@@ -80,7 +59,8 @@ void run_ps(std::string_view mark = {}) {
         {*pid, *parent, first.substr(first.rfind('/') + 1, 15), parse_ps_time_ms(columns[4]), 0},
         first,
         number_in<std::uint64_t>(columns[3]).value_or(0) * 1024,
-        std::ranges::count(columns, mark) > 0};
+        std::ranges::count(columns, mark) > 0,
+        std::string(line)};
   }
 }
 
@@ -91,12 +71,37 @@ const PsRow* find_ps_row(pid_t pid) {
   return row == ps_table.rows.end() ? nullptr : &row->second;
 }
 
+/// The last output of lsof. It answers the queries that follow one listing of the processes.
+struct LsofTable {
+  std::map<pid_t, std::vector<LsofFile>> files;
+  std::optional<Instant> read_at;
+};
+thread_local LsofTable lsof_table;
+
+const std::vector<LsofFile>& lsof_files_of(pid_t pid) {
+  if (!lsof_table.read_at || awake_clock() - *lsof_table.read_at > seconds(1)) {
+    lsof_table = {};
+    for (LsofFile& file : run_lsof({"-u", std::to_string(::geteuid()), "-d", "cwd,0-9999999"}))
+      lsof_table.files[file.pid].push_back(std::move(file));
+    lsof_table.read_at = awake_clock();
+  }
+  return lsof_table.files[pid];
+}
+
+std::string lsof_name_of(pid_t pid, const std::string& descriptor) {
+  const std::vector<LsofFile>& files = lsof_files_of(pid);
+  const auto found = std::ranges::find(files, descriptor, &LsofFile::descriptor);
+  return found != files.end() ? found->name : "";
+}
+
+/// ps joins the arguments and variables with spaces, which they may also contain.
 Error cannot_inspect() { return {Code::unsupported, "this build cannot inspect other processes"}; }
 
 }  // namespace
 
 std::vector<ListedProcess> list_processes(const ProcessMark& mark) {
   run_ps(mark.variable);
+  lsof_table = {};
   std::vector<ListedProcess> all;
   all.reserve(ps_table.rows.size());
   for (const auto& [pid, row] : ps_table.rows)
@@ -128,14 +133,48 @@ ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t) {
   return usage;
 }
 
-std::optional<std::vector<pid_t>> inspectable_processes() { return std::nullopt; }
+Status check_inspection_tools() {
+  for (const std::string name : {"ps", "lsof"})
+    if (!has_utility(name))
+      return Error{Code::unsupported, "the portable build of gpl needs " + name +
+                                          " to inspect processes and ports. Install " + name};
+  return success();
+}
+
+std::optional<std::vector<pid_t>> inspectable_processes() {
+  std::vector<pid_t> pids;
+  for (const ListedProcess& process : list_processes()) pids.push_back(process.pid);
+  if (pids.empty() || lsof_files_of(::getpid()).empty()) return std::nullopt;
+  return pids;
+}
+
+std::vector<std::string> searchable_environment(pid_t pid) {
+  const auto row = ps_table.rows.find(pid);
+  if (row == ps_table.rows.end()) return {};
+  const std::vector<std::string_view> parts = split(row->second.line, ' ');
+  return {parts.begin(), parts.end()};
+}
+
 Result<std::vector<std::string>> process_arguments(pid_t) { return cannot_inspect(); }
 Result<std::vector<std::string>> process_environment(pid_t) { return cannot_inspect(); }
-std::string process_directory(pid_t) { return ""; }
-std::string descriptor_path(pid_t, int) { return ""; }
-OpenFiles open_files_of(pid_t, std::size_t, const std::string&) {
-  return {.written = {}, .is_unknown = true};
+std::string process_directory(pid_t pid) { return lsof_name_of(pid, "cwd"); }
+
+std::string descriptor_path(pid_t pid, int descriptor) {
+  return lsof_name_of(pid, std::to_string(descriptor));
 }
+
+OpenFiles open_files_of(pid_t pid, std::size_t, const std::string& prefix) {
+  OpenFiles files;
+  const std::string log = descriptor_path(pid, STDERR_FILENO);
+  for (const LsofFile& file : lsof_files_of(pid)) {
+    if (file.descriptor == "0") files.reads_pipe = file.type == "FIFO" || file.type == "PIPE";
+    if (file.is_writable && file.type.ends_with("REG") && !file.is_unlinked &&
+        file.name.starts_with(prefix))
+      files.written.push_back({file.name, file.size_bytes, file.name == log});
+  }
+  return files;
+}
+
 std::uint64_t bytes_written_by(pid_t) { return 0; }
 std::uint64_t mapped_file_bytes(pid_t) { return 0; }
 
