@@ -114,7 +114,7 @@ Result<int> be_rank(std::vector<std::string> words) {
     is_stopped = is_stopped || number == SIGTERM;
     if (number != SIGCHLD) return child->obey(Signal{posix::to_cluster_signal(number)});
     int ended = 0;
-    if (const pid_t pid = ::waitpid(-1, &ended, WNOHANG); pid > 0) child->reaped(pid, ended);
+    for (pid_t pid = 0; (pid = ::waitpid(-1, &ended, WNOHANG)) > 0;) child->reaped(pid, ended);
   };
   if (Status opened = call.open([&](const auto& word) { child->obey(word); }, caught); !opened.ok())
     return opened.error();

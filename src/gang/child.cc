@@ -16,6 +16,7 @@ Child::Child(posix::Loop& loop, const posix::Command& command,
     : tell_(std::move(tell)) {
   const posix::SpawnFailure failure = start(loop, command, input);
   if (pid_ > 0) return;
+  watchdog_.dismiss();
   failure_ = loop.after({}, [this, failure, program = command.argv.front()] {
     tell_(wire::in_gang::Wrote{
         true, printable(program) + ": " + posix::errno_text(failure.errno_value) + "\n"});
@@ -38,7 +39,7 @@ posix::SpawnFailure Child::start(posix::Loop& loop, const posix::Command& comman
     watches_[stream] = std::move(watch).value();
   }
   pid_ = posix::spawn(program.path, command, {input, its[0].get(), its[1].get()}, program.failure,
-                      posix::signals_not_by_default());
+                      posix::signals_not_by_default(), watchdog_.descriptor());
   return program.failure;
 }
 
@@ -65,6 +66,7 @@ void Child::pace() {
 
 void Child::reaped(pid_t pid, int wait_status) {
   if (pid != pid_) return;
+  watchdog_.dismiss();
   constexpr int reads_of_largest_pipe = 16;
   for (std::size_t stream = 0; stream < pipes_.size(); ++stream)
     for (int left = reads_of_largest_pipe; left > 0 && read(stream);) --left;

@@ -37,6 +37,7 @@ class Child {
   std::array<posix::Watch, 2> watches_;
   std::uint64_t untaken_ = 0;
   posix::Timer failure_;
+  posix::Watchdog watchdog_;
 };
 
 }  // namespace gpl::gang

@@ -18,6 +18,7 @@ struct PreparedExec {
   const char* working_directory;
   Stdio stdio;
   const std::vector<int>* signals;  ///< those that the parent ignores or handles
+  int watchdog;                     ///< the child writes its ID here, unless it is -1
 };
 
 /// Gives `signals` their default action, and unblocks all signals.

@@ -152,7 +152,7 @@ Program find_program(const Command& command) {
 }
 
 pid_t spawn(const std::string& program, const Command& command, const Stdio& stdio,
-            SpawnFailure& failure, const std::vector<int>& signals) {
+            SpawnFailure& failure, const std::vector<int>& signals, int watchdog) {
   const std::vector<char*> argv = pointers(command.argv);
   const std::vector<char*> environment = pointers(command.environment);
   std::vector<std::string> shell_words = {"/bin/sh", program};
@@ -164,7 +164,8 @@ pid_t spawn(const std::string& program, const Command& command, const Stdio& std
                               environment.data(),
                               command.working_folder.c_str(),
                               stdio,
-                              &signals};
+                              &signals,
+                              watchdog};
   int child_errno = 0;
   // Until the child has reset its handlers.
   sigset_t all;
@@ -192,15 +193,19 @@ ToolRun::ToolRun(const Command& command, std::string_view input)
   if (!in.valid() || !out_.valid() || !err_.valid() || !write_all(in.get(), input).ok() ||
       ::lseek(in.get(), 0, SEEK_SET) != 0) {
     failure_ = errno;
+    watchdog_.dismiss();
     return;
   }
   const Program program = find_program(command);
   SpawnFailure failure = program.failure;
   if (failure.errno_value == 0)
     pid_ = spawn(program.path, command, {in.get(), out_.get(), err_.get()}, failure,
-                 signals_not_by_default());
+                 signals_not_by_default(), watchdog_.descriptor());
   failure_ = failure.errno_value;
-  if (pid_ >= 0) process_ = open_exit_descriptor(pid_);
+  if (pid_ >= 0)
+    process_ = open_exit_descriptor(pid_);
+  else
+    watchdog_.dismiss();
 }
 
 ToolRun::~ToolRun() {
@@ -216,8 +221,14 @@ std::optional<int> ToolRun::take_status(int options) {
   siginfo_t info = {};
   int got = 0;
   // The zombie stays until its group has been killed: till then nobody else can get its number.
-  do got = ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOWAIT | options);
-  while (got != 0 && errno == EINTR);
+  while (true) {
+    got = ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOWAIT | options);
+    if (got != 0 && errno == EINTR) continue;
+    // macOS also reports a stopped child.
+    if (got != 0 || info.si_code != CLD_STOPPED) break;
+    if (options == WNOHANG) return std::nullopt;
+    ::poll(nullptr, 0, 10);
+  }
   if (got == 0 && info.si_pid != pid_) return std::nullopt;
   kill();
   int status = 0;
@@ -229,6 +240,7 @@ std::optional<int> ToolRun::take_status(int options) {
 void ToolRun::kill() {
   if (killed_at_ == Instant()) killed_at_ = awake_clock();
   ::kill(-pid_, SIGKILL);
+  watchdog_.dismiss();
 }
 
 std::size_t ToolRun::printed_bytes() const { return std::max(size_of(out_), size_of(err_)); }

@@ -95,6 +95,24 @@ def test_cancel_ends_the_process_tree(gpl):
     eventually(lambda: not any(map(is_running, pids.split())), f"the end of the processes {pids}")
 
 
+def test_a_killed_gpl_leaves_no_tool_running(gpl):
+    (gpl.work / ".git").mkdir()
+    (gpl.work / ".git/HEAD").write_text("ref: refs/heads/main\n")
+    started = gpl.home / "git.pid"
+    (gpl.home / "bin/git").write_text(f"#!/bin/sh\necho $$ >{started}; exec sleep 60\n")
+    (gpl.home / "bin/git").chmod(0o755)
+    client = gpl.start("run", "--local", "--", "true")
+    pid = eventually(lambda: started.exists() and started.read_text().strip(), "the start of git")
+    client.kill()
+    eventually(lambda: not is_running(pid), "the end of git")
+
+
+def test_an_output_file_that_is_left_open_is_named(gpl):
+    gpl.env["XDG_STATE_HOME"] += " ß"
+    done = gpl.run("run", "--local", "--", "sh", "-c", "sleep 60 >log 2>&1 &")
+    assert done.returncode == 0 and "'log' was still open" in done.stderr, done
+
+
 def test_the_time_limit_ends_a_job(gpl):
     gpl.start_worker()
     gpl("run", "--time-limit", "1s", "--", "sleep", "60", code=124)
@@ -130,6 +148,14 @@ def test_a_forwarded_port_reaches_a_service(gpl):
     with socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS) as client:
         client.sendall(b"hello")
         expect(client.recv(100), b"HELLO")
+
+
+def test_a_port_of_another_program_is_not_taken_for_a_service(gpl):
+    gpl.start_worker()
+    gpl("serve", "--name", "idle", "--detach", "--", "sh", "-c", "echo $PORT; sleep 60")
+    port = eventually(lambda: gpl.run("logs", "1").stdout.split(), "the port")[-1]
+    with socket.create_server(("127.0.0.1", int(port))):
+        eventually(lambda: "belongs to another program" in gpl("status", "1"), "the reason")
 
 
 def test_a_python_function_returns_its_result(gpl):

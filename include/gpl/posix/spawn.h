@@ -13,6 +13,7 @@
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/watchdog.h"
 
 // POSIX leaves this declaration to the program.
 extern "C" char** environ;
@@ -80,9 +81,9 @@ std::vector<int> signals_not_by_default();
 /// Every other descriptor of the caller must be close-on-exec. A file that is no binary and has no
 /// #! line is run by /bin/sh, as execvp(3) does. Returns the pid, or -1 with `failure` filled.
 /// The calling thread is stopped only until exec (vfork), however large its process is. `signals`:
-/// the caller's signals_not_by_default().
+/// the caller's signals_not_by_default(). `watchdog`: the descriptor of a Watchdog.
 pid_t spawn(const std::string& program, const Command& command, const Stdio& stdio,
-            SpawnFailure& failure, const std::vector<int>& signals);
+            SpawnFailure& failure, const std::vector<int>& signals, int watchdog = -1);
 
 /// One run of a program for what it prints. That goes to files in memory, so it never waits for who
 /// reads. Whatever is left of its group is killed when it has ended, or with this object.
@@ -116,6 +117,7 @@ class ToolRun {
   Fd process_;
   Fd out_;
   Fd err_;
+  Watchdog watchdog_;
 };
 
 }  // namespace gpl::posix

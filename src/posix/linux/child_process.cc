@@ -72,6 +72,8 @@ pid_t start_child(const PreparedExec& prepared, const Command& command, int& chi
   return pid;
 }
 
+void Watchdog::start() {}
+
 void tie_to_parent(int signal_number) { ::prctl(PR_SET_PDEATHSIG, signal_number); }
 
 Fd open_exit_descriptor(pid_t child) {

@@ -1,12 +1,39 @@
 #include "posix/child_process.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <charconv>
 #include <csignal>
 
 namespace gpl::posix {
+namespace {
+
+/// The child does this itself, so that the program never runs unwatched.
+void report_to_watchdog(int watchdog) {
+  std::array<char, 24> line;
+  char* end = std::to_chars(line.data(), &line.back(), ::getpid()).ptr;
+  *end++ = '\n';
+  (void)!::write(watchdog, line.data(), static_cast<std::size_t>(end - line.data()));
+}
+
+}  // namespace
+
+void Watchdog::start() {
+  Result<Pipe> pipe = make_pipe();
+  const Fd null(::open("/dev/null", O_WRONLY | O_CLOEXEC));
+  if (!pipe.ok() || !null.valid()) return;
+  const char* script =
+      "trap '' HUP INT TERM; read group || exit; read rest; kill -s KILL -- -$group";
+  SpawnFailure failure;
+  pid_ =
+      spawn("/bin/sh", {{"sh", "-c", script, "gpl-watchdog"}, {}, "/"},
+            {pipe.value().read.get(), null.get(), null.get()}, failure, signals_not_by_default());
+  if (pid_ > 0) pipe_ = std::move(pipe).value();
+}
 
 pid_t start_child(const PreparedExec& prepared, const Command& command, int& child_errno) {
   errno = ENOTSUP;
@@ -18,6 +45,7 @@ pid_t start_child(const PreparedExec& prepared, const Command& command, int& chi
   if (pid == 0) {
     const int report = above_stdio(pipe.value().write.get());
     ::setsid();
+    if (prepared.watchdog >= 0) report_to_watchdog(prepared.watchdog);
     exec_prepared(prepared);
     const int failure = errno;
     (void)!::write(report, &failure, sizeof failure);
@@ -37,7 +65,8 @@ void tie_to_parent(int signal_number) {
   if (::fork() != 0) return;
   close_descriptors_but({});
   for (const int stream : {0, 1, 2}) ::close(stream);
-  while (::getppid() == self && ::kill(parent, 0) == 0) ::poll(nullptr, 0, 100);
+  // Unlike kill, getsid fails for a zombie on macOS.
+  while (::getppid() == self && ::getsid(parent) >= 0) ::poll(nullptr, 0, 100);
   if (::getppid() == self) ::kill(self, signal_number);
   ::_exit(0);
 }

@@ -15,6 +15,7 @@
 namespace gpl::probe {
 
 StreamingTool::~StreamingTool() {
+  watchdog_.dismiss();
   if (pid_ < 0) return;
   ::kill(-pid_, SIGKILL);
   stop_.set_process_group(0);
@@ -35,7 +36,8 @@ Status StreamingTool::start(const posix::Command& command) {
   const int out = output.value().write.get();
   const std::string& program = command.argv.front();
   posix::SpawnFailure failure;
-  pid_ = posix::spawn(program, command, {in, out, out}, failure, posix::signals_not_by_default());
+  pid_ = posix::spawn(program, command, {in, out, out}, failure, posix::signals_not_by_default(),
+                      watchdog_.descriptor());
   if (pid_ < 0)
     return Error{Code::io, "cannot run " + in_quotes(program) + ": " +
                                posix::errno_text(failure.errno_value)};
@@ -66,7 +68,7 @@ std::optional<std::string> StreamingTool::read(Duration timeout) {
 bool StreamingTool::has_exited() const {
   siginfo_t info = {};
   return ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
-         info.si_pid == pid_;
+         (info.si_pid == pid_ && info.si_code != CLD_STOPPED);
 }
 
 }  // namespace gpl::probe

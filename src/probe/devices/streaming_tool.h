@@ -31,6 +31,7 @@ class StreamingTool {
   pid_t pid_ = -1;
   posix::Fd input_;
   posix::Fd output_;
+  posix::Watchdog watchdog_;
 };
 
 }  // namespace gpl::probe
