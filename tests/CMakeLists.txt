@@ -27,6 +27,13 @@ foreach(layer IN LISTS layers)
   add_test(NAME ${layer} COMMAND ${layer}_tests)
 endforeach()
 
+# These tests of the posix layer also run on the portable back end.
+add_executable(portable_tests posix/change_watch_test.cc posix/file_system_test.cc posix/packet_socket_test.cc
+  posix/socket_test.cc)
+target_link_libraries(portable_tests PRIVATE test_main gpl_posix_portable)
+add_dependencies(unit_tests portable_tests)
+add_test(NAME portable COMMAND portable_tests)
+
 # Lists what would be staged: selection_oracle.py compares it with git.
 add_executable(selection_tool artifact/selection_tool.cc)
 target_link_libraries(selection_tool PRIVATE gpl_artifact)

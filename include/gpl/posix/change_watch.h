@@ -1,32 +1,36 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
-#include "gpl/posix/fd.h"
-
 namespace gpl::posix {
 
-/// Detects changes to files and to the entries of directories (inotify). A change is visible as
-/// soon as the system call that made it has returned. Changes by other machines are not detected,
-/// and writes through a mapping only when it is closed.
+/// Detects changes to files and to the entries of directories. A change is visible as soon as the
+/// system call that made it has returned. Changes by other machines may be missed, and so may
+/// writes through a mapping that is still open.
 class ChangeWatch {
  public:
-  /// Returns nothing at the system's limit, and on every back end but Linux.
+  /// Returns nothing at the system's limit.
   static std::optional<ChangeWatch> create();
+  /// Linux has inotify. Elsewhere, `has_changed` compares the status of every path, and a file
+  /// that was changed just before it was added counts as changed.
+  static bool uses_kernel_events();
 
   /// Does not follow a final symbolic link. Returns false, with errno set, if it fails.
   bool add(const std::string& path);
+  /// `directory` must stay open.
   bool add_at(int directory, const std::string& path);
   bool has_changed() const;
-  /// Forgets the changes so far.
+  /// Forgets the changes so far. The paths must then be added again.
   void reset();
 
  private:
-  explicit ChangeWatch(Fd events) : events_(std::move(events)) {}
+  struct State;
+  explicit ChangeWatch(std::shared_ptr<State> state) : state_(std::move(state)) {}
 
-  Fd events_;
+  std::shared_ptr<State> state_;
 };
 
 }  // namespace gpl::posix

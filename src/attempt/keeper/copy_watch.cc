@@ -16,6 +16,8 @@ constexpr std::size_t most_watched = 20'000;
 }  // namespace
 
 std::unique_ptr<CopyWatch> CopyWatch::begin(const std::string& folder) {
+  // The files of a new copy are too recent for their times to prove anything.
+  if (!posix::ChangeWatch::uses_kernel_events()) return nullptr;
   std::optional<posix::ChangeWatch> events = posix::ChangeWatch::create();
   Result<posix::Fd> root = posix::open_folder(folder);
   if (!events || !root.ok()) return nullptr;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gpl/client/callers_python.h"
+#include "gpl/posix/file_system.h"
 #include "gpl/probe/folders.h"
 
 namespace gpl::client {
@@ -37,6 +38,13 @@ bool is_of_git_copy(const artifact::Entry& entry) {
   return entry.path == ".git" || entry.path.starts_with(".git/");
 }
 
+/// A watch that compares times also works on a file system of unknown kind.
+bool is_unwatchable(const std::string& path) {
+  return probe::may_be_shared(path) &&
+         (posix::ChangeWatch::uses_kernel_events() ||
+          posix::file_system_kind(path) != posix::FileSystemKind::unknown);
+}
+
 /// Returns nothing if a watch cannot tell whether the job would still be the same.
 std::vector<std::string> paths_to_watch(const SubmissionRequest& request,
                                         const artifact::Selection& selection) {
@@ -58,7 +66,7 @@ std::vector<std::string> paths_to_watch(const SubmissionRequest& request,
       paths.push_back(std::filesystem::canonical(path.parent_path(), missing));
       if (!real.empty()) paths.push_back(data_roots[wish.name] = real);
     }
-  if (std::ranges::any_of(paths, probe::may_be_shared)) return {};
+  if (std::ranges::any_of(paths, is_unwatchable)) return {};
   std::set<std::uint64_t> devices;
   for (const artifact::Entry& entry : selection.entries) {
     if (is_of_git_copy(entry)) continue;
@@ -69,7 +77,7 @@ std::vector<std::string> paths_to_watch(const SubmissionRequest& request,
           path = root + entry.path.substr(name.size());
     if (entry.type == artifact::EntryType::file &&
         (entry.ctime_ns > request.selected_at->since_epoch_ms * 1'000'000 - unsettled_ns ||
-         (devices.insert(entry.device).second && probe::may_be_shared(path))))
+         (devices.insert(entry.device).second && is_unwatchable(path))))
       return {};
     paths.push_back(std::move(path));
   }

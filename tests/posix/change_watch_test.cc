@@ -1,0 +1,45 @@
+#include "gpl/posix/change_watch.h"
+
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <thread>
+
+#include "../temporary_folder.h"
+
+TEST_SUITE("change watch") {
+
+TEST_CASE("a write in the same clock tick as the previous one is reported") {
+  const TemporaryFolder directory;
+  std::ofstream(directory / "file") << "one";
+  auto watch = gpl::posix::ChangeWatch::create().value();
+  REQUIRE(watch.add(directory / "file"));
+  std::ofstream(directory / "file") << "two";
+  CHECK(watch.has_changed());
+}
+
+TEST_CASE("a watched directory reports each kind of change to its files") {
+  const TemporaryFolder directory;
+  const std::string file = directory.path() + "/file";
+  std::ofstream(file) << "one";
+  auto watch = gpl::posix::ChangeWatch::create().value();
+  // Without kernel events, a new file counts as changed.
+  for (int retries = 0; retries == 0 || (retries < 500 && watch.has_changed()); ++retries) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    watch.reset();
+    REQUIRE(watch.add(directory.path()));
+  }
+  REQUIRE_FALSE(watch.has_changed());
+  SUBCASE("a write that keeps the size and the time") {
+    const auto time = std::filesystem::last_write_time(file);
+    std::ofstream(file) << "two";
+    std::filesystem::last_write_time(file, time);
+  }
+  SUBCASE("a new file") { std::ofstream(file + "2") << "two"; }
+  SUBCASE("a removal") { std::filesystem::remove(file); }
+  SUBCASE("a new mode") { std::filesystem::permissions(file, std::filesystem::perms::owner_all); }
+  CHECK(watch.has_changed());
+}
+
+}  // TEST_SUITE("change watch")
