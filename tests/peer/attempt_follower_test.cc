@@ -104,6 +104,18 @@ TEST_CASE("an attempt's output is told from where the asker is, and then how it 
   CHECK(scene.follower->has_sent_end());
 }
 
+TEST_CASE("the keeper learns of the last delivered bytes, however few they are") {
+  Scene scene;
+  scene.begin();
+  scene.follow(0, 0, true);
+  scene.write(std::string(100'001, 'x'));
+  scene.grew(100'000);
+  scene.follower->taken(100'000);
+  scene.grew(100'001);
+  scene.follower->taken(1);
+  CHECK(std::get<wire::to_keeper::Follow>(scene.sent.back()).out_bytes == 100'001);
+}
+
 TEST_CASE("its end waits for its output, whichever the keeper tells first") {
   Scene scene;
   scene.begin();

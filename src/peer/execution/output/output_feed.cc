@@ -48,10 +48,12 @@ OutputWatch::Number OutputWatch::begin(const Fence& attempt, bool attached, Give
   return number;
 }
 
-void OutputWatch::given(Number number, Given has) {
+void OutputWatch::given(Number number, Given has, bool is_idle) {
   Watcher& watcher = watchers_.at(number);
   watcher.has = has;
-  if (watcher.attached) tell_follow(watcher.attempt, true);
+  // Without holes in files, the keeper can free space only once it knows that all was delivered.
+  const bool may_wait = !is_idle || has.out_bytes + has.err_bytes < step_bytes;
+  if (watcher.attached) tell_follow(watcher.attempt, may_wait);
 }
 
 void OutputWatch::end(Number number) {
@@ -101,6 +103,10 @@ void OutputWatch::tell(const Fence& attempt) {
   told_.erase(attempt);
   tell_follow(attempt, false);
   send_(wire::to_keeper::Watch{attempt, true});
+}
+
+bool OutputWindow::has_pieces_of(const Fence& attempt) const {
+  return std::ranges::find(on_the_way_, attempt, &Sent::attempt) != on_the_way_.end();
 }
 
 void OutputWindow::sent(const Fence& attempt, const wire::Output& piece) {
@@ -311,7 +317,7 @@ Status AttemptStream::give(const std::function<void(wire::Answer)>& answer) {
 
 void AttemptStream::was_given(wire::OutputStream stream, std::uint64_t end) {
   (stream == wire::OutputStream::out ? given_.out_bytes : given_.err_bytes) = end;
-  sources_.watch.given(watching_, given_);
+  sources_.watch.given(watching_, given_, !window_.has_pieces_of(attempt_));
 }
 
 }  // namespace gpl::peer

@@ -48,7 +48,8 @@ class OutputWatch {
     std::uint64_t err_bytes = 0;
   };
   [[nodiscard]] Number begin(const Fence& attempt, bool attached, Given has);
-  void given(Number number, Given has);
+  /// `is_idle`: no more output is on its way to this watcher.
+  void given(Number number, Given has, bool is_idle);
   void end(Number number);
 
   /// Somebody looks at it.
@@ -86,6 +87,7 @@ class OutputWindow {
     if (on_the_way_.size() >= most_pieces) return 0;
     return used_ < wire::follow_window_bytes ? wire::follow_window_bytes - used_ : 0;
   }
+  bool has_pieces_of(const Fence& attempt) const;
   /// This piece was sent.
   void sent(const Fence& attempt, const wire::Output& piece);
   /// The follower has handed on so much: it has a stream of an attempt up to `end`.
