@@ -177,7 +177,7 @@ class PackageServer {
       is_listening_ = false;
       for (auto& [id, open] : open_) open.calls->abandon();
       // Without a leader, the cancellations may take long.
-      clean_up_ = session_.loop().after(seconds(1), remove_abandoned_values);
+      clean_up_ = session_.loop().after(seconds(1), [] { remove_abandoned_values(0); });
       return success();
     }
     const Json asked = Json::parse(records.front());
@@ -335,6 +335,7 @@ class PackageServer {
 }  // namespace
 
 int serve_package(const Call& call) {
+  const pid_t caller = ::getppid();
   ::signal(SIGPIPE, SIG_IGN);
   Result<Surroundings> around = look_around();
   const Result<std::unique_ptr<client::Session>> session =
@@ -348,7 +349,8 @@ int serve_package(const Call& call) {
   const Status served = session.value() == nullptr
                             ? run_package_job_here(around.value())
                             : PackageServer(std::move(around).value(), *session.value()).serve();
-  remove_abandoned_values();
+  // Without a cluster, the caller normally continues, and waits for this process.
+  remove_abandoned_values(session.value() != nullptr ? caller : 0);
   return served.ok() ? 0 : complain_for("python", served.error(), exit_failed);
 }
 

@@ -175,6 +175,15 @@ def test_on_one_machine_large_values_bypass_the_disk_and_are_never_overwritten(a
     eventually(lambda: alone.command("ls", "/dev/shm").stdout == b"")
 
 
+def test_values_are_deleted_if_a_killed_caller_releases_its_lock_last(alone):
+    killed = ("import gpulayer, os, subprocess; gpulayer.function(len).remote(bytes(2 << 20));"
+              "assert os.listdir('/dev/shm');"
+              "subprocess.Popen(['sleep', '0.3'], pass_fds=gpulayer._segments._store.descriptors);"
+              "os.kill(os.getpid(), 9)")
+    assert alone.command(sys.executable, "-c", killed).returncode == -9
+    eventually(lambda: alone.command("ls", "/dev/shm").stdout == b"")
+
+
 def test_a_small_or_emptied_dev_shm_is_no_obstacle(alone):
     alone.bash("mount -o remount,size=4m /dev/shm", check=True)
     script(alone, DO, """

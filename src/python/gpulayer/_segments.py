@@ -150,7 +150,8 @@ class _Store:
                 self.descriptors.append(os.open(made, os.O_RDONLY))
                 with contextlib.suppress(OSError):
                     fcntl.flock(self.descriptors[-1], fcntl.LOCK_SH)
-                path = self.directories.get(parent) or os.path.join(parent, "gpulayer-values-" + os.urandom(8).hex())
+                name = f"gpulayer-values-{os.getpid()}-{os.urandom(8).hex()}"
+                path = self.directories.get(parent) or os.path.join(parent, name)
                 os.rename(made, path)
                 self.directories[parent] = path
             return self.directories[parent]
