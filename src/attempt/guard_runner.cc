@@ -126,11 +126,14 @@ Status GuardRunner::start(const Launch& launch) {
   posix::Fd mine(ends[0]);
   posix::Fd guards(ends[1]);
   posix::adopt_orphans();
-  ::signal(SIGCHLD, SIG_DFL);  // where a caller left it ignored, no child could be waited for
+  // If a caller left it ignored, no child could be waited for. A handler of posix::Signals stays.
+  if (struct sigaction action = {};
+      ::sigaction(SIGCHLD, nullptr, &action) == 0 && action.sa_handler == SIG_IGN)
+    ::signal(SIGCHLD, SIG_DFL);
   sigset_t all;
   sigset_t before;
   sigfillset(&all);
-  ::sigprocmask(SIG_SETMASK, &all, &before);
+  ::pthread_sigmask(SIG_SETMASK, &all, &before);
   const pid_t pid = ::fork();
   if (pid == 0) {
     mine.reset();
@@ -138,7 +141,7 @@ Status GuardRunner::start(const Launch& launch) {
     run_guard(launch, std::move(guards), family_.keeps_guards());
   }
   const int fork_errno = errno;
-  ::sigprocmask(SIG_SETMASK, &before, nullptr);
+  ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
   if (pid < 0) return posix::io_error("cannot fork the guard", fork_errno);
   number_ = 1;
   link_ = std::make_shared<GuardLink>(GuardLink{std::move(mine), family_.add(pid), 1, 1, 0});

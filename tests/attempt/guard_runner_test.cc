@@ -253,6 +253,16 @@ TEST_CASE("a caller that ignores SIGCHLD gets every event") {
         }) == 0);
 }
 
+TEST_CASE("a caller keeps its handler of SIGCHLD") {
+  CHECK(forked([] {
+          void (*const handler)(int) = [](int) {};
+          ::signal(SIGCHLD, handler);
+          Attempt attempt(shell("exit 3"));
+          attempt.run_to_end();
+          return ::signal(SIGCHLD, SIG_DFL) == handler ? 0 : 1;
+        }) == 0);
+}
+
 TEST_CASE("200 attempts one after another leave no process") {
   for (int round = 0; round < 200; ++round) {
     Attempt attempt({"true"});
