@@ -24,6 +24,7 @@
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/packet_socket.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/process_usage.h"
 #include "gpl/posix/signals.h"
 #include "gpl/posix/spawn.h"
@@ -373,6 +374,10 @@ class GuardProcess {
     }
     if (left.empty()) signal_attempt(left, SIGKILL);
     const std::int64_t taken_ms = guard_now_ms() - killing_since_ms_;
+    // Without ps, zombies that init does not reap would look like survivors forever.
+    if (first_ended_ && taken_ms > kill_eagerly_ms && !posix::check_inspection_tools().ok() &&
+        !posix::can_see_processes())
+      return be_over();
     // Told once; and what is left is killed all the same, for as long as it takes.
     if (taken_ms > kill_patience_ms && !parent_gone_) tell_survivors(left.size());
     deadline_ms_ = guard_now_ms() + (taken_ms < kill_eagerly_ms ? kill_again_ms : kill_later_ms);

@@ -21,6 +21,7 @@ import pytest
 from capabilities import missing, needs, require
 from processes import alive, children, zombies
 
+IS_PORTABLE = os.environ.get("GPL_BACK_END") == "portable"
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CASES = ROOT / "tests" / "cases"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -46,7 +47,7 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(config, items):
     """Deselects the tests of Linux-only guarantees when the binary has the portable back end."""
-    if os.environ.get("GPL_BACK_END") != "portable":
+    if not IS_PORTABLE:
         return
     listed = set((ROOT / "tests" / "linux_only.txt").read_text().splitlines())
     excluded = [item for item in items

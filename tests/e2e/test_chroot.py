@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from capabilities import needs, require
-from conftest import lines
+from conftest import IS_PORTABLE, lines
 from processes import alive
 
 pytestmark = needs("chroot")
@@ -130,7 +130,12 @@ def test_without_proc_a_time_limit_ends_all_of_a_job(furnished, sleeper):
 def test_without_proc_a_leftover_child_ends_with_the_job(furnished, sleeper):
     done = furnished("run", "--no-stage", "--", sleeper)
     assert (done.returncode, done.stdout) == (5, b"begun\nterm\n")
+    assert (b"may be incomplete" in done.stderr) == IS_PORTABLE
     assert alive() == []
+
+
+def test_doctor_asks_for_ps_only_in_the_portable_build(furnished):
+    assert (b"Install ps" in furnished("doctor").stdout) == IS_PORTABLE
 
 
 # Without a network: nobody answers there.

@@ -108,6 +108,12 @@ bool has_strays() {
     // Whatever this misses is found by a later scan.
     if (is_listing_slow() && stray_tracking.found.empty() && !has_tracked_group()) return false;
   }
+  // A listing misses a process that forks and exits meanwhile, so an empty one is repeated.
+  if (has_tracked_group() || !is_listing_slow()) {
+    std::map<pid_t, Instant> sessions = stray_tracking.sessions;
+    if (!descendants(false).empty()) return true;
+    stray_tracking.sessions = std::move(sessions);
+  }
   // Sessions remain after an empty result only if the listing failed.
   return !descendants(false).empty() || has_tracked_group();
 }
