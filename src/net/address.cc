@@ -91,7 +91,11 @@ Result<std::vector<std::string>> resolve(const std::string& host) {
   addrinfo wanted = {};
   wanted.ai_socktype = SOCK_STREAM;
   addrinfo* list = nullptr;
-  const int failed = ::getaddrinfo(host.c_str(), nullptr, &wanted, &list);
+  // Without this flag, macOS passes even a literal to a resolver that is not safe after a fork.
+  wanted.ai_flags = AI_NUMERICHOST;
+  int failed = ::getaddrinfo(host.c_str(), nullptr, &wanted, &list);
+  wanted.ai_flags = 0;
+  if (failed != 0) failed = ::getaddrinfo(host.c_str(), nullptr, &wanted, &list);
   if (failed != 0) {
     return Error{Code::not_found, "cannot resolve host '" + host + "': " + ::gai_strerror(failed)};
   }

@@ -127,6 +127,15 @@ void Places::settled() {
   addresses_.insert(addresses_.begin(), address);
 }
 
+std::vector<net::PeerAddress> Places::numeric_addresses() const {
+  std::vector<net::PeerAddress> numeric = addresses_;
+  std::erase_if(numeric, [](const net::PeerAddress& address) {
+    const std::string& host = address.host;
+    return host.find(':') == host.npos && host.find_first_not_of("0123456789.") != host.npos;
+  });
+  return numeric;
+}
+
 void Places::learn(const std::vector<net::PeerAddress>& addresses) {
   if (only_socket_) return;
   for (const net::PeerAddress& address : addresses) {

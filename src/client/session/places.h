@@ -78,6 +78,8 @@ class Places {
   void settled();
   /// More peers of the same cluster. Without effect once a socket has done.
   void learn(const std::vector<net::PeerAddress>& addresses);
+  /// The addresses that need no lookup. They include every address that has been connected to.
+  std::vector<net::PeerAddress> numeric_addresses() const;
 
   /// The one that `next` gave last.
   bool at_socket() const {

@@ -9,6 +9,7 @@
 #include <csignal>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/machine_info.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
@@ -150,6 +151,8 @@ void Session::insist(const wire::Question& question) {
   const posix::Timer limit = loop_->after(silence, [&] { is_late = true; });
   (void)run_until([&] { return is_done || is_late; });
   if (is_done) return;
+  // The resolver of macOS can crash in a forked child.
+  if (posix::is_macos()) place_.addresses = places_.numeric_addresses();
   if (const pid_t pid = ::fork(); pid != 0)
     return voice_.complain(
         "the cluster does not respond. " +
