@@ -4,6 +4,7 @@
 #include "attempt/keeper/surviving_processes.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/machine_info.h"
 #include "gpl/posix/process_info.h"
 
 namespace gpl::attempt {
@@ -306,9 +307,12 @@ void KeptEnds::step_inherited() {
   for (const auto& [fence, inherited] : inherited_) {
     if (unkept_.contains(fence)) continue;
     if (inherited.folder.try_lock()) {
-      const bool is_gone = inherited.restarts &&
-                           ((keeper_.beginning.restarted && !posix::inspectable_processes()) ||
-                            !may_have_survivors(inherited.folder, inherited.job, inherited.task));
+      // macOS hides the environment of its system programs, so only a reboot is proof there.
+      const bool is_gone =
+          inherited.restarts &&
+          (posix::is_macos() || !posix::inspectable_processes()
+               ? keeper_.beginning.restarted
+               : !may_have_survivors(inherited.folder, inherited.job, inherited.task));
       has_ended(inherited.job, fence, Lost{why, is_gone}, false);
     } else if (!patient) {
       has_ended(inherited.job, fence,
