@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/select.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/machine_info.h"
 
 namespace gpl::gang {
 namespace {
@@ -55,6 +57,14 @@ bool read_input_block(std::vector<InputBacklog>& backlogs) {
   return true;
 }
 
+/// On macOS, select reports the end of a named pipe, but poll does not.
+bool is_input_readable() {
+  fd_set input = {};
+  FD_SET(STDIN_FILENO, &input);
+  timeval no_wait = {};
+  return ::select(STDIN_FILENO + 1, &input, nullptr, nullptr, &no_wait) > 0;
+}
+
 /// Follows the fastest reader, because the others often wait for it without reading.
 void distribute_input(std::vector<InputBacklog> backlogs) {
   constexpr std::size_t max_backlog_bytes = std::size_t{256} << 20U;
@@ -67,8 +77,9 @@ void distribute_input(std::vector<InputBacklog> backlogs) {
     std::vector<pollfd> events = {{reads ? STDIN_FILENO : -1, POLLIN, 0}};
     for (const InputBacklog& backlog : backlogs)
       if (backlog.size_bytes > 0) events.push_back({backlog.pipe.get(), POLLOUT, 0});
-    ::poll(events.data(), static_cast<unsigned>(events.size()), -1);
-    if (events.front().revents != 0) is_open = read_input_block(backlogs);
+    ::poll(events.data(), static_cast<unsigned>(events.size()), posix::is_macos() ? 200 : -1);
+    if (events.front().revents != 0 || (reads && is_input_readable()))
+      is_open = read_input_block(backlogs);
     for (InputBacklog& backlog : backlogs) backlog.write_some();
     std::erase_if(backlogs, [&](const InputBacklog& backlog) {
       return !backlog.pipe.valid() || (!is_open && backlog.size_bytes == 0);

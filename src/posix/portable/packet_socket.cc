@@ -52,7 +52,11 @@ bool send_packet(int socket, std::string_view bytes, Blocking blocking,
   const auto size = static_cast<std::uint32_t>(bytes.size());
   std::string frame(reinterpret_cast<const char*>(&size), sizeof size);
   frame += bytes;
+  // macOS ignores MSG_DONTWAIT when sending.
+  const int mode = ::fcntl(socket, F_GETFL);
+  if (blocking == Blocking::no) ::fcntl(socket, F_SETFL, mode | O_NONBLOCK);
   const ssize_t sent = send_with_descriptors(socket, frame, descriptors, flags_for(blocking));
+  if (blocking == Blocking::no) ::fcntl(socket, F_SETFL, mode);
   return sent > 0 &&
          finish_packet(socket, std::span(frame).subspan(static_cast<std::size_t>(sent)), POLLOUT);
 }
