@@ -142,7 +142,8 @@ constexpr OptionRow run_options_rows[] = {
      "run in a container, with the machine's apptainer or podman. IMAGE is a name such as "
      "ubuntu:24.04, or a .sif file, which is uploaded once"},
     {"platform", Kind::value, "OS/ARCH", "Resources:",
-     "require an operating system, an architecture or both, such as linux/aarch64. The default is "
+     "require an operating system (linux, macos), an architecture or both, such as linux/aarch64. "
+     "The default is "
      "that of the uploaded program; 'any' turns this off"},
     {"on", Kind::value, "PEER", "Resources:", "run on the machine that 'gpl peers' lists as PEER"},
     {"label", Kind::list, "K=V",

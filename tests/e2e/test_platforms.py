@@ -32,10 +32,12 @@ def test_a_program_is_not_sent_where_it_cannot_run(peer, run):
     ok(run, "run", "--", "./native")
     reason = f"the program is built for macos/aarch64, but the machine is {OWN}"
     assert reason in refusal(run, "run", "--", "./tool")
+    assert "emulator" not in refusal(run, "run", "--", "./tool")
     assert reason in refusal(run, "submit", "--data", "tool=bin/other", "--", "bin/other")
     assert reason in run("run", "--explain", "--", "./tool").stdout.decode()
     (run.work / "riscv").write_bytes((b"\x7fELF".ljust(18, b"\0") + b"\xf3").ljust(64, b"\0"))
     assert "built for linux/riscv64" in refusal(run, "run", "--platform", "linux", "--", "./riscv")
+    assert "emulator" in refusal(run, "run", "--", "./riscv")
     assert run("run", "--platform", "any", "--", "./tool").returncode == 126
 
 

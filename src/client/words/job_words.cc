@@ -302,7 +302,8 @@ std::string explanation_words(const Explanation& explanation) {
 std::string loss_advice(OnLoss policy) {
   switch (policy) {
     case OnLoss::wait:
-      return "use 'gpl rerun' to run it again, or pass --on-loss restart next time";
+      return "once none of its processes is running, use 'gpl rerun' to run it again. Next time, "
+             "pass --on-loss restart";
     case OnLoss::restart:
       return "it was not restarted, because its processes may still be running";
     case OnLoss::retry:

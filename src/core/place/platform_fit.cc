@@ -38,7 +38,8 @@ void judge_platform(const Requirement& requirement, const HostFacts& host,
       const std::string what = image != nullptr && image->is_staged ? "the image" : "the program";
       reason.text = what + " is built for " + reason.asked + ", but the machine is " + reason.has;
       reason.remedies = {{"you build " + what + " for " + reason.has,
-                          "if it has an emulator, pass --platform any", 20}};
+                          needed->os == host.os ? "if it has an emulator, pass --platform any" : "",
+                          20}};
     }
     reasons.push_back(std::move(reason));
   }
