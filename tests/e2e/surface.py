@@ -34,6 +34,7 @@ ENUMERATIONS = {"schema", "state", "kind", "part", "verdict", "code", "fits", "o
 MACHINE_DEPENDENT = re.compile(r"(problems|warnings|partitions)\[]|environments\[]\.problems")
 TYPES = {dict: "object", list: "array", str: "string", int: "number", float: "number", bool: "boolean",
          type(None): "null"}
+INTERNAL = {"GPL_SUPERVISOR"}
 SET_BY_SHELL = {"_", "PWD", "SHLVL"}
 CARD = {"index": "0", "uuid": "GPU-5f1c0de5-0000-4000-8000-000000000000", "name": "NVIDIA A100", "compute_cap": "8.0",
         "memory.total": "40960", "memory.used": "0", "mig.mode.current": "Disabled", "pci.bus_id": "00000000:01:00.0"}
@@ -157,7 +158,7 @@ class Survey:
     def variables(self, label, *options, command=("env",)):
         names = re.findall(r"^(?:\[?\d+\]?:? )?([A-Za-z_0-9]+)=", succeed(self.place, "run", *options, "--", *command),
                            re.M)
-        self.entries |= {f"variable {label} {name}" for name in names if name not in SET_BY_SHELL}
+        self.entries |= {f"variable {label} {name}" for name in names if name not in SET_BY_SHELL | INTERNAL}
 
     def python(self):
         path = succeed(self.place, "python", "--path").strip()

@@ -5,11 +5,13 @@ import socket
 
 import pytest
 from capabilities import needs
-from conftest import PATH, lines
+from conftest import IS_PORTABLE, PATH, lines
 
 ALWAYS = {"PATH", "HOME", "USER", "SHELL", "TMPDIR", "PYTHONUNBUFFERED", "GPL_JOB_ID",
           "GPL_TASK_ID", "GPL_ATTEMPT", "GPL_PEER", "GPL_GPUS", "CUDA_VISIBLE_DEVICES",
           "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "MASTER_PORT", "PET_MASTER_PORT"}
+if IS_PORTABLE:
+    ALWAYS.add("GPL_SUPERVISOR")
 
 
 def variables(data):

@@ -260,7 +260,9 @@ def test_a_warm_call_does_what_a_cold_one_would(laptop):
             sys.argv[1:] = []
             assert there(functools.partial(list.pop, [1, 2])).remote() == 2
         future = there(leave_one).submit()
-        assert gpulayer.job(future.job).wait() == 0 and not os.path.exists(f"/proc/{future.result()}")
+        assert gpulayer.job(future.job).wait() == 0
+        # Without a subreaper, the killed process becomes a zombie of pytest.
+        assert subprocess.getoutput(f"ps -o state=,ppid= -p {future.result()}").split() in ([], ["Z", str(os.getppid())])
         assert "UTF-8" in str(error_of(there(abs, out="\\udcff").remote, 1))
         there(time.sleep).map([600]).close()""")
     laptop.bash("for n in 1 2; do mkdir $n; echo f = lambda: $n > $n/helper.py; echo from helper import f > $n/x.py; done")

@@ -6,7 +6,7 @@ import shutil
 import sys
 
 import pytest
-from conftest import CASES, eventually
+from conftest import IS_PORTABLE, CASES, eventually
 from machines import machines
 from namespaces import needs_namespaces
 from pythons import MINOR, Venv
@@ -82,7 +82,8 @@ def test_scripts_work_the_project_is_the_jobs_own_and_nothing_can_be_installed(p
     assert out_of(laptop("run", "--", "python", "-c", where)) == "src/_version.py"
     cached = "import os, thing; print(os.path.exists(thing.__cached__))"
     assert out_of(laptop("run", "--", "python", "-c", cached)) == "True"
-    assert b"Read-only" in laptop("run", "--", "python", "-c", "import thing; open(thing.__file__, 'w')").stderr
+    if not IS_PORTABLE:  # This needs a mount namespace.
+        assert b"Read-only" in laptop("run", "--", "python", "-c", "import thing; open(thing.__file__, 'w')").stderr
     assert out_of(laptop("run", "--array", "0-3", "--", "tool")).count("] 1") == 4
     assert b"No module named" in laptop("run", "--environment", "none", "--", "python3", "-c", VERSION).stderr
 
