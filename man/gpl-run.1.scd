@@ -577,6 +577,10 @@ outside the copy or is excluded.
 Files keep their permission bits and modification times. A file that changes while it is
 being copied is staged as it was read, with a warning.
 
+gpl detects a changed file by its size and times. Repeated writes through a memory mapping,
+such as *numpy.memmap*, may change neither, and the job then gets the earlier content.
+Flush the mapping before each submission, or *touch* the file.
+
 If a job fails and its last output mentions a local path that was not staged, *gpl run*
 prints the rule that excluded it. So do *gpl wait*, *gpl logs* and *gpl status* _JOB_ when
 run in that directory. If the output mentions an absolute path that the job has in its own
