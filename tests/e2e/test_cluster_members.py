@@ -57,6 +57,33 @@ def test_one_of_three_leaves_and_the_others_go_on(three):
     assert home("logs", str(job)).returncode == 0
 
 
+def test_leave_waits_for_the_record_of_a_job_that_has_ended(three):
+    leader = three.leader()
+    other, leaving = three.followers()
+    gate = Gate(leaving.place)
+    job = leaving.submit("--on", leaving.name, "--", "sh", "-c", gate.wait)
+    eventually(lambda: leaving.runs(job), 30)
+    clients = []
+
+    def leave_waits():
+        clients.append(leaving.place.start("leave"))
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            clients[-1].communicate(timeout=1)
+        return clients[-1].poll() is None
+
+    leader.pause()
+    other.pause()
+    try:
+        gate.open()
+        eventually(leave_waits, 10)
+    finally:
+        leader.resume()
+        other.resume()
+    _, errors = clients[-1].communicate(timeout=60)
+    assert clients[-1].returncode == 0, errors
+    assert other("wait", str(job)).returncode == 0
+
+
 def test_with_one_of_three_down_all_goes_on_and_with_two_reads_do(three):
     leader = three.leader()
     one, two = three.followers()

@@ -18,6 +18,7 @@ constexpr Duration resumes_within = seconds(2);
 constexpr Duration followers_read_within = seconds(10);
 constexpr Duration found_silent_within = seconds(20);
 constexpr Duration leave_copy_timeout = seconds(10);
+constexpr Duration leave_lag_timeout = seconds(10);
 
 /// The peer of this name or id, this one for "", or the question is refused.
 std::optional<PeerId> peer_named(ClientSession& session, const OpenQuestion& question,
@@ -127,20 +128,47 @@ std::vector<JobId> lost_with_this_peer(const ClientContext& context, const Clust
 /// it stays.
 class LeaveAnswer : public Answering {
  public:
-  using Answering::Answering;
+  LeaveAnswer(ClientSession& session, const OpenQuestion& question, bool ends_jobs)
+      : Answering(session, question),
+        ends_jobs_(ends_jobs),
+        lag_deadline_(session.context().local.loop.now() + leave_lag_timeout) {}
   ~LeaveAnswer() override {
-    if (!leaves_) context().execution.lender().set_leaving(false);
+    if (has_begun_ && !leaves_) context().execution.lender().set_leaving(false);
   }
 
   void begin() override {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    if (const std::vector<JobId> jobs = lost_with_this_peer(context(), *state);
+        !jobs.empty() && !ends_jobs_) {
+      if (!awaits_record_of_ends()) return refuse_unfinished(jobs);
+      again_ = context().local.loop.after(look_again, [this] { begin(); });
+      return;
+    }
+    has_begun_ = true;
     context().execution.lender().set_leaving(true);
-    if (const ClusterState* state = context().cluster.replicated().state())
-      for (const command::Cancel& cancel : cancellations(*state))
-        context().cluster.replicated().propose(cancel, [](const Result<Applied>&) {});
+    for (const command::Cancel& cancel : cancellations(*state))
+      context().cluster.replicated().propose(cancel, [](const Result<Applied>&) {});
     leave_when_idle();
   }
 
  private:
+  /// Another peer can report the end of a job before this one has applied it.
+  bool awaits_record_of_ends() {
+    const LocalAttempts& attempts = context().storage.attempts();
+    return context().cluster.consensus().may_lag() && context().local.loop.now() < lag_deadline_ &&
+           std::ranges::none_of(attempts.live(), [&](const Fence& fence) {
+             return attempts.find(fence)->ran_on == PeerId{};
+           });
+  }
+
+  void refuse_unfinished(const std::vector<JobId>& jobs) {
+    const std::string others =
+        jobs.size() == 1 ? " has" : " and " + std::to_string(jobs.size() - 1) + " more have";
+    refuse(Error{Code::busy, "cannot leave the cluster: " + name_of_job(jobs.front()) + others +
+                                 " not ended. Wait, or pass --end-jobs to cancel unfinished jobs"});
+  }
+
   /// A machine with the role worker may cancel only its own tasks.
   std::vector<command::Cancel> cancellations(const ClusterState& state) const {
     std::vector<command::Cancel> all;
@@ -204,6 +232,9 @@ class LeaveAnswer : public Answering {
     return !uncopied_jobs_.empty() && context().local.loop.now() < *copy_deadline_;
   }
 
+  bool ends_jobs_;
+  Moment lag_deadline_;
+  bool has_begun_ = false;
   bool leaves_ = false;
   std::optional<Moment> copy_deadline_;
   std::set<JobId> uncopied_jobs_;
@@ -322,17 +353,7 @@ void leave_cluster(ClientSession& session, const OpenQuestion& question,
         question, Error{Code::busy,
                         "cannot leave the cluster: the other machines have the role worker and "
                         "cannot take over. Add one with the role admin, or remove them first"});
-  const std::vector<JobId> left = lost_with_this_peer(session.context(), *state);
-  if (!left.empty() && !asked.end_jobs)
-    return session.refuse(
-        question,
-        Error{Code::busy,
-              "cannot leave the cluster: " +
-                  (left.size() == 1 ? name_of_job(left.front()) + " has"
-                                    : name_of_job(left.front()) + " and " +
-                                          std::to_string(left.size() - 1) + " more have") +
-                  " not ended. Wait, or pass --end-jobs to cancel unfinished jobs"});
-  session.work_on<LeaveAnswer>(question);
+  session.work_on<LeaveAnswer>(question, asked.end_jobs);
 }
 
 }  // namespace gpl::peer
