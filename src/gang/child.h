@@ -6,6 +6,7 @@
 
 #include "gpl/posix/loop.h"
 #include "gpl/posix/spawn.h"
+#include "gpl/posix/watchdog.h"
 #include "gpl/wire/gang_message.h"
 
 namespace gpl::gang {

@@ -31,6 +31,8 @@ void exec_prepared(const PreparedExec& prepared);
 /// Runs `prepared` in a child with a new session, and waits for the exec. Returns the child, or -1
 /// with errno set. If the exec fails, `child_errno` holds the reason.
 pid_t start_child(const PreparedExec& prepared, const Command& command, int& child_errno);
+/// Starts the process of a Watchdog and sets `input` to its pipe. Returns -1 if none was started.
+pid_t start_watchdog(Pipe& input);
 /// Like signal_when_parent_ends, for a child that is about to exec.
 void tie_to_parent(int signal_number);
 /// Returns a descriptor that becomes readable when the child ends, if the system has one.

@@ -5,7 +5,11 @@
 #include <cerrno>
 #include <csignal>
 
+#include "posix/child_process.h"
+
 namespace gpl::posix {
+
+void Watchdog::start() { pid_ = start_watchdog(pipe_); }
 
 void Watchdog::dismiss() {
   // If it was killed, the caller may have reaped it along with its other children.

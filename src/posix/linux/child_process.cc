@@ -72,7 +72,7 @@ pid_t start_child(const PreparedExec& prepared, const Command& command, int& chi
   return pid;
 }
 
-void Watchdog::start() {}
+pid_t start_watchdog(Pipe&) { return -1; }
 
 void tie_to_parent(int signal_number) { ::prctl(PR_SET_PDEATHSIG, signal_number); }
 

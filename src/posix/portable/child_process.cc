@@ -22,17 +22,18 @@ void report_to_watchdog(int watchdog) {
 
 }  // namespace
 
-void Watchdog::start() {
+pid_t start_watchdog(Pipe& input) {
   Result<Pipe> pipe = make_pipe();
   const Fd null(::open("/dev/null", O_WRONLY | O_CLOEXEC));
-  if (!pipe.ok() || !null.valid()) return;
+  if (!pipe.ok() || !null.valid()) return -1;
   const char* script =
       "trap '' HUP INT TERM; read group || exit; read rest; kill -s KILL -- -$group";
   SpawnFailure failure;
-  pid_ =
+  const pid_t pid =
       spawn("/bin/sh", {{"sh", "-c", script, "gpl-watchdog"}, {}, "/"},
             {pipe.value().read.get(), null.get(), null.get()}, failure, signals_not_by_default());
-  if (pid_ > 0) pipe_ = std::move(pipe).value();
+  if (pid > 0) input = std::move(pipe).value();
+  return pid;
 }
 
 pid_t start_child(const PreparedExec& prepared, const Command& command, int& child_errno) {

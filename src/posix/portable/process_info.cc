@@ -134,9 +134,9 @@ ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t) {
 }
 
 Status check_inspection_tools() {
-  for (const std::string name : {"ps", "lsof"})
+  for (const char* name : {"ps", "lsof"})
     if (!has_utility(name))
-      return Error{Code::unsupported, "the portable build of gpl needs " + name +
+      return Error{Code::unsupported, std::string("the portable build of gpl needs ") + name +
                                           " to inspect processes and ports. Install " + name};
   return success();
 }

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "gpl/posix/spawn.h"
+#include "gpl/posix/watchdog.h"
 #include "probe/devices/sampler_stop.h"
 
 namespace gpl::probe {
