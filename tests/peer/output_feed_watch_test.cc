@@ -46,7 +46,7 @@ TEST_CASE("what an attached client has not been given must be kept") {
   Scene scene;
   const auto client = scene.watch.begin(attempt, true, {5, 6});
   CHECK(scene.take() == std::vector{follows(5, 6), watches(true)});
-  scene.watch.given(client, {much, 6});
+  scene.watch.given(client, {much, 6}, false);
   CHECK(scene.take() == std::vector{follows(much, 6)});
   scene.watch.end(client);
   CHECK(scene.take() == std::vector{follows_no_more(), watches(false)});
@@ -57,9 +57,9 @@ TEST_CASE("the slowest of several attached clients counts") {
   const auto fast = scene.watch.begin(attempt, true, {});
   const auto slow = scene.watch.begin(attempt, true, {});
   scene.take();
-  scene.watch.given(fast, {3 * much, 0});
+  scene.watch.given(fast, {3 * much, 0}, false);
   CHECK(scene.take().empty());
-  scene.watch.given(slow, {much, 0});
+  scene.watch.given(slow, {much, 0}, false);
   CHECK(scene.take() == std::vector{follows(much, 0)});
   scene.watch.end(slow);
   CHECK(scene.take() == std::vector{follows(3 * much, 0)});
@@ -69,8 +69,20 @@ TEST_CASE("small steps are not worth a message each") {
   Scene scene;
   const auto client = scene.watch.begin(attempt, true, {});
   scene.take();
-  scene.watch.given(client, {100, 0});
+  scene.watch.given(client, {100, 0}, false);
   CHECK(scene.take().empty());
+}
+
+TEST_CASE("a small step is reported if it completes the delivery of a long output") {
+  Scene scene;
+  const auto client = scene.watch.begin(attempt, true, {});
+  scene.take();
+  scene.watch.given(client, {100, 0}, true);
+  CHECK(scene.take().empty());
+  scene.watch.given(client, {much, 0}, false);
+  scene.watch.given(client, {much + 1, 0}, false);
+  scene.watch.given(client, {much + 2, 0}, true);
+  CHECK(scene.take() == std::vector{follows(much, 0), follows(much + 2, 0)});
 }
 
 TEST_CASE("a new keeper is told all anew") {

@@ -4,8 +4,8 @@
 
 #include <filesystem>
 #include <fstream>
-#include <thread>
 
+#include "../marked_processes.h"
 #include "../temporary_folder.h"
 
 TEST_SUITE("change watch") {
@@ -25,12 +25,10 @@ TEST_CASE("a watched directory reports each kind of change to its files") {
   std::ofstream(file) << "one";
   auto watch = gpl::posix::ChangeWatch::create().value();
   // Without kernel events, a new file counts as changed.
-  for (int retries = 0; retries == 0 || (retries < 500 && watch.has_changed()); ++retries) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  REQUIRE(eventually([&] {
     watch.reset();
-    REQUIRE(watch.add(directory.path()));
-  }
-  REQUIRE_FALSE(watch.has_changed());
+    return watch.add(directory.path()) && !watch.has_changed();
+  }));
   SUBCASE("a write that keeps the size and the time") {
     const auto time = std::filesystem::last_write_time(file);
     std::ofstream(file) << "two";
