@@ -349,8 +349,11 @@ int serve_package(const Call& call) {
   const Status served = session.value() == nullptr
                             ? run_package_job_here(around.value())
                             : PackageServer(std::move(around).value(), *session.value()).serve();
-  // Without a cluster, the caller normally continues, and waits for this process.
-  remove_abandoned_values(session.value() != nullptr ? caller : 0);
+  // Without a cluster or after an error, the caller normally continues, and waits for this process.
+  pollfd input{STDIN_FILENO, POLLIN, 0};
+  const bool has_closed =
+      served.ok() || (::poll(&input, 1, 0) > 0 && (input.revents & POLLHUP) != 0);
+  remove_abandoned_values(session.value() != nullptr && has_closed ? caller : 0);
   return served.ok() ? 0 : complain_for("python", served.error(), exit_failed);
 }
 

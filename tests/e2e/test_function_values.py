@@ -184,6 +184,22 @@ def test_values_are_deleted_if_a_killed_caller_releases_its_lock_last(alone):
     eventually(lambda: alone.command("ls", "/dev/shm").stdout == b"")
 
 
+def test_after_an_error_gpl_does_not_wait_for_the_locks_of_a_running_caller(alone):
+    program = """if True:
+        import fcntl, gpulayer, os, subprocess
+        paths = [f"/dev/shm/gpulayer-values-{os.getpid()}-{number}" for number in range(100)]
+        for path in paths:
+            os.mkdir(path)
+            fcntl.flock(os.open(path, os.O_RDONLY), fcntl.LOCK_SH)
+        server = subprocess.Popen([gpulayer._commands.program(), "python", "--serve"], stdin=subprocess.PIPE, bufsize=0)
+        server.stdin.write((9).to_bytes(8, "little") + (1).to_bytes(8, "little") + b"?")
+        assert server.wait(20) != 0 and all(map(os.path.exists, paths))
+        for path in paths:
+            os.rmdir(path)"""
+    done = alone.command(sys.executable, "-c", program)
+    assert done.returncode == 0, done.stderr
+
+
 def test_a_small_or_emptied_dev_shm_is_no_obstacle(alone):
     alone.bash("mount -o remount,size=4m /dev/shm", check=True)
     script(alone, DO, """
