@@ -15,7 +15,6 @@
 #include <string>
 #include <vector>
 
-#include "gpl/core/platform.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -31,27 +30,6 @@ namespace {
 std::string from_environment(const char* name, const std::string& otherwise) {
   const char* value = std::getenv(name);
   return value != nullptr && *value != '\0' ? value : otherwise;
-}
-
-/// Reads the enabled binfmt_misc handlers whose magic bytes are the start of an ELF header.
-std::vector<std::string> find_emulated_architectures(const SystemRoot& root) {
-  const std::optional<posix::KernelFiles> kernel = posix::kernel_files();
-  if (!kernel) return {};
-  const std::string& directory = kernel->binary_formats;
-  constexpr std::string_view before_magic = "\noffset 0\nmagic ";
-  std::vector<std::string> found;
-  if (sysfs_word(root, directory + "status") != "enabled") return found;
-  for (const std::string& name : root.names(directory)) {
-    const std::string handler = sysfs_word(root, directory + name);
-    const std::size_t at = handler.find(before_magic);
-    if (!handler.starts_with("enabled") || at == std::string::npos) continue;
-    TextCursor magic(std::string_view(handler).substr(at + before_magic.size()));
-    std::string header = bytes_in_hex(magic.take_while(is_alphanumeric));
-    header.resize(executable_header_bytes);
-    const std::string arch = platform_of_executable(header).value_or(Platform()).arch;
-    if (!arch.empty() && std::ranges::count(found, arch) == 0) found.push_back(arch);
-  }
-  return found;
 }
 
 constexpr const char* uptime_file = "uptime";
@@ -241,7 +219,6 @@ HostFacts host_facts(const SystemRoot& root) {
   }
   facts.cpus = posix::allowed_cpus();
   facts.container_runtimes = find_container_runtimes();
-  facts.emulated_architectures = find_emulated_architectures(root);
   const std::optional<posix::KernelFiles> kernel = posix::kernel_files();
   facts.memory_bytes =
       kernel ? parse_meminfo(sysfs_text(root, kernel->memory).value_or("")).value_or(0)

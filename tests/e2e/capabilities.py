@@ -58,6 +58,7 @@ _PROBES = {
                          "mkdir disk; truncate -s 9M image; mkfs.ext4 -q image; mount -o loop image disk; umount disk"),
     "mount_namespace": ("mount namespaces", "mkdir disk; unshare -m mount -t tmpfs none disk"),
     "user_namespace": ("user namespaces", "mkdir disk; unshare -rm mount -t tmpfs none disk"),
+    "own_binfmt": ("binfmt_misc in a user namespace", "mkdir list; unshare -rm mount -t binfmt_misc none list"),
     "overlay": ("overlay mounts", f"mkdir lower upper work merged; unshare -m {_MOUNT_OVERLAY}"),
     "user_overlay": ("overlay mounts in another user's namespace",
                      "mkdir lower upper work merged; chown -R 65534:65534 .; "

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 import pytest
-from capabilities import require
+from capabilities import missing, require
 from conftest import Peer
 from members import ok
 
@@ -54,6 +54,26 @@ def test_a_machine_with_an_emulator_accepts_the_program(run, state, verdict):
     try:
         assert run("submit", "--", "./riscv").returncode == verdict
         assert "riscv64 requested" in refusal(run, "submit", "--platform", "riscv64", "--", "./riscv")
+    finally:
+        worker.end()
+
+
+def test_a_worker_in_a_container_finds_the_emulator_of_its_host(run):
+    if missing("own_binfmt"):
+        pytest.skip("needs binfmt_misc in a user namespace")
+    start = b"\x7fELF\2\1\1".ljust(16, b"\0") + b"\2\0"
+    for name, machine in (("riscv", b"\xf3"), ("power", b"\x15")):
+        (run.work / name).write_bytes((start + machine).ljust(64, b"\0"))
+        (run.work / name).chmod(0o755)
+    magic = "".join(f"\\x{byte:02x}" for byte in start + b"\xf3\0")
+    (run.base / "handler").write_text(f":riscv:M::{magic}::/bin/echo:F")
+    container = """mkdir list; mount -t binfmt_misc none list; cat handler > list/register
+                   mount -t tmpfs none /proc/sys/fs; exec "$@" """
+    worker = Peer(run).start(before=["unshare", "-rm", "sh", "-ec", container, "sh"])
+    try:
+        done = run("run", "--", "./riscv", "emulated")
+        assert done.stdout.endswith(b"/riscv emulated\n"), done.stderr
+        assert "built for linux/ppc64le" in refusal(run, "run", "--", "./power")
     finally:
         worker.end()
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 namespace gpl::posix {
 
@@ -28,5 +29,9 @@ struct KernelFiles {
 };
 /// Returns nothing on other back ends.
 std::optional<KernelFiles> kernel_files();
+
+/// Whether a binfmt_misc handler accepts files that start with `header`, which must not be a whole
+/// program. The handler is not started. False on other back ends, and if the test is not permitted.
+bool has_binary_handler(std::string_view header);
 
 }  // namespace gpl::posix

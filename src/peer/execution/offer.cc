@@ -13,6 +13,7 @@
 #include "gpl/core/command.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/device_probe.h"
+#include "gpl/probe/emulators.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
 #include "gpl/wire/codec.h"
@@ -253,6 +254,7 @@ PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& 
   offer.name = probe::host_name();
   offer.host = std::move(report.host);
   offer.host.libc = probe::libc_version();
+  offer.host.emulated_architectures = probe::find_emulated_architectures();
   // These settings give every job private mounts, which rootless podman cannot use.
   if (configuration.isolate_jobs == true ||
       (configuration.hide_other_gpus == true && ::geteuid() != 0))

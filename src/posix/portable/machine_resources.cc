@@ -10,4 +10,6 @@ int allowed_cpus() { return static_cast<int>(std::max(::sysconf(_SC_NPROCESSORS_
 
 std::optional<KernelFiles> kernel_files() { return std::nullopt; }
 
+bool has_binary_handler(std::string_view /*header*/) { return false; }
+
 }  // namespace gpl::posix
