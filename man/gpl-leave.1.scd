@@ -21,8 +21,8 @@ peer leaves, the next *gpl worker* creates a new cluster.
 Without *--end-jobs*, the command fails while jobs are running on this machine. On the
 last peer, it fails while any job has not ended. Clients attached to an array get up to 10
 seconds to read the output stored here. Other peers get up to 10 seconds to store the
-second copies that are still missing. If a job has just ended here, the command waits up to
-10 seconds for the cluster to record that.
+second copies that are still missing. A peer that is not the leader waits up to 10 seconds
+for the record of a job that has just ended here.
 
 On a device without a peer, the command removes the credentials of *gpl-join*(1). On a peer,
 it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
