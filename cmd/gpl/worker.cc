@@ -265,6 +265,7 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
       });
   if (!signals.ok()) return failed(signals.error());
   ::signal(SIGPIPE, SIG_IGN);
+  ::signal(SIGCHLD, SIG_DFL);  // An inherited SIG_IGN would discard the exit status of each probe.
   if (Status chosen = choose_cluster(*loop.value(), service, announcement); !chosen.ok())
     return failed(chosen.error());
   service.options.log = [path = service.log_path, events = service.events](

@@ -35,9 +35,6 @@ def test_a_program_is_not_sent_where_it_cannot_run(peer, run):
     assert "emulator" not in refusal(run, "run", "--", "./tool")
     assert reason in refusal(run, "submit", "--data", "tool=bin/other", "--", "bin/other")
     assert reason in run("run", "--explain", "--", "./tool").stdout.decode()
-    (run.work / "riscv").write_bytes((b"\x7fELF".ljust(18, b"\0") + b"\xf3").ljust(64, b"\0"))
-    assert "built for linux/riscv64" in refusal(run, "run", "--platform", "linux", "--", "./riscv")
-    assert "emulator" in refusal(run, "run", "--", "./riscv")
     assert run("run", "--platform", "any", "--", "./tool").returncode == 126
 
 
@@ -53,6 +50,9 @@ def test_a_machine_with_an_emulator_accepts_the_program(run, state, verdict):
     worker = Peer(run).start(before=["unshare", "-m", "sh", "-c", 'mount --bind fs /proc/sys/fs; exec "$@"', "sh"])
     try:
         assert run("submit", "--", "./riscv").returncode == verdict
+        if state == "disabled":
+            assert "built for linux/riscv64" in refusal(run, "run", "--platform", "linux", "--", "./riscv")
+            assert "emulator" in refusal(run, "run", "--", "./riscv")
         assert "riscv64 requested" in refusal(run, "submit", "--platform", "riscv64", "--", "./riscv")
     finally:
         worker.end()
@@ -68,7 +68,7 @@ def test_a_worker_in_a_container_finds_the_emulator_of_its_host(run):
     magic = "".join(f"\\x{byte:02x}" for byte in start + b"\xf3\0")
     (run.base / "handler").write_text(f":riscv:M::{magic}::/bin/echo:F")
     container = """mkdir list; mount -t binfmt_misc none list; cat handler > list/register
-                   mount -t tmpfs none /proc/sys/fs; exec "$@" """
+                   mount -t tmpfs none /proc/sys/fs; exec env --ignore-signal=CHLD "$@" """
     worker = Peer(run).start(before=["unshare", "-rm", "sh", "-ec", container, "sh"])
     try:
         done = run("run", "--", "./riscv", "emulated")
