@@ -1,11 +1,11 @@
 """State directories of released commits: how they are made, and what a later release must find in them.
 
-To record the two archives of a release in tests/cases/releases, as root:
+To record the archives of a release in tests/cases/releases, including those of released_cluster.py, as root:
 
     /usr/bin/python3 tests/e2e/released_state.py BINARY COMMIT
 
-The recording runs in namespaces with a host name, machine ID, boot ID and directory of its own, so an archive says
-nothing about the machine that made it.
+The recording runs in namespaces with a host name, machine ID, boot ID, uptime, kernel version, memory size and
+directory of its own. An archive says nothing about the machine that made it but its architecture and Python version.
 """
 import contextlib
 import ctypes
@@ -18,6 +18,8 @@ import signal
 import subprocess
 import sys
 import tarfile
+import tempfile
+import time
 
 from conftest import CASES, PR_SET_CHILD_SUBREAPER, Peer, Place, eventually
 from processes import alive
@@ -25,10 +27,17 @@ from pythons import Venv
 
 RELEASES = CASES / "releases"
 CONFIGURATION = 'mdns = false\nlisten = "127.0.0.1:0"\n'
+OFFER = 'cpus = 2\nmemory = "4GiB"\n'
 # The queued jobs need this label. Only the worker that opens the directory later has it.
 LABELLED = CONFIGURATION + 'labels = { stage = "later" }\n'
 LATER = ("--allow-pending", "--label", "stage=later")
 INPUT = "a line that compresses well\n" * 2000
+# No namespace covers the kernel version, so strace replaces the first three fields of a worker's uname(2).
+WRAPPER = r"""#!/bin/sh
+[ "$1" = worker ] || exec /srv/gpl "$@"
+names=$(printf %-65s Linux "$(hostname)" 6.1.0 | tr ' ' '\0' | od -An -v -tx1 | tr -d ' \n')
+exec strace -Df --seccomp-bpf -o /dev/null -e trace=uname -e "inject=uname:poke_exit=@arg1=$names" /srv/gpl "$@"
+"""
 
 SUCCEEDED, FAILED, CANCELLED, LOST, QUEUED, DEPENDENT, HELD = range(1, 8)
 
@@ -91,7 +100,7 @@ def submit_largest_job(place):
 def populate(place, with_snapshot=False):
     """Uses `place.gpl`, a released binary, and leaves its worker stopped and its keeper killed."""
     (place.work / "input.txt").write_text(INPUT)
-    place.write_config(CONFIGURATION + (padding(place) if with_snapshot else ""))
+    place.write_config(CONFIGURATION + OFFER + (padding(place) if with_snapshot else ""))
     assert place("run", "--local", "--name", "local", "--", "sh", "-c", "echo kept >local.txt; exit 4").returncode == 4
     worker = start_worker(place)
     block = place.base / "block"
@@ -130,6 +139,9 @@ def populate(place, with_snapshot=False):
     before = journal.read_bytes()
     gate.touch()
     eventually(lambda: journal.read_bytes() != before, 30, "that the keeper records the outcome")
+    if succeed(place, "--version") != "gpl 0.1.0\n":
+        [late] = worker.state().glob("attempts/*/work/late.txt")
+        eventually(late.parent.with_name("synced").exists, 30, "that the keeper syncs the output files")
     end_keeper(worker, signal.SIGKILL)
     eventually(lambda: not alive(), 30, "that the guards end the jobs")
     block.unlink()
@@ -185,10 +197,15 @@ def check_jobs(place):
     assert (place.work / "again" / "result.txt").read_text() == "2000\n"
 
 
+def state_directory(place):
+    [state] = place.state.glob("gpl/*")
+    return state
+
+
 def unpack(place, name):
     """Makes the archive `name` the state directory and key of `place`, and returns the directory."""
     succeed(place, "history")  # This creates the directory, whose name depends on the machine.
-    [state] = place.state.glob("gpl/*")
+    state = state_directory(place)
     with tarfile.open(RELEASES / f"{name}.tar.xz") as archive:
         members = archive.getmembers()
         for member in members:
@@ -199,34 +216,48 @@ def unpack(place, name):
     return state
 
 
-def pack(place, path):
-    [state] = place.state.glob("gpl/*")
+def add_state(archive, place, prefix=""):
     # These identify the machine and the directory, or are caches. gpl-wal(5) says to remove peer/inode from a copy.
     left_out = {"machine", "peer/inode", "peer/port", "stat-cache"}
+    # With these, the uptime of the machine that runs a test would count towards the retention of ended jobs.
+    left_out |= {"uptime", "ended"}
+
+    def select(member):
+        name = member.name.removeprefix(prefix)
+        is_binary = name.startswith("pools/") and "/bin-" in name  # A pool copies gpl again when it needs to.
+        return None if name in left_out or is_binary else member
+    for entry in sorted(state_directory(place).iterdir()):
+        archive.add(entry, prefix + entry.name, filter=select)
+
+
+def pack(place, path):
     with tarfile.open(path, "w:xz") as archive:
-        for entry in sorted(state.iterdir()):
-            archive.add(entry, entry.name, filter=lambda member: None if member.name in left_out else member)
+        add_state(archive, place)
         archive.add(place.config / "gpl" / "cluster.key", "cluster.key")
 
 
 def record(binary, commit):
     """Runs inside the namespaces."""
+    import released_cluster  # It imports this module.
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     root = pathlib.Path("/srv")
     # A small file system makes the peer choose small log segments.
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", root], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=384m", "tmpfs", root], check=True)
     subprocess.run(["hostname", "lab1"], check=True)
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    for target, text in (("/etc/machine-id", "1" * 32),
+    for target, text in (("/etc/machine-id", "1" * 32), ("/proc/meminfo", "MemTotal: 8388608 kB"),
                          ("/proc/sys/kernel/random/boot_id", "11111111-1111-1111-1111-111111111111")):
         source = root / os.path.basename(target)
         source.write_text(text + "\n")
         if os.path.exists(target):
             subprocess.run(["mount", "--bind", source, target], check=True)
-    gpl = shutil.copy(binary, root / "gpl")
+    shutil.copy(binary, root / "gpl")
+    gpl = root / "wrapper"
+    gpl.write_text(WRAPPER)
+    gpl.chmod(0o755)
     os.chdir(RELEASES)
     # The peer would offer the Python environments that it finds here.
-    for hidden in (pwd.getpwuid(0).pw_dir, "/opt"):
+    for hidden in (pwd.getpwuid(0).pw_dir, "/opt", "/usr/local/lib", "/usr/lib/python3/dist-packages"):
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", hidden], check=True)
     for name in (commit, f"{commit}-snapshot"):
         (root / name).mkdir()
@@ -234,13 +265,19 @@ def record(binary, commit):
         populate(place, with_snapshot=name != commit)
         pack(place, f"{name}.tar.xz")
         shutil.rmtree(root / name)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run"], check=True)
+    os.mkdir("/run/lock")
+    tempfile.tempdir = str(root)
+    released_cluster.record(str(gpl), f"{commit}-cluster.tar.xz", with_snapshot=False)
+    released_cluster.record(str(gpl), f"{commit}-cluster-snapshot.tar.xz", with_snapshot=True)
 
 
 if __name__ == "__main__":
     if len(sys.argv) == 4 and sys.argv[1] == "--inside":
         record(sys.argv[2], sys.argv[3])
     elif len(sys.argv) == 3:
-        os.execvp("unshare", ["unshare", "--mount", "--uts", "--net", sys.executable, __file__, "--inside",
-                              *sys.argv[1:]])
+        uptime_s = int(time.clock_gettime(time.CLOCK_BOOTTIME))
+        os.execvp("unshare", ["unshare", "--mount", "--uts", "--net", "--time", f"--boottime={3600 - uptime_s}",
+                              "--fork", sys.executable, __file__, "--inside", *sys.argv[1:]])
     else:
         sys.exit(__doc__)

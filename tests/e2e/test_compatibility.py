@@ -1,21 +1,32 @@
 """The two promises to users of a release: its stored data opens whole, and its public surface keeps working."""
+import hashlib
 import sys
 
 import pytest
+import released_cluster
 import surface
+from conftest import CASES
 from released_state import CONFIGURATION, RELEASES, check_jobs, check_local_history, start_worker, succeed, unpack
 
 ARCHIVES = sorted(path.name.removesuffix(".tar.xz") for path in RELEASES.glob("*.tar.xz"))
+CLUSTERS = [name for name in ARCHIVES if "-cluster" in name]
 
 
 def test_every_recorded_release_has_its_state_directories():
     releases = {path.stem for path in RELEASES.glob("*.txt")} - {"unreleased"}
-    assert releases >= {"78f5371", "21ac9a7"}
-    assert set(ARCHIVES) == releases | {f"{release}-snapshot" for release in releases}
+    assert releases >= {"78f5371", "21ac9a7", "cdfc4db0"}
+    names = releases | {f"{release}-cluster" for release in releases - {"78f5371", "21ac9a7"}}
+    assert set(ARCHIVES) == names | {f"{name}-snapshot" for name in names}
+
+
+@pytest.mark.parametrize("level, digest", [(1, "7e5abc47a5ec4f8d"), (3, "b0fbe99925a99b3e")])
+def test_the_recorded_types_of_a_released_level_never_change(level, digest):
+    """tests/wire/released_types_test.cc compares the types with these files."""
+    assert hashlib.sha256((CASES / "wire" / f"level-{level}.txt").read_bytes()).hexdigest().startswith(digest)
 
 
 @pytest.mark.keeps_files
-@pytest.mark.parametrize("archive", ARCHIVES)
+@pytest.mark.parametrize("archive", [name for name in ARCHIVES if name not in CLUSTERS])
 def test_a_released_state_directory_opens_whole(run, archive):
     unpack(run, archive)
     key = (run.config / "gpl" / "cluster.key").read_text()
@@ -25,6 +36,13 @@ def test_a_released_state_directory_opens_whole(run, archive):
     check_local_history(run)
     assert succeed(run, "key", "show") == key
     worker.end()
+
+
+@pytest.mark.parametrize("archive", CLUSTERS)
+def test_a_released_cluster_opens_whole(gpl, archive):
+    with released_cluster.lab(gpl) as everyone:
+        released_cluster.unpack(everyone, archive)
+        released_cluster.check(everyone)
 
 
 @pytest.mark.keeps_files

@@ -11,6 +11,7 @@
 
 #include "all_messages.h"
 #include "gpl/core/levels.h"
+#include "gpl/core/releases.h"
 #include "gpl/wire/gang_message.h"
 
 namespace gpl::wire::released {
@@ -119,9 +120,9 @@ TEST_CASE("a reader at a released level sees the types that were recorded for it
     if (level == 2) continue;
     const std::string path = GPL_TEST_CASES "/wire/level-" + std::to_string(level) + ".txt";
     const std::string schema = schema_at(level);
-    if (std::getenv("GPL_RECORD_LEVEL") != nullptr && !std::ifstream(path).is_open())
+    if (level > last_released_level && std::getenv("GPL_RECORD_LEVEL") != nullptr)
       std::ofstream(path) << schema;
-    INFO(path << ": a released level must not change. Give the addition a new level "
+    INFO(path << ": a released level must not change. Give the addition an unreleased level "
                  "(core/feature_level.h), and record that level by running this test with "
                  "GPL_RECORD_LEVEL=1.");
     std::ifstream recorded(path);

@@ -1,0 +1,166 @@
+"""A recorded cluster of a release, from 0.2.0 on: how it is made, and what a later release must find in it.
+
+released_state.py records it. The archive has the state and configuration directories of three voters and of two
+people's devices. The network of machines.py always has the same addresses, so the peers find each other again.
+"""
+import contextlib
+import pathlib
+import tarfile
+
+from conftest import eventually
+from machines import cluster, machines, together
+from members import admit, history, listed, ok, refused
+from released_state import OFFER, RELEASES, add_state, fill_log_until_snapshot, padding, state_directory
+from services import forward, read_all, status, wait_for
+
+NAMES = ["lab1", "lab2", "lab3", "ana", "bob"]
+GIB = 1 << 30
+SERVER = """import os, socket
+server = socket.create_server(("127.0.0.1", int(os.environ["PORT"])))
+while True:
+    with server.accept()[0] as connection:
+        connection.sendall(os.environ["TOKEN"].encode())
+"""
+# Read now, because the recording hides the home directory, in which the checkout may be.
+FAKE_SLURM = pathlib.Path(__file__).with_name("fake_slurm.py").read_text()
+COPIED, COPIED_ARRAY, WEB, IDLE, OVER_QUOTA, POOLED = range(1, 7)
+
+
+@contextlib.contextmanager
+def lab(gpl):
+    """Yields the machines of NAMES, with nothing running. The first has a stand-in for Slurm."""
+    with machines(gpl, len(NAMES), NAMES) as everyone:
+        for peer in everyone[:3]:
+            peer.bash("mount -t tmpfs none /run/lock", check=True)
+        login = everyone[0]
+        (login.base / "spool").mkdir()
+        login.env["FAKE_SLURM"] = str(login.base / "spool")
+        for name in ("sbatch", "squeue", "scancel"):
+            (login.bin / name).write_text(FAKE_SLURM)
+            (login.bin / name).chmod(0o755)
+        yield everyone
+
+
+def populate(everyone, with_snapshot):
+    lab1, lab2, lab3, ana, bob = everyone
+    for peer in (lab1, lab2, lab3):
+        peer.write_config(OFFER + (padding(peer) if with_snapshot and peer is lab3 else ""))
+    cluster(lab1, lab2, lab3)
+    # No ticket stays unused, because tickets expire by the date.
+    admit(lab1, ana, "ana")
+    admit(lab1, bob, "bob", "observer")
+    ok(lab1, "revoke", "bob")
+    ok(lab1, "key", "rotate")
+    ok(lab1, "quota", "--default", "--gpus", "4")
+    ok(lab1, "quota", "ana", "--share", "3", "--memory", "1GiB")
+    ok(lab1, "pool", "add", "slurm", "--max", "2", "--cpus", "1", "--time", "4h", "--", "--partition=recorded")
+    ok(lab1, "pool", "pause")
+
+    ok(ana, "submit", "--on", "lab3", "--out", "model", "--", "sh", "-c", "echo out; echo err >&2; seq 9999 >model")
+    ok(lab3, "submit", "--on", "lab3", "--array", "1-3", "--out", "part*", "--", "sh", "-c",
+       "echo $GPL_TASK_ID | tee part$GPL_TASK_ID")
+    ok(lab1, "wait", COPIED, COPIED_ARRAY)
+    eventually(lambda: all(status(lab1, job)[key] == 2 for job in (COPIED, COPIED_ARRAY)
+                           for key in ("output_copies", "file_copies")), what="that the results are copied")
+
+    for owner, name, options in ((ana, "web", ["--on", "lab1", "--replicas", "2"]),
+                                 (lab2, "idle", ["--on", "lab2", "--idle", "1s"])):
+        (owner.work / "server.py").write_text(SERVER)
+        ok(owner, "serve", "--name", name, *options, "--secret", "TOKEN", "--", "/usr/bin/python3", "-S", "server.py",
+           env={"TOKEN": f"sealed {name}"})
+    wait_for(lab1, "web", ready=2)
+    wait_for(lab1, "idle", state="idle")
+    ok(ana, "submit", "--allow-pending", "--on", "lab2", "--memory", "2GiB", "--data", f"{COPIED}:model", "--",
+       "wc", "-l", "model")
+    assert int(ok(lab1, "submit", "--allow-pending", "--label", "pool=slurm", "--", "echo", "pooled")) == POOLED
+    for peer in (lab1, lab2, lab3) if with_snapshot else ():
+        fill_log_until_snapshot(lab3, state_directory(peer) / "peer" / "log")
+    for peer in (lab1, lab2, lab3):
+        peer.worker.kill()  # A peer that is stopped gives up its vote, and the last one would be needed to resume.
+        peer.worker.wait()
+        peer.write_config(OFFER)
+
+
+def record(gpl, path, with_snapshot):
+    """The replicas of `web` still run when the files are read, so the archive shows machines that lost power."""
+    with lab(gpl) as everyone:
+        populate(everyone, with_snapshot)
+        with tarfile.open(path, "w:xz") as archive:
+            for machine in everyone:
+                add_state(archive, machine, f"{machine.name}/state/")
+                archive.add(machine.config / "gpl", f"{machine.name}/config")
+
+
+def unpack(everyone, name):
+    unpacked = everyone[0].base / "unpacked"
+    with tarfile.open(RELEASES / f"{name}.tar.xz") as archive:
+        archive.extractall(unpacked)
+    for machine in everyone:
+        ok(machine, "history")  # This creates the state directory, whose name depends on the machine.
+        for part, target in (("state", state_directory(machine)), ("config", machine.config / "gpl")):
+            for entry in (unpacked / machine.name / part).glob("*"):
+                machine.command("cp", "-a", entry, target, check=True)
+
+
+def check_members(admin, ana, bob):
+    assert sorted(listed(admin, "--all")) == [
+        ("ana", "person", "user", "active"), ("bob", "person", "observer", "revoked"),
+        *((name, "machine", "admin", "active") for name in NAMES[:3])]
+    assert {"invite", "join", "revoke", "rotate", "quota"} <= {action for _, action, _ in history(admin)}
+    seen = ana.told("members")
+    assert seen["you"] == "ana" and seen["key_retired_ms"]
+    assert "revoked" in refused(bob, "status", code=125)
+
+
+def check_results(admin, ana, into):
+    done = ana("logs", COPIED)
+    assert (done.returncode, done.stdout, done.stderr) == (0, b"out\n", b"err\n")
+    ok(ana, "get", COPIED, "**", "--into", into)
+    assert (ana.work / into / "model").read_text().split() == [str(number) for number in range(1, 10000)]
+    assert sorted(ok(admin, "logs", COPIED_ARRAY).splitlines()) == ["[1] 1", "[2] 2", "[3] 3"]
+    ok(admin, "get", COPIED_ARRAY, "**", "--into", into)
+    assert sorted(path.read_text() for path in (admin.work / into).rglob("part*")) == ["1\n", "2\n", "3\n"]
+
+
+def check_services(admin, ana):
+    eventually(lambda: status(admin, WEB)["service"]["restarts"] >= 2, what="that the replicas restart")
+    wait_for(admin, WEB, ready=2)
+    assert read_all(forward(ana, "web").connect()) == b"sealed web"
+    assert status(admin, IDLE)["service"]["state"] == "idle"
+    assert read_all(forward(admin, "idle").connect()) == b"sealed idle"
+
+
+def check_quotas(admin, ana):
+    quotas = admin.told("quota", "ana")
+    assert quotas["default"]["caps"]["gpus"] == 4
+    assert [(row["name"], row["share"], row["caps"]["memory_bytes"]) for row in quotas["people"]] == [("ana", 3, GIB)]
+    assert status(ana, OVER_QUOTA)["state"] == "queued"
+    ok(admin, "quota", "ana", "--memory", "none")
+    ok(ana, "wait", OVER_QUOTA)
+    assert ok(ana, "logs", OVER_QUOTA) == "9999 model"
+
+
+def check_pool(login):
+    [pool] = login.told("pool", "list")["pools"]
+    assert [pool[key] for key in ("name", "state", "peer", "max", "time_limit_ms")] == [
+        "slurm", "paused", login.name, 2, 4 * 3600 * 1000]
+    ok(login, "pool", "resume")
+    ok(login, "wait", POOLED)
+    assert ok(login, "logs", POOLED) == "pooled"
+
+
+def check(everyone):
+    """Starts the peers of an unpacked archive, checks all that `populate` left, and runs the queued jobs."""
+    lab1, lab2, lab3, ana, bob = everyone
+    # lab3 holds the original results. It stays off, so that only the second copies can be read.
+    lab1.work_on(wait=False)
+    lab2.work_on()
+    eventually(lambda: "resumed cluster" in lab1.said(), what="that lab1 is ready")
+    check_members(lab1, ana, bob)
+    check_results(lab1, ana, "from-copies")
+    lab3.work_on()
+    together(lab1, lab2, lab3)
+    check_results(lab3, ana, "from-originals")
+    check_services(lab1, ana)
+    check_quotas(lab1, ana)
+    check_pool(lab1)
