@@ -54,6 +54,53 @@ TEST_CASE("of a peer that is not linked nothing is known, and nothing is sent to
   CHECK_FALSE(one.mesh->send(PeerId{2}, wire::Ping{1}));
 }
 
+TEST_CASE("connections that wait for the same dial are each accepted once") {
+  Scene scene;
+  HandListener seed(*scene.loop, scene.key);
+  Member& one = scene.member(1);
+  one.start({at_port(seed.port())});
+  scene.until([&] { return !seed.hands.empty(); });
+  seed.hands[0]->wait_for<wire::LinkHello>();
+  // They call from the seed's host, so either could be the seed until it identifies itself.
+  Hand two(*scene.loop);
+  Hand three(*scene.loop);
+  two.dial(one.port(), scene.key);
+  three.dial(one.port(), scene.key);
+  two.say(hello_of(2, 2));
+  three.say(hello_of(3, 3));
+  scene.settle();
+  seed.hands[0]->say(hello_of(4, 4));
+  scene.until([&] { return one.ups.size() == 3; });
+
+  two.say(wire::Ping{2});
+  three.say(wire::Ping{3});
+  CHECK(two.wait_for<wire::Pong>().number == 2);
+  CHECK(three.wait_for<wire::Pong>().number == 3);
+  one.mesh->set_feature_level(first_feature_level);
+  CHECK(one.mesh->up().size() == 3);
+  CHECK(one.downs.empty());
+}
+
+TEST_CASE("a connection that waited for a replaced link does not become a second link") {
+  Scene scene;
+  HandListener seed(*scene.loop, scene.key);
+  Member& two = scene.member(2);
+  two.options.pace.pong_within = seconds(60);
+  two.start({at_port(seed.port())});
+  scene.until([&] { return !seed.hands.empty(); });
+  seed.hands[0]->say(hello_of(1, 10));
+  scene.until([&] { return two.ups.size() == 1; });
+  Hand restarted(*scene.loop);
+  restarted.dial(two.port(), scene.key);
+  restarted.say(hello_of(1, 11));
+  seed.hands[0]->wait_for<wire::Ping>();
+  Hand late(*scene.loop);
+  late.dial(two.port(), scene.key);
+  late.say(hello_of(1, 10));
+  scene.until([&] { return !two.downs.empty(); });
+  CHECK(two.ups.size() == two.downs.size() + 1);
+}
+
 TEST_CASE("three peers that know one of them meet all") {
   Scene scene;
   for (std::uint64_t id = 1; id <= 3; ++id)

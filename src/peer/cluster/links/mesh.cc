@@ -71,7 +71,7 @@ struct Mesh::State : MeshBase {
   PeerDialer dialer;
   SideDialer side;
   OnDemandLinks on_demand;
-  std::map<PeerId, std::uint64_t> linked;  ///< those that are up
+  std::map<PeerId, std::uint64_t> linked;  ///< the links that are up; only set_stage changes it
 
  private:
   std::string where(const net::PeerAddress& address) const;
@@ -80,6 +80,7 @@ struct Mesh::State : MeshBase {
   void entered(net::SecureSocket socket);
   Link* add(net::SecureSocket socket, Link link);
   void received(std::uint64_t number, std::string_view payload);
+  void set_stage(Link& link, Link::Stage stage);
   void greet(Link& link);
   void heard_first(Link& link, wire::LinkMessage message);
   void judge(Link& link);
@@ -398,6 +399,13 @@ Mesh::State::Link* Mesh::State::find_up(PeerId peer) {
   return found == linked.end() ? nullptr : find(found->second);
 }
 
+/// Keeps `linked` in agreement with the stages of the links.
+void Mesh::State::set_stage(Link& link, Link::Stage stage) {
+  if (link.stage == Link::Stage::up) linked.erase(link.hello->peer);
+  link.stage = stage;
+  if (stage == Link::Stage::up) linked[link.hello->peer] = link.number;
+}
+
 void Mesh::State::greet(Link& link) {
   if (std::exchange(link.greeted, true)) return;
   own.wireless = probe::is_wireless(probe::SystemRoot());
@@ -492,10 +500,7 @@ bool Mesh::State::check_access(Link& link) {
   const bool was_up = link.stage == Link::Stage::up;
   leave(link);
   link.deadline = loop.after(seconds(1), weakly([this, number = link.number] { drop(number); }));
-  if (was_up) {
-    linked.erase(link.hello->peer);
-    if (told.down) told.down(link.hello->peer);
-  }
+  if (was_up && told.down) told.down(link.hello->peer);
   return false;
 }
 
@@ -508,7 +513,7 @@ void Mesh::State::enforce_roster() {
 /// What is to become of a connection whose other end has said who it is.
 void Mesh::State::judge(Link& link) {
   const wire::LinkHello& hello = *link.hello;
-  link.stage = Link::Stage::greeting;
+  set_stage(link, Link::Stage::greeting);
   if (!check_access(link)) return;
   // A worker's word must not make this peer discard its log or exit.
   if (link.is_worker && (hello.epoch > own.epoch || *hello.cluster_level > newest_feature_level))
@@ -540,8 +545,8 @@ void Mesh::State::judge_rival(Link& link, Link& old) {
     const bool old_stays = is_from_the_lower(old, own.peer);
     if (is_from_the_lower(link, own.peer) && !old_stays) {
       drop(old.number);
-      // That may have judged it again, if it had waited.
-      if (links_.contains(link.number) && link.stage == Link::Stage::greeting) take(link);
+      // A connection that was waiting for the old link may have taken its place.
+      if (!closed && link.stage == Link::Stage::greeting) judge(link);
       return;
     }
     if (link.dialled) {
@@ -567,25 +572,27 @@ bool Mesh::State::may_be_dialling(const Link& link) const {
 
 /// Those that were held, and those that waited for the end of a link, by its number.
 void Mesh::State::judge_waiting(std::uint64_t ended) {
+  const auto is_waiting = [ended](const Link& link) {
+    return link.stage == Link::Stage::held ||
+           (link.stage == Link::Stage::asking && link.asked == ended);
+  };
   std::vector<std::uint64_t> waiting;
-  for (const auto& [number, other] : links_) {
-    if (other->stage == Link::Stage::held ||
-        (other->stage == Link::Stage::asking && other->asked == ended))
-      waiting.push_back(number);
-  }
-  for (const std::uint64_t number : waiting) {
-    if (Link* const other = find(number); other != nullptr && !closed) judge(*other);
-  }
+  for (const auto& [number, link] : links_)
+    if (is_waiting(*link)) waiting.push_back(number);
+  // Judging one connection calls this function again, which may accept the later ones.
+  for (const std::uint64_t number : waiting)
+    if (Link* const link = find(number); link != nullptr && !closed && is_waiting(*link))
+      judge(*link);
 }
 
 void Mesh::State::hold(Link& link) {
-  link.stage = Link::Stage::held;
+  set_stage(link, Link::Stage::held);
   link.connection->pause();
 }
 
 /// The old link may be dead without that this side knows, as after a power loss over there.
 void Mesh::State::ask(Link& old, Link& newcomer) {
-  newcomer.stage = Link::Stage::asking;
+  set_stage(newcomer, Link::Stage::asking);
   newcomer.connection->pause();
   newcomer.asked = old.number;
   newcomer.ping = ++last_ping_;
@@ -624,7 +631,7 @@ void Mesh::State::refuse(Link& link, const std::string& why) {
 }
 
 void Mesh::State::leave(Link& link) {
-  link.stage = Link::Stage::leaving;
+  set_stage(link, Link::Stage::leaving);
   link.deadline.cancel();
   link.connection->close_after_writing();
 }
@@ -747,9 +754,9 @@ void Mesh::State::drop(std::uint64_t number) {
   loop.at_end_of_turn(weakly([this] { ended_.clear(); }));
   link.connection->close();
   link.deadline.cancel();
-  const Link::Stage was = std::exchange(link.stage, Link::Stage::leaving);
+  const Link::Stage was = link.stage;
+  set_stage(link, Link::Stage::leaving);
   if (was == Link::Stage::up) {
-    linked.erase(link.hello->peer);
     if (told.down) told.down(link.hello->peer);
     if (closed) return;
   }
@@ -773,10 +780,9 @@ std::string Mesh::State::where(const net::PeerAddress& address) const {
 void Mesh::State::take(Link& link) {
   const PeerId peer = link.hello->peer;
   greet(link);
-  link.stage = Link::Stage::up;
+  set_stage(link, Link::Stage::up);
   link.deadline.cancel();
   link.silence = Duration{};
-  linked[peer] = link.number;
   link.connection->set_frame_limit(wire::frame_limit_bytes);
   link.connection->resume();
   book.remember(peer);
@@ -790,6 +796,7 @@ void Mesh::State::take(Link& link) {
   save();  // this process may be killed at any moment, and the seeds be gone by then
   met(link);
   stop_dialling(peer);
+  if (closed || link.stage != Link::Stage::up) return;
   on_demand.link_up(peer);
   if (told.up) told.up(peer);
   if (closed) return;
