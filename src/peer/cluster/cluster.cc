@@ -70,22 +70,24 @@ Mesh::Told Cluster::mesh_callbacks() {
   told.up = [this](PeerId peer) {
     names_.learn(peer, mesh_->hello_of(peer)->name);
     local_.tell("connected to " + names_.of(peer));
-    consensus().link_changed(peer);
+    if (replicated_.is_open()) consensus().link_changed(peer);
     events_.link_up.publish(peer);
   };
   told.down = [this](PeerId peer) {
     local_.tell("lost the connection to " + names_.of(peer));
     far_->lost(peer);
     events_.link_down.publish(peer);
-    consensus().link_changed(peer);
+    if (replicated_.is_open()) consensus().link_changed(peer);
   };
   told.message = [this](PeerId from, const wire::LinkMessage& message) {
-    if (!roster_sync_->take(from, message)) consensus().take(from, message);
+    if (!roster_sync_->take(from, message) && replicated_.is_open())
+      consensus().take(from, message);
   };
   told.client = [this](net::SecureSocket socket) { events_.client_connected.publish(socket); };
   told.twin = [this](const Error& error) { fail(error); };
   told.fenced = [this](std::uint64_t epoch) {
-    local_.loop.post([this, epoch] { join_epoch(epoch); });
+    // A failure leaves no log and stops the loop, so no timer may follow in this turn.
+    local_.loop.at_end_of_turn(ticket_.guard([this, epoch] { join_epoch(epoch); }));
   };
   told.broker_for = [this](PeerId peer) { return broker_for(peer); };
   told.note = local_.note;
@@ -234,6 +236,7 @@ void Cluster::note_feature_level() {
 /// The cluster was taken over without this peer: what its log says since is void. It joins anew, as
 /// the peer that it is; its keeper goes on with what the cluster still knows of.
 void Cluster::join_epoch(std::uint64_t epoch) {
+  if (!replicated_.is_open()) return;  // An earlier call in this turn has failed.
   // The file may be damaged: what the log says counts too.
   const ClusterState* state = replicated_.known_state();
   if (epoch <= std::max(read_epoch(local_.state_folder), state != nullptr ? state->epoch() : 0))
