@@ -335,7 +335,8 @@ class Node {
   }
 
   void dismiss(std::uint64_t call) {
-    Caller caller = std::move(callers_.extract(call).mapped());
+    auto entry = callers_.extract(call);
+    Caller& caller = entry.mapped();
     if (caller.lines) report(Over{SIGKILL, caller.rank, false, caller.lines->finish(), true});
     if (caller.node) {
       links_.send({Signal{SIGHUP}, *caller.node, 0, 0, call});
