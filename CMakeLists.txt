@@ -3,6 +3,7 @@ project(gpl VERSION 0.3.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU lay
 
 include(GNUInstallDirs)
 include(cmake/toolchain.cmake)
+include(cmake/hardening.cmake)
 include(cmake/dependencies.cmake)
 include(cmake/platform.cmake)
 include(cmake/layers.cmake)

@@ -4,7 +4,7 @@ set_property(DIRECTORY PROPERTY EXCLUDE_FROM_ALL ON)
 
 # Compilation is most of what the tests cost, so they are not optimized. Checks for undefined behaviour and coverage
 # for fuzzing apply to the product's libraries only. Test files are compiled together; each has its own TEST_SUITE.
-add_compile_options(-O0 -fno-sanitize=undefined)
+add_compile_options(-O0 -fno-sanitize=undefined "SHELL:-U _FORTIFY_SOURCE")
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-fno-sanitize=fuzzer-no-link)
 endif()

@@ -370,7 +370,7 @@ void KeptOutput::skip(Stream stream, std::uint64_t from, std::uint64_t to) {
   if (::ftruncate(kept.file.get(), static_cast<off_t>(from)) == 0) {
     hole(stream).to = kept.written;
     (void)write_skipped(skipped_file_.get(), skipped_);
-    (void)::ftruncate(kept.file.get(), static_cast<off_t>(kept.written));
+    (void)!::ftruncate(kept.file.get(), static_cast<off_t>(kept.written));
   }
 }
 
@@ -484,7 +484,7 @@ void KeptOutput::lose(Stream stream, std::uint64_t bytes) {
   kept.written += bytes;
   hole(stream) = {hole(stream).empty() ? from : hole(stream).from, kept.written};
   (void)write_skipped(skipped_file_.get(), skipped_);
-  (void)::ftruncate(kept.file.get(), static_cast<off_t>(kept.written));
+  (void)!::ftruncate(kept.file.get(), static_cast<off_t>(kept.written));
 }
 
 }  // namespace gpl::attempt

@@ -36,7 +36,7 @@ Status install_package(const std::string& site) {
     if (Status put = posix::replace_file_at(folder, name, text, posix::Durability::synced);
         !put.ok())
       return put;
-    ::fchmodat(folder, name, 0644, 0);
+    (void)!::fchmodat(folder, name, 0644, 0);
   }
   const std::string program = posix::installed_program();
   ::unlinkat(folder, "gpl", 0);

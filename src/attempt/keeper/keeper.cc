@@ -69,7 +69,7 @@ Result<std::string> read_instance(int lock) {
 }
 
 void write_instance(int lock, const std::string& instance) {
-  (void)::ftruncate(lock, 0);
+  (void)!::ftruncate(lock, 0);
   (void)!::pwrite(lock, instance.data(), instance.size(), 0);
 }
 

@@ -83,7 +83,7 @@ artifact::UnpackedTrees::Form python_form(const JobPython& python, const std::st
     if (done.ok())
       done = add_bytecode_folders(root, manifest, path + artifact::UnpackedTrees::beside);
     for (const artifact::TreeEntry& entry : manifest.entries)
-      if (entry.type == EntryType::directory) ::fchmodat(root, entry.path.c_str(), 0555, 0);
+      if (entry.type == EntryType::directory) (void)!::fchmodat(root, entry.path.c_str(), 0555, 0);
     ::utimensat(root, attempt::travelled_mark + 1, nullptr, 0);
     return done;
   };
