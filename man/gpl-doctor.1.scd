@@ -17,6 +17,10 @@ this command, if the cluster mixes versions, or if a pool cannot start workers. 
 nothing and does not check
 other machines; *gpl peers* lists those.
 
+It also warns if the peer, the keeper or one of their helper processes crashed in the
+last 30 days, and shows the latest report. To clear the warning, delete _last-crash_ in
+the state directory.
+
 Each finding is one line, with a level, a subject and a description. Lines are sorted by
 subject, and each problem includes a suggested fix. The levels are:
 

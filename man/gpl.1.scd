@@ -467,6 +467,10 @@ These variables affect *gpl* itself. For the variables that a job receives, such
 	key, except for entries of the form ssh://[_USER_@]_HOST_[:_PORT_]. *--peers* overrides
 	it.
 
+*GPL_CRASH_LOG*
+	A file to which a *gpl* process appends its report if it crashes, in addition to
+	standard error. A path that is relative or exceeds PATH_MAX is ignored.
+
 *NO_COLOR*
 	Disables colour when it is set and not empty.
 
@@ -501,6 +505,11 @@ _~/.local/state/gpl/MACHINE/_
 _~/.local/state/gpl/MACHINE/jobs/_
 	Local runs, in one numbered directory each. A run without output files has no
 	directory.
+
+_~/.local/state/gpl/MACHINE/last-crash_
+	The report of the latest crash of the peer, the keeper or one of their helper
+	processes, with at most 48 frames. A stack overflow is reported only on the main
+	thread. See *gpl-doctor*(1).
 
 _~/.local/state/gpl/MACHINE/peer.sock_
 	The socket of this machine's peer.

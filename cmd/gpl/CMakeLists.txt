@@ -25,7 +25,10 @@ function(gpl_program target directory)
     set_target_properties(${target} PROPERTIES RULE_LAUNCH_LINK "sh \"${CMAKE_SOURCE_DIR}/cmake/quiet_link.sh\"")
   endif()
   if(CMAKE_BUILD_TYPE STREQUAL "Release")
-    target_link_options(${target} PRIVATE -s)
+    # gpl.symbols translates the addresses in a crash report into function names.
+    add_custom_command(TARGET ${target} POST_BUILD VERBATIM
+      COMMAND "${CMAKE_OBJCOPY}" --only-keep-debug "$<TARGET_FILE:${target}>" "${directory}/gpl.symbols"
+      COMMAND "${CMAKE_STRIP}" "$<TARGET_FILE:${target}>")
   endif()
 endfunction()
 

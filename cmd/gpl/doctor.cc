@@ -7,6 +7,7 @@
 #include "gpl/client/version_findings.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/posix/clock.h"
+#include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/set_up_check.h"
 #include "json.h"
@@ -31,7 +32,8 @@ Usage: gpl doctor [OPTIONS]
 
 Checks the configuration, cluster key, state directory, disk and clock. If a
 worker runs here, also checks its job supervisor (the keeper), write-ahead log
-and devices, and the gpl versions in its cluster. Nothing is changed.
+and devices, and the gpl versions in its cluster. Reports a recent crash of the
+worker or the keeper. Nothing is changed.
 
 Exit code: 0 if no check fails, 1 if one does, 2 for a usage error.
 )";
@@ -89,6 +91,8 @@ std::vector<Finding> look(const client::Voice& voice) {
   if (!answers) {
     add({probe::check_disk(folders.value().state)});
     add(probe::check_process(probe::current_user(), posix::wall_clock()));
+    if (auto crash = probe::check_last_crash(folders.value().state, posix::wall_clock()))
+      add({*crash});
   }
   add(probe::check_set_up(folders.value(), answers));
   for (Finding& row : found)

@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/this_process.h"
 
@@ -218,6 +219,7 @@ std::span<const Command* const> commands() { return command_table; }
 }  // namespace gpl::cmd
 
 int main(int argc, char** argv) {
+  gpl::posix::install_crash_handler();
   gpl::posix::initialize_process(argc, argv);
   const unsigned closed_stdio = gpl::posix::open_missing_stdio();
   if (const auto code = gpl::cmd::run_for_launcher(argv[0], {argv + 1, argv + argc})) return *code;

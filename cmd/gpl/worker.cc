@@ -22,6 +22,7 @@
 #include "gpl/peer/offer.h"
 #include "gpl/peer/peer.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
@@ -30,6 +31,7 @@
 #include "gpl/posix/process_info.h"
 #include "gpl/posix/signals.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/probe/last_crash.h"
 #include "gpl/probe/set_up_check.h"
 #include "gpl/probe/system_worker.h"
 #include "input_warnings.h"
@@ -243,6 +245,8 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     if (!log.valid() || ::dup2(log.get(), STDERR_FILENO) < 0)
       return failed(posix::io_error("cannot open log file " + service.log_path));
   }
+  posix::set_crash_role("the peer");
+  posix::record_crash_in(probe::last_crash_path(service.folders.state));
   auto loop = posix::Loop::create();
   if (!loop.ok()) return failed(loop.error());
   std::unique_ptr<peer::Peer> peer;
@@ -586,6 +590,7 @@ int keep(Call& call) {
   attempt::KeeperOptions options;
   options.state_folder = call.options.rest.front();
   options.version = GPL_VERSION;
+  posix::record_crash_in(probe::last_crash_path(options.state_folder));
   options.hides_other_gpus = probe::is_system_state(options.state_folder);
   // A configuration that cannot be read is the peer's to complain of.
   if (const Result<probe::Folders> folders = probe::user_folders(); folders.ok()) {

@@ -14,6 +14,7 @@
 
 #include "attempt/guard.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/machine_info.h"
@@ -130,9 +131,8 @@ Status GuardRunner::start(const Launch& launch) {
   if (struct sigaction action = {};
       ::sigaction(SIGCHLD, nullptr, &action) == 0 && action.sa_handler == SIG_IGN)
     ::signal(SIGCHLD, SIG_DFL);
-  sigset_t all;
+  const sigset_t all = posix::blockable_signals();
   sigset_t before;
-  sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
   const pid_t pid = ::fork();
   if (pid == 0) {

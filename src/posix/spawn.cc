@@ -16,6 +16,7 @@
 
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 #include "posix/child_process.h"
@@ -58,9 +59,11 @@ std::vector<char*> pointers(const std::vector<std::string>& words) {
   return list;
 }
 
+// The crash handler ends the process as the default action does, and exec removes it.
 bool is_by_default(int signal_number) {
   struct sigaction action;
-  return ::sigaction(signal_number, nullptr, &action) != 0 || action.sa_handler == SIG_DFL;
+  return ::sigaction(signal_number, nullptr, &action) != 0 || action.sa_handler == SIG_DFL ||
+         is_crash_handler(action);
 }
 
 // The three can overlap each other and 0..2, so they are first moved out of the way.

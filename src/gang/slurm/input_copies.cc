@@ -16,6 +16,7 @@
 #include <thread>
 #include <utility>
 
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/machine_info.h"
@@ -68,8 +69,7 @@ bool is_input_readable() {
 /// Follows the fastest reader, because the others often wait for it without reading.
 void distribute_input(std::vector<InputBacklog> backlogs) {
   constexpr std::size_t max_backlog_bytes = std::size_t{256} << 20U;
-  sigset_t all;
-  sigfillset(&all);
+  const sigset_t all = posix::blockable_signals();
   ::pthread_sigmask(SIG_SETMASK, &all, nullptr);
   for (bool is_open = true; !backlogs.empty();) {
     const auto [least, most] = std::ranges::minmax_element(backlogs, {}, &InputBacklog::size_bytes);

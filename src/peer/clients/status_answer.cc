@@ -17,6 +17,7 @@
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/set_up_check.h"
 #include "gpl/wire/status_fields.h"
@@ -451,6 +452,8 @@ void tell_health(ClientSession& session, const OpenQuestion& question) {
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : probe::check_process(probe::current_user(), posix::wall_clock()))
     health.rows.push_back(std::move(row));
+  if (auto crash = probe::check_last_crash(context.local.state_folder, posix::wall_clock()))
+    health.rows.push_back(*std::move(crash));
   session.answer(question, std::move(health));
 }
 

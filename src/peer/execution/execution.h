@@ -12,6 +12,7 @@
 #include "peer/cluster/cluster.h"
 #include "peer/execution/assignments.h"
 #include "peer/execution/checkpoints.h"
+#include "peer/execution/crash_relay.h"
 #include "peer/execution/ended_attempts.h"
 #include "peer/execution/handover/adoptions.h"
 #include "peer/execution/handover/handover.h"
@@ -82,6 +83,7 @@ class Execution {
 
  private:
   const LocalPeer& local_;
+  CrashRelay crashes_;
   KeeperLink keeper_;
   OutputWatch watch_;
   KeeperCalls calls_;

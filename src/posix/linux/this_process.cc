@@ -11,6 +11,7 @@
 #include <filesystem>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/spawn.h"
 #include "posix/back_end.h"
@@ -55,6 +56,7 @@ std::string pid_namespace() {
 
 // The arguments lie in one piece before the environment: proc(5), cmdline.
 void set_process_title(const char* title) {
+  set_crash_role(title);
   ::prctl(PR_SET_NAME, title);
   char* begin = ::program_invocation_name;
   char* end = ::environ != nullptr ? ::environ[0] : nullptr;

@@ -6,14 +6,15 @@
 #include <thread>
 #include <utility>
 
+#include "gpl/posix/crash_report.h"
+
 namespace gpl::posix {
 
 /// Starts a thread that receives no signals. Returns nothing at the system's limit.
 template <class Work>
 std::optional<std::thread> start_helper_thread(Work work) {
-  sigset_t all;
+  const sigset_t all = blockable_signals();
   sigset_t before;
-  sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
   std::optional<std::thread> thread;
   try {

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <span>
 
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/spawn.h"
 #include "posix/back_end.h"
 #include "posix/portable/fork_lock.h"
@@ -54,6 +55,7 @@ std::optional<std::string> own_directory_link() { return std::nullopt; }
 std::string pid_namespace() { return "pid:[unknown]"; }
 
 void set_process_title(const char* title) {
+  set_crash_role(title);
   const std::span<char> memory = process_start.argument_memory;
   if (memory.empty()) return;
   std::ranges::fill(memory, '\0');

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "probe/devices/drm_sensors.h"
 #include "probe/devices/nvidia_monitor.h"
 #include "probe/devices/reading_store.h"
@@ -20,9 +21,8 @@ namespace {
 /// `sample` must own its data and must not use static objects that have destructors.
 void start_sampling_thread(const std::vector<Accelerator>& cards, ReadingStore& store,
                            std::function<void()> sample) {
-  sigset_t all;
+  const sigset_t all = posix::blockable_signals();
   sigset_t previous;
-  sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &previous);
   try {
     std::thread(std::move(sample)).detach();
