@@ -2,7 +2,7 @@
 
 Every test has a folder of its own with an empty home, configuration, state and TMPDIR. After it,
 no process that it started may be alive, TMPDIR must be empty, and no job may have kept anything,
-unless the test is marked `keeps_files`.
+unless the test is marked `keeps_files`. No gpl process may have crashed: see crashes.py.
 """
 import contextlib
 import ctypes
@@ -17,6 +17,7 @@ import subprocess
 import tempfile
 import time
 
+import crashes
 import pytest
 from capabilities import missing, needs, require
 from processes import alive, children, zombies
@@ -36,6 +37,7 @@ def pytest_configure(config):
     if os.access("/run/gpl", os.X_OK):
         raise pytest.UsageError("the tests would send their commands to this machine's system worker: "
                                 "run them as a user outside the group gpl")
+    config.pluginmanager.register(crashes)
     config.addinivalue_line("markers", "keeps_files: files of a job are kept after the test")
     # Whatever a killed gpl leaves is handed to this process, where the leak check finds it.
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
@@ -73,7 +75,7 @@ def eventually(condition, seconds=30.0, what="the condition"):
         time.sleep(max(0.01, min(0.2, (now - start) / 10, (now - before) * 10)))
 
 
-def _binary():
+def binary():
     return pathlib.Path(os.environ.get("GPL_BINARY", ROOT / "build" / "gpl")).resolve()
 
 
@@ -81,7 +83,7 @@ def _binary():
 def worker_cpus():
     """The CPUs that a worker offers by default. Unlike os.cpu_count(), this respects affinity and cgroup quotas."""
     with tempfile.TemporaryDirectory(prefix="gpl-e2e-") as home:
-        report = subprocess.check_output([_binary(), "devices", "--json"], env={"HOME": home, "PATH": home})
+        report = subprocess.check_output([binary(), "devices", "--json"], env={"HOME": home, "PATH": home})
     return json.loads(report)["host"]["cpus"]
 
 
@@ -137,6 +139,7 @@ class Place:
             "XDG_CONFIG_HOME": str(self.config),
             "XDG_STATE_HOME": str(self.state),
             "TMPDIR": str(self.tmp),
+            "GPL_CRASH_LOG": str(crashes.log()),
         }
 
     def give_to_nobody(self):
@@ -189,7 +192,7 @@ class Place:
 @pytest.fixture(scope="session")
 def gpl():
     """The absolute path of the binary: build/gpl, or what GPL_BINARY names."""
-    path = _binary()
+    path = binary()
     assert os.access(path, os.X_OK), f"{path} is not there: scripts/build makes it"
     if missing("other_users") or subprocess.run([*as_nobody(), "test", "-x", path]).returncode == 0:
         yield str(path)
@@ -205,7 +208,7 @@ def _reap():
     for process in zombies():
         if process.parent == os.getpid():
             with contextlib.suppress(ChildProcessError):
-                os.waitpid(process.pid, os.WNOHANG)
+                crashes.record_orphan(process, os.waitpid(process.pid, os.WNOHANG)[1])
 
 
 def _left():

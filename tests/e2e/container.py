@@ -34,7 +34,8 @@ class Container:
                 "sh", "-ec", f"cd ~ 2>/dev/null || cd /; PATH={PATH}\n{script}"]
 
     def start(self, script, user="root"):
-        return subprocess.Popen(self._command(script, user), env={"PATH": PATH, "HOME": "/root", "LANG": "C.UTF-8"},
+        env = {"PATH": PATH, "HOME": "/root", "LANG": "C.UTF-8", "GPL_CRASH_LOG": "/run/crashes"}
+        return subprocess.Popen(self._command(script, user), env=env,
                                 stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
     def run(self, script, user="root"):

@@ -3,16 +3,18 @@ import contextlib
 import pathlib
 import subprocess
 
+import crashes
 import pytest
 from capabilities import require
 from conftest import PATH
 from container import Container, first_child
 
-# Makes every directory that the installation changes private. $1 is an empty directory, $2 becomes /root/payload.
+# Makes every directory that the installation changes private. $1 is an empty directory, $2 becomes /root/payload,
+# and $3 is the crash log.
 PRIVATE_SYSTEM = """
 mkdir "$1/state" "$1/layers"
 state=$1/state
-set -- "$1/layers" "$2"
+set -- "$1/layers" "$2" "$3"
 mount -t tmpfs none "$1"
 cp "$2" "$1/payload"
 for directory in /etc /usr /var/lib; do
@@ -24,6 +26,8 @@ mv "$1/payload" /root
 # An overlay cannot be the source of an ID-mapped mount.
 mkdir /var/lib/gpl
 mount --bind "$state" /var/lib/gpl
+touch /run/crashes
+mount --bind "$3" /run/crashes
 mount -t tmpfs none /tmp
 mkdir -m 1777 /run/lock
 ip link set lo up
@@ -56,7 +60,7 @@ def private_system(directory, payload):
     if pathlib.Path("/var/lib/gpl").exists():
         pytest.skip("this machine has a system worker")
     with subprocess.Popen(["unshare", "--mount", "--net", "--pid", "--mount-proc", "--kill-child", "sh", "-ec",
-                           PRIVATE_SYSTEM, "sh", directory, payload], cwd="/", env={"PATH": PATH},
+                           PRIVATE_SYSTEM, "sh", directory, payload, crashes.log()], cwd="/", env={"PATH": PATH},
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as init:
         if init.stdout.readline() != "ready\n":
             pytest.skip(f"cannot mount overlays on the system directories ({init.stderr.readline().strip()})")
