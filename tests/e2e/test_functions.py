@@ -13,7 +13,7 @@ import pytest
 from conftest import CASES, ROOT
 from machines import cluster, machines
 from namespaces import needs_namespaces
-from pythons import Venv, installed_pythons
+from pythons import Venv
 from test_needs import card
 
 pytestmark = [needs_namespaces, pytest.mark.keeps_files]
@@ -337,10 +337,13 @@ def test_a_pytorch_job_needs_a_torch_that_drives_the_gpu_and_a_plain_one_does_no
     assert laptop("call", *torch).stdout == b'"2.4.0+cu121"\n'
 
 
-def test_all_pairs_of_python_versions(pair):
-    """Of those that the machine has. The stage `functions` installs all."""
+def test_values_and_errors_cross_between_two_environments_of_one_python(pair):
+    check_all_pairs(pair, [sys.executable])
+
+
+def check_all_pairs(pair, pythons):
+    """Calls from each interpreter into a virtual environment of each. The stage `functions` passes six versions."""
     laptop, box = pair
-    pythons = installed_pythons()
     there = [Venv(box.home / str(number), python).root for number, python in enumerate(pythons)]
     for python, environment in itertools.product(pythons, there):
         script(laptop, f"""

@@ -47,7 +47,7 @@ def gate(place, name):
     return f"until [ -e {place.base}/{name} ]; do sleep 0.02; done"
 
 
-def test_what_was_not_taken_along(either):
+def test_what_was_not_taken_along(either, request):
     run = either
     make_git(run.work)
     run.bash("printf '*.o\\ndata/\\n' > .gitignore; mkdir data; head -c 5000 /dev/zero > data/train.npz")
@@ -60,7 +60,8 @@ def test_what_was_not_taken_along(either):
                         (["--", "sh", "-c", "echo bad data; exit 1"], 1),
                         *(([way, "data", "--", "sh", "-c", "ls data/train.npz; exit 1"], 1) for way in ("--stage", "--data"))):
         assert "was not copied" not in said(run, "run", *words, code=code)
-    if run("submit", "--", "cat", "data/train.npz").returncode == 0:
+    if request.node.callspec.params["either"] == "worker":
+        said(run, "submit", "--", "cat", "data/train.npz")
         assert line in said(run, "wait", "last", code=1) and line in said(run, "logs", "last")
 
 

@@ -6,7 +6,8 @@ import re
 import pytest
 from conftest import ROOT
 from machines import cluster, machines
-from test_functions import pair, script, test_all_pairs_of_python_versions, with_package  # noqa: F401
+from pythons import installed_pythons
+from test_functions import check_all_pairs, pair, script, with_package  # noqa: F401
 
 pytestmark = pytest.mark.keeps_files
 
@@ -145,3 +146,9 @@ def test_calls_from_the_workers_of_joblib_dask_and_a_data_loader(lab):
         assert [int(each) for each in torch.utils.data.DataLoader(Data(), num_workers=1)] == [1, 2, 3]
         with distributed.Client(n_workers=1, dashboard_address=None, host="127.0.0.1") as client:
             assert client.gather(client.map(work, range(3))) == [1, 2, 3]""", PYTHON)
+
+
+def test_all_pairs_of_python_versions(pair):  # noqa: F811
+    pythons = installed_pythons()
+    assert len(pythons) == 6, f"needs Python 3.8 to 3.13, and found only {pythons}"
+    check_all_pairs(pair, pythons)
