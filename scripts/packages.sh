@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # Sourced by the scripts that need Debian packages.
 
+package_installer=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/install-packages
+
 header_library_packages=(libasio-dev libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libmsgpack-cxx-dev
   libxxhash-dev)
 static_library_packages=(libsodium-dev libzstd-dev libpugixml-dev libhttp-parser-dev)
@@ -38,16 +40,7 @@ need_packages() {
     sudo=(sudo)
   fi
   echo "packages: installing ${missing[*]}" >&2
-  "${sudo[@]}" apt-get update -qq >&2 || echo "packages: apt-get update failed; trying with the lists that are there" >&2
-  local policy=/usr/sbin/policy-rc.d made='' code=0  # what is installed for tests starts no daemon
-  [ -e $policy ] || { printf '#!/bin/sh\nexit 101\n' | "${sudo[@]}" tee $policy >/dev/null && "${sudo[@]}" chmod 755 $policy && made=1; }
-  # Quiet unless it fails: of a hundred packages it says a thousand lines.
-  local log; log=$(mktemp)
-  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -y -qq --no-install-recommends "${missing[@]}" >"$log" 2>&1 || code=$?
-  [ $code = 0 ] || cat "$log" >&2
-  rm -f "$log"
-  [ -z "$made" ] || "${sudo[@]}" rm -f $policy
-  return $code
+  "${sudo[@]}" bash "$package_installer" "${missing[@]}" >&2
 }
 
 # configure_private_apt ARCHITECTURE: writes an apt.conf that keeps apt's state in the current directory, and creates
