@@ -65,7 +65,7 @@ endif()
 if(GPL_FUZZ)
   add_subdirectory(tests/fuzz)
   # No fuzz target reaches these, and what guides a fuzzer costs time in every test.
-  foreach(target gpl_raft gpl_attempt gpl_gang gpl_peer gpl_client gpl_sim)
+  foreach(target gpl_raft gpl_attempt gpl_gang gpl_peer gpl_client gpl_sim gpl)
     target_compile_options(${target} PRIVATE -fno-sanitize=fuzzer-no-link)
   endforeach()
 endif()
