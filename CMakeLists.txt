@@ -54,6 +54,13 @@ set_source_files_properties(src/posix/asio.cc PROPERTIES SKIP_UNITY_BUILD_INCLUS
 target_compile_definitions(gpl_wire PRIVATE MSGPACK_NO_BOOST)
 
 add_subdirectory(cmd/gpl)
+# Precompiling these headers costs as much as it saves in five compilation units. No layer of a unity build has more.
+if(NOT CMAKE_UNITY_BUILD)
+  foreach(target gpl_peer gpl_client gpl_cmd)
+    target_precompile_headers(${target} PRIVATE <functional> <memory> include/gpl/wire/client_message.h
+      include/gpl/wire/keeper_message.h include/gpl/wire/link_message.h)
+  endforeach()
+endif()
 # By name only: the simulator, the benchmarks, and programs that tests drive.
 add_subdirectory(tests/sim EXCLUDE_FROM_ALL)
 add_subdirectory(tests/bench EXCLUDE_FROM_ALL)

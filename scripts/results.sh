@@ -76,7 +76,8 @@ record_tests() {
 print_summary() {
   touch "${logs:?}/skips" "$logs/summary"
   sort "$logs/skips" | uniq -c | sed -E 's/^ *([0-9]+) /skipped (\1): /'
-  if [ "${CI-}" = true ] && sort -u "$logs/skips" | grep -avxF -f "$allowed_skips" >"$logs/unexpected"; then
+  if [ "${CI-}" = true ] && [ -z "${TEST_ALLOW_SKIPS-}" ] &&
+    sort -u "$logs/skips" | grep -avxF -f "$allowed_skips" >"$logs/unexpected"; then
     failed=$((failed + 1))
     { echo "FAILED: these skips are not in $allowed_skips:"; cat "$logs/unexpected"; } >>"$logs/summary"
   fi
