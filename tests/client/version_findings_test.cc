@@ -35,6 +35,18 @@ TEST_CASE("a mixed cluster is a warning that names the machines of each version"
   CHECK(found[0].text.ends_with("'gpl peers forget'"));
 }
 
+TEST_CASE("a peer counts as limited only below the level of its own release") {
+  const auto text_at = [](FeatureLevel cluster_level, FeatureLevel offered) {
+    wire::ClusterStatus cluster;
+    cluster.feature_level = cluster_level;
+    cluster.peers = {peer_at("lab1", "0.2.0", offered)};
+    return version_findings("0.3.0", "0.2.0", cluster).back().text;
+  };
+  CHECK(text_at(3, 3) == "gpl 0.2.0 on 1 peer, feature level 3");
+  CHECK(text_at(1, 1).ends_with("(max_feature_level is set on lab1)"));
+  CHECK(text_at(3, 1).ends_with("(max_feature_level is set on lab1, but cannot lower it)"));
+}
+
 TEST_CASE("a worker of another version than the command is a warning") {
   const std::vector<Finding> found = version_findings("0.2.0", "0.1.0", {});
   REQUIRE(found.size() == 1);

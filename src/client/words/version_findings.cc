@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "gpl/core/releases.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -10,9 +11,12 @@ namespace {
 Finding cluster_versions(const wire::ClusterStatus& cluster) {
   std::map<std::string, std::vector<std::string>> by_version;
   std::vector<std::string> limited;
+  bool is_above_limit = false;
   for (const wire::PeerSummary& peer : cluster.peers) {
     by_version[*peer.version].push_back(peer.view.name);
-    if (*peer.feature_level < newest_feature_level) limited.push_back(peer.view.name);
+    if (*peer.feature_level < level_of_release(*peer.version).value_or(newest_feature_level))
+      limited.push_back(peer.view.name);
+    if (*peer.feature_level < *cluster.feature_level) is_above_limit = true;
   }
   const std::string level = "feature level " + std::to_string(*cluster.feature_level);
   if (by_version.size() == 1) {
@@ -20,7 +24,7 @@ Finding cluster_versions(const wire::ClusterStatus& cluster) {
                        counted(cluster.peers.size(), "peer") + ", " + level;
     if (!limited.empty())
       text += " (max_feature_level is set on " + in_words(limited) +
-              (*cluster.feature_level < newest_feature_level ? ")" : ", but cannot lower it)");
+              (is_above_limit ? ", but cannot lower it)" : ")");
     return {Finding::Level::ok, "versions", text};
   }
   std::vector<std::string> groups;
