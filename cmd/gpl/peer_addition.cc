@@ -113,7 +113,10 @@ Status add_peer(client::Session& session, const client::SshAddress& address,
   if (!folders.ok()) return folders.error();
   const Result<client::SshHost> host = client::SshHost::configure(address, folders.value().state);
   if (!host.ok()) return host.error();
-  const Result<RemoteInstallation> remote = ensure_installed(host.value(), voice);
+  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!cluster.ok()) return cluster.error();
+  const Result<RemoteInstallation> remote =
+      ensure_installed(host.value(), *cluster.value().feature_level, voice);
   if (!remote.ok()) return remote.error();
   return PeerAddition{session, host.value(), remote.value(), voice}.run();
 }

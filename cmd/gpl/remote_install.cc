@@ -4,6 +4,7 @@
 #include <sodium.h>
 #include <sys/utsname.h>
 
+#include "gpl/core/releases.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/this_process.h"
 
@@ -46,17 +47,27 @@ Result<std::string> upload_binary(const client::SshHost& host, const client::Voi
 
 }  // namespace
 
-Result<RemoteInstallation> ensure_installed(const client::SshHost& host,
+Result<RemoteInstallation> ensure_installed(const client::SshHost& host, FeatureLevel cluster_level,
                                             const client::Voice& voice) {
   const Result<std::string> report =
       host.run("uname -sm; uname -n; for p in " + std::string(client::remote_gpl_paths) +
-               R"(; do if "$p" ssh-relay --peer-id > /dev/null 2>&1; then echo "$p"; fi; done)");
+               R"(; do if "$p" ssh-relay --peer-id > /dev/null 2>&1; then )"
+               R"(v=$("$p" --version); echo "${v##* } $p"; fi; done)");
   if (!report.ok()) return report.error();
   const std::vector<std::string_view> lines = split(report.value(), '\n');
   if (lines.size() < 2)
     return Error{Code::io, "unexpected output of uname: " + in_quotes(report.value())};
   const std::string name(split(lines[1], '.').front());
-  if (lines.size() > 2) return RemoteInstallation{name, std::string(lines[2])};
+  for (std::size_t index = 2; index < lines.size(); ++index) {
+    const std::string_view line = lines[index];  // VERSION PATH
+    const std::size_t space = line.find(' ');
+    if (level_of_release(line.substr(0, space)).value_or(cluster_level) >= cluster_level)
+      return RemoteInstallation{name, std::string(line.substr(space + 1))};
+  }
+  if (cluster_level > newest_feature_level)
+    return Error{Code::unsupported, "this gpl is too old for the cluster's feature level (" +
+                                        std::to_string(cluster_level) +
+                                        "). Install the cluster's version here or on " + name};
   if (lines[0] != own_platform())
     return Error{Code::unsupported, name + " runs " + std::string(lines[0]) +
                                         ", but this gpl is built for " + own_platform() +
