@@ -39,6 +39,8 @@ Played rolling_upgrade(Trace::Mode trace) {
   restart_with(stage, 1, first_feature_level);
   restart_with(stage, 3, newest_feature_level);
   stage.expect(all_at_level(stage, first_feature_level), "a downgraded peer holds the level back");
+  restart_with(stage, 1, 3);
+  stage.expect(all_at_level(stage, 3), "the level rises to that of the oldest peer");
   restart_with(stage, 1, newest_feature_level);
   stage.expect(all_at_level(stage, newest_feature_level), "the level rises after the last upgrade");
   return {stage.failure(),

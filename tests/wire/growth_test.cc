@@ -78,11 +78,13 @@ TEST_CASE("a request loses its hints, but is refused rather than lose an option"
 TEST_CASE("two releases agree on the highest level that both support") {
   CHECK(common_level(own_hello()) == newest_feature_level);
   CHECK(common_level(Hello{1, 1, "0.1.0"}) == 1);
+  CHECK(common_level(Hello{1, 3, "0.2.0"}) == 3);
   CHECK(common_level(Hello{1, 99, "later"}) == newest_feature_level);
   CHECK_FALSE(common_level(Hello{98, 99, "much later"}));
   CHECK_FALSE(common_level(Hello{0, 0, "none"}));
   CHECK(common_level(own_keeper_hello("", "")) == newest_feature_level);
   CHECK(common_level(KeeperHello{8, 8, "0.1.0", ""}) == 1);
+  CHECK(common_level(KeeperHello{8, 10, "0.2.0", ""}) == 3);
   CHECK_FALSE(common_level(KeeperHello{7, 7, "unreleased", ""}));
 }
 
