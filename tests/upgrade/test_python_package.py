@@ -1,11 +1,11 @@
-"""gpulayer across the upgrade from the real binary of 21ac9a7. tests/upgrade/run provides the old one."""
+"""gpulayer across the upgrade from the real binaries of earlier releases. tests/upgrade/run provides them."""
 import sys
 
 from conftest import eventually
 from gates import Gate
 from pythons import Venv
 from test_functions import script, with_package
-from test_rolling import cluster_of, install, level_of, ok, old, upgrade  # noqa: F401
+from test_rolling import cluster_of, every_release, install, level_of, ok, old, release, upgrade  # noqa: F401
 
 DEFINITIONS = """
     import dataclasses
@@ -31,15 +31,16 @@ NEW_CALLS = CALLS + """
 """
 
 
-def test_an_installed_package_of_the_old_release_works_with_the_new_binary(gpl, old):  # noqa: F811
+@every_release
+def test_an_installed_package_of_the_old_release_works_with_the_new_binary(gpl, old, release):  # noqa: F811
     with cluster_of(gpl, [old] * 2) as lab:
         venv = Venv(lab[0].home / "venv")
         ok(lab[0], "python", "--install", env=venv.active(lab[0]))
         for machine in lab:
             upgrade(machine, gpl)
-        eventually(lambda: level_of(lab[0]) == 3)
-        script(lab[0], DEFINITIONS, CALLS + """
-        assert not hasattr(gpulayer, "actor")
+        eventually(lambda: level_of(lab[0]) > release.level)
+        script(lab[0], DEFINITIONS, CALLS + f"""
+        assert hasattr(gpulayer, "actor") == {release.level >= 3}
         assert echo.options(on=None, local=True).remote(data) == data""", venv.root / "bin/python")
 
 
@@ -53,6 +54,6 @@ def test_the_new_package_works_with_old_peers_and_an_old_keeper(gpl, old):  # no
         eventually(lambda: lab[1].told("status", "last")["jobs"][0]["state"] == "running")
         for machine in lab:
             upgrade(machine, gpl)
-        eventually(lambda: level_of(lab[0]) == 3)
+        eventually(lambda: level_of(lab[0]) >= 3)
         script(lab[0], DEFINITIONS, NEW_CALLS)
         gate.open()

@@ -1,4 +1,5 @@
-"""Rolling upgrades from the real binary of 21ac9a7 (gpl 0.1.0) to this one. tests/upgrade/run provides the old one."""
+"""Rolling upgrades from the real binaries of gpl 0.1.0 and later. tests/upgrade/run provides them."""
+import collections
 import contextlib
 import os
 import shutil
@@ -11,13 +12,21 @@ from held import submit_held
 from machines import machines
 from members import admit, refused
 
-OLD_VERSION = "0.1.0"
+Release = collections.namedtuple("Release", "commit version level")
+RELEASES = [Release("21ac9a7", "0.1.0", 1), Release("cdfc4db0", "0.2.0", 3)]
+every_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.commit)
 TASKS = 400
 
 
-@pytest.fixture(scope="module")
-def old():
-    return os.environ["GPL_BINARY_21AC9A7"]
+@pytest.fixture
+def release():
+    """gpl 0.1.0, unless the test is marked with `every_release`."""
+    return RELEASES[0]
+
+
+@pytest.fixture
+def old(release):
+    return os.environ[f"GPL_BINARY_{release.commit.upper()}"]
 
 
 def install(machine, binary):
@@ -103,8 +112,9 @@ def assert_complete(output):
     assert len(numbers) > 10
 
 
+@every_release
 @pytest.mark.parametrize("order", ["leader first", "leader last"])
-def test_three_peers_are_upgraded_without_losing_repeating_or_interrupting_work(gpl, old, order):
+def test_three_peers_are_upgraded_without_losing_repeating_or_interrupting_work(gpl, old, release, order):
     with cluster_of(gpl, [old] * 3) as lab:
         first = lab[0]
         gate, ledger = Gate(first), first.base / "ledger"
@@ -134,14 +144,14 @@ def test_three_peers_are_upgraded_without_losing_repeating_or_interrupting_work(
             for other in lab:
                 assert ok(other, "run", "--priority", "9", "--", "echo", "between") == "between\n"
             if remaining:
-                assert level_of(machine) == 1
+                assert level_of(machine) == release.level
                 assert {name: peer["version"] for name, peer in machine.peers().items()} == \
                     {one.name: version_of(one) for one in lab}
                 assert "mixed cluster" in machine("doctor").stdout.decode()
 
         for machine in lab:
-            eventually(lambda one=machine: level_of(one) > 1, 30, "that the level rises")
-        eventually(lambda: {peer["keeper_version"] for peer in first.peers().values()} == {OLD_VERSION},
+            eventually(lambda one=machine: level_of(one) > release.level, 30, "that the level rises")
+        eventually(lambda: {peer["keeper_version"] for peer in first.peers().values()} == {release.version},
                    what="that the old keepers are shown")
         assert [state_of(first, each) for each in (job, gang, array)] == ["running"] * 3
         gate.open()
@@ -169,11 +179,12 @@ def test_three_peers_are_upgraded_without_losing_repeating_or_interrupting_work(
         assert ok(first, "run", "--nodes", "3", "--", "true") == ""
 
 
+@every_release
 @pytest.mark.parametrize("newer", ["client", "peer"])
-def test_a_client_and_a_peer_of_different_releases_work_together(gpl, old, newer):
+def test_a_client_and_a_peer_of_different_releases_work_together(gpl, old, release, newer):
     peer_binary, client_binary = (old, gpl) if newer == "client" else (gpl, old)
     with cluster_of(gpl, [peer_binary], spare=1) as (server, laptop):
-        assert (level_of(server) > 1) == (newer == "peer")
+        assert (level_of(server) > release.level) == (newer == "peer")
         # Once over the Unix socket, and once over the network.
         for machine in (server, laptop):
             install(machine, client_binary)
@@ -193,9 +204,11 @@ def test_a_client_and_a_peer_of_different_releases_work_together(gpl, old, newer
             ok(machine, "cancel", sleeper)
             assert machine("wait", sleeper).returncode == 130
             assert list(machine.peers()) == ["lab1"] and "lab1" in ok(machine, "status")
-        assert ("gpl worker restart" in ok(server, "doctor")) == (newer == "client")
+        # gpl 0.1.0 does not compare its version with that of the worker.
+        assert ("gpl worker restart" in ok(server, "doctor")) == (newer == "client" or release.level > 1)
 
 
+@every_release
 def test_a_downgrade_works_until_the_level_rises(gpl, old):
     with cluster_of(gpl, [old] * 3) as lab:
         first, second, _ = lab
@@ -218,13 +231,14 @@ def test_a_downgrade_works_until_the_level_rises(gpl, old):
         assert ok(second, "logs", held) == "later\n"
 
 
-def test_max_feature_level_allows_a_downgrade_of_a_single_machine(gpl, old):
+@every_release
+def test_max_feature_level_allows_a_downgrade_of_a_single_machine(gpl, old, release):
     with cluster_of(gpl, [old]) as (machine,):
-        machine.write_config("max_feature_level = 1\n")
+        machine.write_config(f"max_feature_level = {release.level}\n")
         upgrade(machine, gpl)
         job = ok(machine, "submit", "--", "echo", "new").strip()
         ok(machine, "wait", job)
-        assert level_of(machine) == 1
+        assert level_of(machine) == release.level
         machine.write_config("")
         downgrade(machine, old)
         assert ok(machine, "logs", job) == "new\n"
