@@ -102,6 +102,10 @@ Each protocol corresponds to a _feature level_:
 :  0.2.0
 :  3
 :  10
+|  4
+:  0.3.0
+:  4
+:  11
 
 Level 2 is not used. A link uses the lower of the levels in its two hellos.
 
@@ -114,6 +118,8 @@ task's results. It also changes three rules of the state machine:
 the wording of the messages in outcomes,
 the pause after a peer could not start a task, and that a job which never ran does not
 satisfy a _fail_ dependency.
+
+Level 4 has the same messages and rules as level 3.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,

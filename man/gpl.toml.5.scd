@@ -72,8 +72,8 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 *max_feature_level* = _N_
 	Keeps the cluster's feature level at or below _N_ (1 or more) while this peer is a
 	member, so that an upgrade can be undone and older releases can join. It cannot lower
-	the level. Level 1 is *gpl* 0.1.0, which does not know this key. Default: the highest
-	level that this release supports.
+	the level. Level 3 is *gpl* 0.2.0. Level 1 is 0.1.0, which does not know this key.
+	Default: the highest level that this release supports.
 
 ## Network
 
