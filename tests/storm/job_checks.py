@@ -25,11 +25,14 @@ def without_messages(errors):
 
 
 def is_output_of_attempts(actual, expected, attempts, is_complete):
-    """Each attempt prints a prefix of `expected`. If `is_complete`, the last one prints all of it."""
+    """Each attempt prints a prefix of `expected`. If `is_complete`, one of them prints all of it.
+
+    That one need not come last, because an array's output is ordered by machine.
+    """
     title = expected[:expected.index(b"\n") + 1]
     before, *pieces = actual.split(title)
     # gpl ends the line in which an attempt was cut off.
-    return (not before and len(pieces) <= attempts and (actual.endswith(expected) or not is_complete)
+    return (not before and len(pieces) <= attempts and (expected in actual or not is_complete)
             and all(expected.startswith(title + piece.removesuffix(b"\n")) for piece in pieces))
 
 
