@@ -156,8 +156,11 @@ void FollowAnswer::route_unknown_job(const ClusterState* state) {
   }
   if (is_forgotten(*state, request_.job))
     return refuse(Error{Code::not_found, "the job is no longer in the cluster's history"});
-  if (context().cluster.consensus().facts().leader != PeerId{} && !has_seen_job_ &&
-      now() - last_progress_ >= state_lag_timeout)
+  // A restarted peer learns of a leader before it has applied its log again.
+  const Consensus& consensus = context().cluster.consensus();
+  const std::optional<Moment> led_since = consensus.led_since();
+  if (has_seen_job_ || !led_since || !consensus.has_caught_up() || consensus.is_behind()) return;
+  if (now() - std::max(last_progress_, *led_since) >= state_lag_timeout)
     refuse(Error{Code::not_found, "there is no " + name_of_job(request_.job)});
 }
 
