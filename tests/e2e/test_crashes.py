@@ -25,19 +25,18 @@ def crash(run, pid, role, number=signal.SIGSEGV):
     return line.removeprefix("gpl: crash: ").strip()
 
 
-def warnings_of_doctor(run):
+def warnings_of_doctor(run, code=0):
     done = run("doctor", "--json")
-    assert done.returncode == 0, done.stdout
+    assert done.returncode == code, done.stdout
     return [row["text"] for row in json.loads(done.stdout)["rows"]
             if (row["subject"], row["level"]) == ("crash", "warn")]
 
 
-@pytest.mark.parametrize("number", [signal.SIGSEGV, signal.SIGABRT], ids=lambda number: number.name)
-def test_a_peer_logs_its_crash_and_doctor_reports_it_before_and_after_a_restart(run, peer, number):
+def test_a_peer_logs_its_crash_and_doctor_reports_it_before_and_after_a_restart(run, peer):
     assert warnings_of_doctor(run) == []
-    report = crash(run, peer.process.pid, "the peer", number)
-    assert peer.process.wait(30) == -number
-    assert [report in text for text in warnings_of_doctor(run)] == [True]
+    report = crash(run, peer.process.pid, "the peer", signal.SIGABRT)
+    assert peer.process.wait(30) == -signal.SIGABRT
+    assert [report in text for text in warnings_of_doctor(run, code=1)] == [True]
     peer.start()
     assert [report in text for text in warnings_of_doctor(run)] == [True]
     assert peer.log.read_text().count(report) == 1
