@@ -48,12 +48,17 @@ def pytest_configure(config):
 
 
 def pytest_collection_modifyitems(config, items):
-    """Deselects the tests of Linux-only guarantees when the binary has the portable back end."""
-    if not IS_PORTABLE:
+    """Applies a list of tests, such as tests/heavy.txt, that GPL_TEST_ONLY or GPL_TEST_EXCEPT names."""
+    only = os.environ.get("GPL_TEST_ONLY")
+    path = only or os.environ.get("GPL_TEST_EXCEPT")
+    if not path:
         return
-    listed = set((ROOT / "tests" / "linux_only.txt").read_text().splitlines())
-    excluded = [item for item in items
-                if listed & {f"{item.path.name}::{name}" for name in (item.name, item.originalname)}]
+    listed = set((ROOT / path).read_text().splitlines())
+
+    def is_listed(item):
+        file = item.path.name
+        return not listed.isdisjoint({file, f"{file}::{item.name}", f"{file}::{item.originalname}"})
+    excluded = [item for item in items if is_listed(item) != bool(only)]
     config.hook.pytest_deselected(items=excluded)
     items[:] = [item for item in items if item not in excluded]
 
