@@ -61,6 +61,30 @@ def test_a_follower_that_is_behind_finds_a_job_that_was_just_submitted(three):
     assert b"there is no job 99" in entry("attach", "99").stderr
 
 
+@needs("ptrace")
+def test_a_client_stays_attached_while_its_peer_waits_long_for_a_leader_and_then_catches_up(three):
+    worker = three.leader()
+    entry, third = three.followers()
+    gate = Gate(worker.place)
+    job = worker.submit("--on", worker.name, "--", "sh", "-c", f"echo before; {gate.wait}; echo after")
+    client = entry.place.start("attach", str(job))
+    assert client.stdout.readline() == b"before\n"
+    entry.kill()
+    worker.submit("--", "true")  # The longer log wins the election.
+    worker.kill()
+    third.kill()
+    # Slow syncs widen the gap between the election and the first commit.
+    slow_disk = ["strace", "-D", "-f", "-o", "/dev/null", "-e", "trace=fdatasync", "-e",
+                 "inject=fdatasync:delay_exit=300000"]
+    entry.start(before=slow_disk)
+    entry.status()  # This returns when the peer starts to serve without a leader.
+    time.sleep(6)  # Its timeout for unknown jobs passes.
+    worker.start(before=slow_disk)
+    gate.open()
+    out, err = client.communicate(timeout=120)
+    assert (client.returncode, out) == (0, b"after\n"), err
+
+
 def test_output_is_whole_however_often_the_workers_peer_is_killed(three):
     home, worker, _ = three.nodes
     data = os.urandom(3 * MEG)
