@@ -17,9 +17,14 @@ this command, if the cluster mixes versions, or if a pool cannot start workers. 
 nothing and does not check
 other machines; *gpl peers* lists those.
 
-It also warns if the peer, the keeper or one of their helper processes crashed in the
-last 30 days, and shows the latest report. To clear the warning, delete _last-crash_ in
-the state directory.
+It also warns if the peer, the keeper, a local run or one of their helper processes
+crashed in the last 30 days, and shows the latest report.
+To clear the warning, delete _last-crash_ in the state directory.
+
+The peer copies a report into its log when it loses the keeper or an attempt. Its log
+therefore lacks the crash of an idle guard, and crashes from a time when no peer ran. The
+keeper also writes its report to _keeper.log_ in the state directory. A full disk can
+lose a report.
 
 Each finding is one line, with a level, a subject and a description. Lines are sorted by
 subject, and each problem includes a suggested fix. The levels are:

@@ -507,8 +507,8 @@ _~/.local/state/gpl/MACHINE/jobs/_
 	directory.
 
 _~/.local/state/gpl/MACHINE/last-crash_
-	The report of the latest crash of the peer, the keeper or one of their helper
-	processes, with at most 48 frames. A stack overflow is reported only on the main
+	The report of the latest crash of the peer, the keeper, a local run or one of their
+	helpers, with at most 48 frames. A stack overflow is reported only on the main
 	thread. See *gpl-doctor*(1).
 
 _~/.local/state/gpl/MACHINE/peer.sock_

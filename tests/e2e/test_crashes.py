@@ -57,6 +57,15 @@ def test_the_crash_of_a_supervisor_reaches_the_log_of_the_peer(run, peer, role):
     assert peer.log.read_text().count(report) == 1
 
 
+def test_doctor_reports_the_crash_of_the_guard_of_a_local_run(run):
+    client = run.start("run", "--", "sh", "-c", "echo started; exec sleep 600")
+    assert client.stdout.readline() == b"started\n"
+    report = crash(run, guard_of(client.pid), "gpl-guard")
+    client.communicate(timeout=60)
+    assert client.returncode == 125
+    assert [report in text for text in warnings_of_doctor(run)] == [True]
+
+
 def test_a_job_that_crashes_is_not_reported_as_a_crash_of_gpl(run, peer):
     assert run("run", "--", "sh", "-c", "kill -SEGV $$").returncode == 139
     assert warnings_of_doctor(run) == []

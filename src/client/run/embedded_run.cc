@@ -23,11 +23,13 @@
 #include "gpl/client/taken_files.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signals.h"
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/container_runtimes.h"
 #include "gpl/probe/device_probe.h"
+#include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
 
@@ -358,6 +360,8 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
                                const probe::Configuration& configuration,
                                const std::string& state_folder, const Voice& voice,
                                const std::function<void()>& copied) {
+  // The guard has no standard error to report a crash on.
+  posix::record_crash_in(probe::last_crash_path(state_folder));
   // These are the job's, also when they come before it has begun.
   const Result<posix::Signals> early = posix::Signals::create({SIGUSR1, SIGUSR2});
   if (!early.ok()) return early.error();
