@@ -19,12 +19,13 @@ def member(round):
         if listed["user"] != round.key:
             raise Defect("wrong-owner", listed)
         logs = device.run("logs", foreign.number)
-        if logs.returncode == 0 or logs.output:
+        if logs.returncode == 0 or logs.output or lab.is_calm and b"permission denied" not in logs.error_output:
             raise Defect("access-not-denied", logs)
     # A revocation whose response is lost has still happened, and cannot be repeated.
     wait_until(lambda: admin.run("revoke", round.key).returncode == 0
                or round.key.encode() not in lab.insist(admin, "members").output.split(), lambda: "gpl revoke fails")
-    wait_until(lambda: device.run("status").returncode == GPL_FAILED, lambda: f"{round.key} still has access")
+    wait_until(lambda: (status := device.run("status")).returncode == GPL_FAILED
+               and b"was revoked" in status.error_output, lambda: f"{round.key} still has access")
     if are_submitted:
         round.complete()
 

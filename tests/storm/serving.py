@@ -44,7 +44,7 @@ class Service:
                 self.request(port, str(rng.random()), rng.choice([1, 100, 100, 20000, 20000, 1000000]))
 
     def request(self, port, seed, size):
-        """A fault may cut a response short, but may not change it."""
+        """A fault may cut a response short, but may not change it. Returns the version that responded."""
         start, received, ending = now(), b"", "end of file"
         with socket_in(self.host) as connection:
             connection.settimeout(TIMEOUT_SECONDS)
@@ -65,6 +65,7 @@ class Service:
             raise Defect("wrong-response", f"{len(received)} bytes that start with {received[:40]!r}")
         elif not self.lab.was_disturbed(start):
             raise Defect("request-failed", f"{ending} after {len(received)} of {len(expected)} bytes")
+        return version
 
     def send_notes(self):
         """Uses the service from a job. Nothing acknowledges a note, so this needs a cluster without faults."""
@@ -92,7 +93,8 @@ def service(round):
             web.serve()
         if lab.is_calm:
             web.serve()
-            web.request(port, round.key, 1000000)
+            if (version := web.request(port, round.key, 1000000)) != web.versions[-1]:
+                raise Defect("not-updated", f"{version} responded after the update to {web.versions[-1]}")
             web.send_notes()
     web.stopping.set()
     for load in loads:
