@@ -41,8 +41,8 @@ _PEER_ has no default.
 	Make _HOST_ a worker of the cluster, using *ssh*(1). Only administrators can add a
 	machine. _HOST_ must be able to connect to the queried peer's port.
 
-	If _HOST_ has no *gpl* on its PATH or in _~/.local/bin_ that is 0.2.0 or newer and
-	supports the cluster's feature level, this binary is
+	_HOST_ needs a *gpl* on its PATH or in _~/.local/bin_. It must be 0.2.0 or newer, and
+	support the cluster's feature level. If there is none, this binary is
 	copied to _~/.local/bin/gpl_. That requires the same operating system and architecture.
 	The copy is checked with *sha256sum*(1) and then renamed. An existing file is not
 	replaced.
