@@ -74,7 +74,7 @@ def _record_sent_signals(event, arguments):
         # A group has other members, and wrappers such as strace die of the signal that ended their child.
         if event == "os.killpg" or arguments[0] not in children():
             _sent_in_test.add(arguments[1])
-    elif event == "subprocess.Popen" and re.search(r"\bp?kill[ ']", str(arguments[1]), re.IGNORECASE):
+    elif event == "subprocess.Popen" and re.search(r"\bp?kill[ ':]", str(arguments[1]), re.IGNORECASE):
         _sent_in_test.update(_TERMINATING)
 
 
