@@ -38,10 +38,11 @@ using BootTimer = asio::basic_waitable_timer<BootClock, CappedWait>;
 // About 290 years: what counts in microseconds.
 constexpr std::int64_t latest_ms = 9'000'000'000'000;
 
-void run_all(std::vector<std::function<void()>>& queue) {
+void run_all(std::vector<std::function<void()>>& queue, const bool& is_over) {
   std::vector<std::function<void()>> tasks;
   tasks.swap(queue);
-  for (const auto& task : tasks) task();
+  for (const auto& task : tasks)
+    if (!is_over) task();
 }
 
 }  // namespace
@@ -64,13 +65,19 @@ void LoopState::end_turn() {
     bool& flag;
     ~Leave() { flag = false; }
   } const leave{ending_turn_};
-  while (!turn_end_.empty() || !writes_.empty()) run_all(turn_end_.empty() ? writes_ : turn_end_);
+  while (!turn_end_.empty() || !writes_.empty())
+    run_all(turn_end_.empty() ? writes_ : turn_end_, over_);
   if (stopping_.exchange(false)) context.stop();
 }
 
 void LoopState::stop() {
   stopping_ = true;
   asio::post(context, [this] { ask_for_end(); });
+}
+
+void LoopState::abandon() {
+  over_ = true;
+  context.stop();
 }
 
 /// What was to run goes, and whoever still refers to this finds nobody.

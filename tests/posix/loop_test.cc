@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "gpl/posix/fd.h"
+#include "gpl/posix/loop_state.h"
 #include "run_until.h"
 #include "temporary_folder.h"
 
@@ -104,6 +105,20 @@ TEST_CASE("stop ends the run after its turn, also from another thread") {
   std::thread other([&] { loop->stop(); });
   loop->run();
   other.join();
+}
+
+TEST_CASE("an abandoned loop runs none of its remaining tasks") {
+  auto loop = make_loop();
+  Words ran;
+  loop->at_end_of_turn([&] {
+    loop->at_end_of_turn([&] { ran.push_back("deferred by the failing task"); });
+    loop->post([&] { ran.push_back("posted"); });
+    loop->state()->abandon();
+    ran.push_back("failed");
+  });
+  loop->at_end_of_turn([&] { ran.push_back("deferred earlier"); });
+  loop->run();
+  CHECK(ran == Words{"failed"});
 }
 
 TEST_CASE("timers run in the order of their times, not of their making") {

@@ -33,6 +33,9 @@ struct LoopState : std::enable_shared_from_this<LoopState> {
 
   bool ending_turn() const { return ending_turn_; }
   void stop();
+  /// Stops permanently and discards the tasks that were deferred to the end of this turn. Call it
+  /// from such a task, after a failure that has destroyed something that the others may use.
+  void abandon();
   void end();
 
   Context context;

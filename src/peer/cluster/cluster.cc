@@ -16,6 +16,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/loop_state.h"
 #include "gpl/posix/random.h"
 #include "gpl/probe/machine.h"
 
@@ -236,7 +237,7 @@ void Cluster::note_feature_level() {
 /// The cluster was taken over without this peer: what its log says since is void. It joins anew, as
 /// the peer that it is; its keeper goes on with what the cluster still knows of.
 void Cluster::join_epoch(std::uint64_t epoch) {
-  if (!replicated_.is_open()) return;  // An earlier call in this turn has failed.
+  if (!replicated_.is_open()) return;
   // The file may be damaged: what the log says counts too.
   const ClusterState* state = replicated_.known_state();
   if (epoch <= std::max(read_epoch(local_.state_folder), state != nullptr ? state->epoch() : 0))
@@ -260,7 +261,10 @@ void Cluster::join_epoch(std::uint64_t epoch) {
   if (done.ok()) done = write_epoch(local_.state_folder, epoch);
   if (done.ok()) done = open_consensus();
   if (done.ok()) done = set_mark(local_.state_folder, founded_mark);
-  if (!done.ok()) return fail(done.error());
+  if (!done.ok()) {
+    fail(done.error());
+    return local_.loop.state()->abandon();  // Other deferred tasks expect an open log.
+  }
   mesh_->set_epoch(epoch);
   for (auto& [told, result] : untold) told(std::move(result));
 }
