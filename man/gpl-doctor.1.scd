@@ -21,10 +21,9 @@ It also warns if the peer, the keeper, a local run or one of their helper proces
 crashed in the last 30 days, and shows the latest report.
 To clear the warning, delete _last-crash_ in the state directory.
 
-The peer copies a report into its log when it loses the keeper or an attempt. Its log
-therefore lacks the crash of an idle guard, and crashes from a time when no peer ran. The
-keeper also writes its report to _keeper.log_ in the state directory. A full disk can
-lose a report.
+A running peer copies the report into its log within seconds. The log lacks crashes from a
+time when no peer ran. The keeper also writes its report to _keeper.log_ in the state
+directory. A full disk can lose a report.
 
 Each finding is one line, with a level, a subject and a description. Lines are sorted by
 subject, and each problem includes a suggested fix. The levels are:

@@ -1,4 +1,5 @@
 """Crash reports, the hardening of the release binary, and the check that fails a test after a crash."""
+import contextlib
 import json
 import os
 import pathlib
@@ -17,8 +18,8 @@ pytestmark = pytest.mark.keeps_files
 
 def crash(run, pid, role, number=signal.SIGSEGV):
     """Returns the report without its prefix."""
-    version = run("--version", text=True).stdout.split()[1]
     os.kill(pid, number)
+    version = run("--version", text=True).stdout.split()[1]
     line = eventually(crashes.take_reports)
     heading = f"gpl: crash: {role} (version {version}, process {pid}) died of {number.name}; backtrace:"
     assert re.fullmatch(re.escape(heading) + r"( 0x[0-9a-f]+){4,}\n", line)
@@ -55,6 +56,18 @@ def test_the_crash_of_a_supervisor_reaches_the_log_of_the_peer(run, peer, role):
     assert [report in text for text in warnings_of_doctor(run)] == [True]
     assert run("run", "--", "true").returncode == 0
     assert peer.log.read_text().count(report) == 1
+
+
+def test_the_crash_of_an_idle_guard_reaches_the_log_of_the_peer(run, peer):
+    def crash_idle_guard():
+        """A guard exits after two idle seconds, so this may come too late."""
+        assert run("run", "--array", "1-8", "--", "true").returncode == 0
+        if guard := guard_of(peer.keeper()):
+            with contextlib.suppress(ProcessLookupError):
+                return crash(run, guard, "gpl-guard")
+    report = eventually(crash_idle_guard)
+    eventually(lambda: report in peer.log.read_text())
+    assert run("run", "--", "true").returncode == 0
 
 
 def test_doctor_reports_the_crash_of_the_guard_of_a_local_run(run):

@@ -1,15 +1,16 @@
 #include "peer/execution/crash_relay.h"
 
 #include <optional>
-#include <variant>
 
 #include "gpl/posix/clock.h"
 #include "gpl/probe/last_crash.h"
 
 namespace gpl::peer {
 
-CrashRelay::CrashRelay(const LocalPeer& local, Pool& pool)
-    : local_(local), pool_(pool), started_at_(posix::wall_clock()) {}
+CrashRelay::CrashRelay(const LocalPeer& local, Pool& pool, ClusterEvents& events)
+    : local_(local), pool_(pool), started_at_(posix::wall_clock()) {
+  events.tick.subscribe(ticket_, [this] { check(); });
+}
 
 void CrashRelay::check() {
   pool_.ask(
@@ -19,11 +20,6 @@ void CrashRelay::check() {
         logged_ = crash->report;
         local_.note("crash: " + logged_);
       });
-}
-
-void CrashRelay::observe(const wire::KeeperToPeer& message) {
-  const auto* ended = std::get_if<wire::from_keeper::Ended>(&message);
-  if (ended != nullptr && std::holds_alternative<Lost>(ended->attempt.outcome)) check();
 }
 
 }  // namespace gpl::peer

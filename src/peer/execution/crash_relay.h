@@ -4,9 +4,9 @@
 
 #include "gpl/core/time.h"
 #include "gpl/posix/ticket.h"
-#include "gpl/wire/keeper_message.h"
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
+#include "peer/cluster/cluster_events.h"
 
 namespace gpl::peer {
 
@@ -14,12 +14,11 @@ namespace gpl::peer {
 /// outlive the peer, so they do not share its standard error. Used on the loop's thread.
 class CrashRelay {
  public:
-  CrashRelay(const LocalPeer& local, Pool& pool);
+  CrashRelay(const LocalPeer& local, Pool& pool, ClusterEvents& events);
 
-  /// Logs the recorded crash, unless it is logged already or predates this peer.
+  /// Logs the recorded crash, unless it is logged already or predates this peer. Runs at every
+  /// tick.
   void check();
-  /// Calls `check` if the message reports a lost attempt.
-  void observe(const wire::KeeperToPeer& message);
 
  private:
   const LocalPeer& local_;

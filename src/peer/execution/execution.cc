@@ -12,19 +12,16 @@ namespace gpl::peer {
 Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                      const ExecutionOptions& options, std::function<void()> probed)
     : local_(local),
-      crashes_(local, storage.pool()),
-      keeper_(local.loop, local.state_folder, options.program,
-              {.message =
-                   [this](wire::KeeperToPeer message) {
-                     crashes_.observe(message);
-                     keeper_news_.take(std::move(message));
-                   },
-               .changed =
-                   [this](bool connected) {
-                     if (!connected) crashes_.check();
-                     keeper_news_.keeper_changed(connected);
-                   },
-               .note = local.note}),
+      crashes_(local, storage.pool(), cluster.events()),
+      keeper_(
+          local.loop, local.state_folder, options.program,
+          {.message = [this](wire::KeeperToPeer message) { keeper_news_.take(std::move(message)); },
+           .changed =
+               [this](bool connected) {
+                 if (!connected) crashes_.check();
+                 keeper_news_.keeper_changed(connected);
+               },
+           .note = local.note}),
       watch_([this](const wire::PeerToKeeper& message) { keeper_news_.to_keeper(message); },
              [this](JobId job) { keeper_news_.last_client_gone(job); }),
       calls_([this](const wire::PeerToKeeper& message) { keeper_news_.to_keeper(message); }),
