@@ -171,7 +171,7 @@ class SegmentReader {
   /// What ended the reading at `offset`: a clean end, a tear, or damage.
   Result<std::optional<Batch>> judge_end(std::uint64_t offset);
   Status search_later_batch(std::uint64_t offset);
-  Status search_non_zero();
+  Result<bool> search_non_zero();
 
   Disk& disk_;
   FileWindow window_;
@@ -279,8 +279,11 @@ Result<std::optional<Batch>> SegmentReader::judge_end(std::uint64_t offset) {
                   "the opening batch is incomplete, although it was synced before the file was "
                   "renamed into place");
   }
+  Result<bool> has_data = search_non_zero();
+  if (!has_data) return std::move(has_data).error();
+  if (!has_data.value()) return std::optional<Batch>();  // The slow search cannot find a header.
   if (Status later = search_later_batch(offset); !later) return std::move(later).error();
-  if (Status searched = search_non_zero(); !searched) return std::move(searched).error();
+  torn_ = true;
   return std::optional<Batch>();
 }
 
@@ -300,14 +303,15 @@ Status SegmentReader::search_later_batch(std::uint64_t offset) {
   return success();
 }
 
-Status SegmentReader::search_non_zero() {
-  constexpr std::size_t step = std::size_t{64} * 1024;
-  for (std::uint64_t at = end_; at < header_.size_bytes && !torn_; at += step) {
-    Result<std::string_view> bytes = window_.at(at, step);
+Result<bool> SegmentReader::search_non_zero() {
+  const std::string zeros(std::min<std::uint64_t>(std::uint64_t{64} * 1024, header_.size_bytes),
+                          '\0');
+  for (std::uint64_t at = end_; at < header_.size_bytes; at += zeros.size()) {
+    Result<std::string_view> bytes = window_.at(at, zeros.size());
     if (!bytes) return std::move(bytes).error();
-    torn_ = std::any_of(bytes.value().begin(), bytes.value().end(), [](char c) { return c != 0; });
+    if (!zeros.starts_with(bytes.value())) return true;
   }
-  return success();
+  return false;
 }
 
 }  // namespace
