@@ -2,13 +2,15 @@
 
 Most of clang-tidy's time goes into the headers that every file includes. Files of one CMake target are therefore
 concatenated and linted as one batch. A finding in a batch is confirmed by linting its file alone, so that a file is
-never rejected because of the other files in its batch.
+never rejected because of the other files in its batch. A batch can hide a finding: the analyzer checks a function
+only through its callers if it sees any, and another file can use an otherwise unused using-declaration.
 """
 from __future__ import annotations
 
 import contextlib
 import hashlib
 import json
+import math
 import os
 import re
 import shlex
@@ -22,7 +24,7 @@ from pathlib import Path
 
 PROGRAM = "clang-tidy-14"
 CONFIGURATION = ".clang-tidy"
-MAX_BATCH_FILES = 24
+MAX_BATCH_FILES = 150
 MAX_CACHE_AGE_SECONDS = 30 * 24 * 3600
 INCLUDE = re.compile(rb'^\s*#\s*include\s*["<]([^">]+)[">]', re.MULTILINE)
 DIAGNOSTIC = re.compile(r"^(.+?):(\d+):\d+: (warning|error|note): ", re.MULTILINE)
@@ -43,6 +45,11 @@ class Finding:
 
     def is_from(self, check_prefix: str) -> bool:
         return f" [{check_prefix}" in self.text.partition("\n")[0]
+
+    def causes(self) -> tuple[str, ...]:
+        """Returns the files that may cause the finding. Headers that appear only in notes count if no source does."""
+        sources = [path for path in self.paths if path.endswith((".cc", ".c"))]
+        return (self.paths[0], *sources) if sources else self.paths
 
 
 @dataclass(frozen=True)
@@ -94,6 +101,12 @@ def read_commands(database: Path) -> dict[str, Command]:
     return commands
 
 
+def split_evenly(paths: list[str]) -> list[list[str]]:
+    """Returns as few batches as possible. Neighbours stay together, because they include the same headers."""
+    count = math.ceil(len(paths) / MAX_BATCH_FILES)
+    return [paths[index * len(paths) // count:(index + 1) * len(paths) // count] for index in range(count)]
+
+
 class Linter:
     """Lints C and C++ files. Findings in headers that are not in `scope` are ignored."""
 
@@ -112,8 +125,7 @@ class Linter:
         groups: dict[Command, list[str]] = {}
         for path in pending:
             groups.setdefault(self.command(path), []).append(path)
-        batches = [group[start:start + MAX_BATCH_FILES]
-                   for group in groups.values() for start in range(0, len(group), MAX_BATCH_FILES)]
+        batches = [batch for group in groups.values() for batch in split_evenly(group)]
         batches.sort(key=len, reverse=True)
         with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
             results = list(pool.map(lambda batch: self.lint_batch(batch, keys), batches))
@@ -154,9 +166,16 @@ class Linter:
     def lint_batch(self, paths: list[str], keys: dict[str, str]) -> list[Finding]:
         """Returns the confirmed findings, and adds the files without any to the cache."""
         suspects = self.run(paths) if len(paths) > 1 else None
-        if suspects and any(finding.is_from("clang-diagnostic-error") for finding in suspects):
-            suspects = None  # The files do not compile together, so each is linted alone.
-        suspect_files = {name for finding in suspects or [] for name in finding.paths if name in self.scope}
+        if broken := {finding.paths[0] for finding in suspects or [] if finding.is_from("clang-diagnostic-error")}:
+            headers = sorted(name for name in broken if name.endswith(".h") and not os.path.isabs(name))
+            if headers and (errors := self.run(headers[:1])):
+                return errors
+            # The files do not compile together. Those with errors get their own batch, or else the batch is halved.
+            apart = [path for path in paths if path in broken]
+            if len(apart) in (0, len(paths)):
+                apart = paths[:len(paths) // 2]
+            return self.lint_batch(apart, keys) + self.lint_batch([path for path in paths if path not in apart], keys)
+        suspect_files = {name for finding in suspects or [] for name in finding.causes() if name in self.scope}
         confirmed: list[Finding] = []
         for path in paths:
             inputs = self.inputs(path)
@@ -170,7 +189,7 @@ class Linter:
 
     def run(self, paths: list[str]) -> list[Finding]:
         """Runs clang-tidy once, on files that have the same command."""
-        flags = [*self.command(paths[0]).flags, "-Wno-unknown-warning-option"]
+        flags = [*self.command(paths[0]).flags, "-Wno-unknown-warning-option", "-ferror-limit=0"]
         with tempfile.NamedTemporaryFile(prefix="gpl-lint-", suffix=".cc") as batch:
             main_file = paths[0]
             # Sources are copied instead of included, because several checks look only at the main file.
@@ -189,7 +208,7 @@ class Linter:
         findings = parse_findings(result.stdout, batch.name, line_origins)
         if result.returncode != 0 and (result.returncode != 1 or not findings):
             failure = f"{paths[0]}: error: {PROGRAM} exited with {result.returncode} [clang-diagnostic-error]\n"
-            return [Finding(failure + result.stdout + result.stderr, tuple(paths))]
+            return [Finding(failure + result.stdout + result.stderr, (path,)) for path in paths]
         return [finding for finding in findings if self.applies(finding)]
 
     def applies(self, finding: Finding) -> bool:

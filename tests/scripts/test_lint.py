@@ -150,6 +150,18 @@ def test_files_that_do_not_compile_together_are_linted_alone(repository):
     assert status == 1 and CHECK in output and "redefinition" not in output
 
 
+def test_a_clash_of_two_names_does_not_split_the_rest_of_the_batch(repository, tmp_path):
+    wrapper, calls = tmp_path / "bin/clang-tidy-14", tmp_path / "calls"
+    wrapper.parent.mkdir()
+    wrapper.write_text(f'#!/bin/sh\necho "$1" >>{calls}\nexec {shutil.which(wrapper.name)} "$@"\n')
+    wrapper.chmod(0o755)
+    repository.env["PATH"] = f"{wrapper.parent}:{os.environ['PATH']}"
+    for number in range(10):
+        repository.write(f"src/new{number}.cc", clean(f"name{number % 9}"))
+    assert repository.lint() == (0, summary(cxx=10))
+    assert calls.read_text().count("--quiet") == 3  # All ten, the one with the error, and the other nine.
+
+
 def test_the_cache_notices_a_change_in_an_indirectly_included_header(repository):
     repository.write("src/inner.h", "using Number = double;\n")
     repository.write("src/outer.h", '#include "inner.h"\n')
