@@ -1,6 +1,7 @@
 """What of a folder arrives in the private copy: beyond the rows of tests/cases/stage."""
 import os
 import pathlib
+import pwd
 import subprocess
 
 import pytest
@@ -228,7 +229,7 @@ def test_no_stage_and_stage_exclude_each_other(run):
 def test_from_the_home_folder_and_from_the_root_nothing_is_staged(run, place):
     (run.home / "file").write_text("x")
     folder = {"home": run.home, "root": "/",
-              "passwd home": os.path.expanduser(f"~{os.environ.get('USER', 'root')}")}[place]
+              "passwd home": pwd.getpwuid(os.getuid()).pw_dir}[place]
     done = run("run", "--", "sh", "-c", "pwd; ls -A", cwd=folder)
     assert done.returncode == 0
     assert len(lines(done.stdout)) == 1 and lines(done.stdout)[0] != str(folder)
