@@ -290,12 +290,14 @@ std::optional<std::string> Cluster::unsettled() const {
              std::to_string(replica.applied_index());
   }
   if (workers_.empty()) return std::nullopt;
+  // Scenarios call this after every event, and the newest job is usually the last to end.
+  const ClusterState& state = replica.state();
+  for (const JobRecord* job = state.job_up_to(JobId{UINT64_MAX}); job != nullptr;
+       job = state.job_up_to(JobId{job->id.value - 1}))
+    if (!job->has_ended() && can_end(state, *job))
+      return "job " + std::to_string(job->id.value) + " has not ended";
   std::optional<std::string> open;
-  replica.state().for_each_job([&](const JobRecord& job) {
-    if (!job.has_ended() && !open && can_end(replica.state(), job))
-      open = "job " + std::to_string(job.id.value) + " has not ended";
-  });
-  if (!open && setup_.has_services()) open = processes_.find_mismatch(replica.state());
+  if (setup_.has_services()) open = processes_.find_mismatch(state);
   return open ? open : processes_.unreported(replica.state());
 }
 
