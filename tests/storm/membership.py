@@ -18,8 +18,10 @@ def member(round):
         [listed] = lab.status(device, own.number)["jobs"]
         if listed["user"] != round.key:
             raise Defect("wrong-owner", listed)
+        was_calm = lab.is_calm
         logs = device.run("logs", foreign.number)
-        if logs.returncode == 0 or logs.output or lab.is_calm and b"permission denied" not in logs.error_output:
+        is_unexplained = was_calm and lab.is_calm and b"permission denied" not in logs.error_output
+        if logs.returncode == 0 or logs.output or is_unexplained:
             raise Defect("access-not-denied", logs)
     # A revocation whose response is lost has still happened, and cannot be repeated.
     wait_until(lambda: admin.run("revoke", round.key).returncode == 0
