@@ -85,6 +85,13 @@ def binary():
 
 
 @functools.lru_cache(maxsize=None)
+def is_sanitized():
+    """Whether gpl was built with AddressSanitizer, which multiplies its memory use."""
+    return b"AddressSanitizer" in subprocess.run([binary(), "--version"], env={"ASAN_OPTIONS": "help=1"},
+                                                 capture_output=True, check=True).stderr
+
+
+@functools.lru_cache(maxsize=None)
 def worker_cpus():
     """The CPUs that a worker offers by default. Unlike os.cpu_count(), this respects affinity and cgroup quotas."""
     with tempfile.TemporaryDirectory(prefix="gpl-e2e-") as home:

@@ -17,7 +17,7 @@ import time
 
 import noise_peer
 import pytest
-from conftest import eventually
+from conftest import eventually, is_sanitized
 from test_noise import HELLO, HELLO_HEAD, Wire
 
 CONNECTIONS = int(os.environ.get("GPL_HOSTILE", "2000"))
@@ -414,7 +414,7 @@ def test_hostile_connections_leave_a_worker_serving(run, peer, key, address):
           f"times, in {statistics.median(took):.2f} s, at most {max(took):.2f} s; memory {worker.memory():.1f} MiB, at "
           f"most {worker.most_memory():.1f} MiB")
     assert not right.failed
-    assert worker.most_memory() < MEMORY_LIMIT_MIB
+    assert worker.most_memory() < MEMORY_LIMIT_MIB or is_sanitized()
     eventually(lambda: worker.descriptors() <= descriptors, 30, "that no descriptors are left")
     assert peer.log.read_text().count("\n") - lines <= LOG_LINES, peer.log.read_text()
 
@@ -431,4 +431,4 @@ def test_lists_are_bounded_by_what_a_person_asks_for(peer, key, address):
         with hostile.session(hostile.observer) as wire:
             wire.send_frame(question(1, *asked))  # an observer has nothing as long to ask
             hostile.ends(wire)
-    assert worker.most_memory() < MEMORY_LIMIT_MIB
+    assert worker.most_memory() < MEMORY_LIMIT_MIB or is_sanitized()

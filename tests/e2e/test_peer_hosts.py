@@ -13,7 +13,7 @@ import time
 
 import pytest
 from capabilities import needs, require
-from conftest import Peer, as_nobody, eventually, lines, worker_cpus
+from conftest import Peer, as_nobody, eventually, is_sanitized, lines, worker_cpus
 from gates import Gate
 from processes import alive, everybody
 from test_signals import interrupt_twice
@@ -402,8 +402,8 @@ def test_a_client_that_does_not_read_costs_no_memory(peer):
         eventually(lambda: (run.base / "out").stat().st_size > 0, 30)
         client.send_signal(signal.SIGSTOP)
         time.sleep(2)
-        assert resident_kib(peer.process.pid) < 40_000
-        assert resident_kib(peer.keeper()) < 15_000
+        assert resident_kib(peer.process.pid) < 40_000 or is_sanitized()
+        assert resident_kib(peer.keeper()) < 15_000 or is_sanitized()
         client.send_signal(signal.SIGCONT)
         _, err = client.communicate(timeout=60)
     assert (client.returncode, err, (run.base / "out").stat().st_size) == (0, b"", 60_000_000)
