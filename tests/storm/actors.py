@@ -41,4 +41,6 @@ def _check_calls(lab, caller, calls):
 def _may_fail(lab, caller, calls):
     if not calls:
         return lab.was_disturbed(caller.started)
+    if b"the worker's disk is full" in caller.error_output:
+        return lab.history.had(["full", *LOSSES, "hand-back"], [calls[-1]["host"]], caller.started)
     return lab.history.had([*LOSSES, "hand-back"], [calls[-1]["host"]], caller.started - AFTERMATH_SECONDS)
