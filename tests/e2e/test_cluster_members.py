@@ -187,8 +187,9 @@ def test_it_grows_to_seven_and_five_of_them_vote(run, gpl):
             cluster.add()
         parts = ["leader"] + ["learner"] * 2 + ["voter"] * 4
         eventually(lambda: sorted(row["part"] for row in learner.peers().values()) == parts, 30)
-        cluster.leader().kill()
-        for near in cluster.followers()[:3]:
+        killed = cluster.leader()
+        killed.kill()
+        for near in [node for node in cluster.nodes if node is not killed][:3]:
             done = near("run", "--on", learner.name, "--no-stage", "--", "echo", "x", timeout=30)
             assert done.stdout == b"x\n", done.stderr
 
