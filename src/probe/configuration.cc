@@ -113,7 +113,17 @@ void read_job_limits(TomlTable& table, Configuration& configuration) {
     take("max_processes", parse_process_limit(std::to_string(*count)), configuration.max_processes);
 }
 
+void read_busy_gpus(TomlTable& table, Configuration& configuration) {
+  const auto text = table.string("busy_gpus", "\"auto\", \"wait\" or \"use\"");
+  if (!text || *text == "auto") return;
+  if (*text == "wait" || *text == "use")
+    configuration.busy_gpus = *text == "wait" ? BusyGpus::wait : BusyGpus::use;
+  else
+    table.refuse("busy_gpus", Code::invalid, "'busy_gpus' must be \"auto\", \"wait\" or \"use\"");
+}
+
 void read_sampling(TomlTable& table, Configuration& configuration) {
+  read_busy_gpus(table, configuration);
   configuration.sample_gpus = table.boolean("sample_gpus").value_or(true);
   const auto text = table.string("gpu_idle_after", "for example, \"5m\"");
   if (!text) return;

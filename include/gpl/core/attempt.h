@@ -115,6 +115,10 @@ struct Allocation {
   std::uint64_t memory_bytes = 0;
   std::vector<DeviceClaim> devices;
   std::string environment;  ///< root of the Python environment chosen; "": none
+  /// The host memory that its --gpu-memory takes on a card with unified memory.
+  Hint<4, std::uint64_t> unified_bytes = {};
+
+  std::uint64_t host_bytes() const { return memory_bytes + *unified_bytes; }
   friend bool operator==(const Allocation&, const Allocation&) = default;
 };
 

@@ -15,6 +15,7 @@
 #include "gpl/core/accounts.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/command.h"
+#include "gpl/core/failure_history.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
 #include "gpl/core/one_of.h"
@@ -108,6 +109,7 @@ struct JobRecord {
   Hint<3, Boxed<ServiceState>> service = {};  ///< set if and only if the job is a service
   /// The services of `--service` that have not been ready since the job was submitted.
   Hint<3, std::vector<std::string>> awaited_services = {};
+  Hint<4, Boxed<FailureHistory>> failure_history = {};  ///< set from its first failed attempt on
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.

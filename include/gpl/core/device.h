@@ -42,6 +42,20 @@ struct Partition {
   friend bool operator==(const Partition&, const Partition&) = default;
 };
 
+/// Why a card that is expected to return is unusable for now. Jobs wait for such a card.
+enum class DeviceOutage : std::uint8_t {
+  none = 0,
+  faulty = 1,   ///< the driver reports a fault, or no longer lists the card
+  unknown = 2,  ///< the driver fails or does not respond
+};
+
+/// The worker setting `busy_gpus`: whether a job that needs whole cards takes a busy one.
+enum class BusyGpus : std::uint8_t {
+  automatic = 0,  ///< only if too few other cards are free or will become free
+  wait = 1,
+  use = 2,
+};
+
 /// One accelerator as its driver reports it. Unknown is nothing, never 0.
 struct Accelerator {
   std::string id;  ///< "cuda:0": kind and index
@@ -64,8 +78,34 @@ struct Accelerator {
   Hint<3, bool> integrated = {};           ///< part of a desktop or laptop processor
   /// NVIDIA's compute mode allows only one process at a time.
   Hint<3, bool> exclusive = {};
+  /// If set, `usable` is false and the first of `problems` is the reason.
+  Hint<4, DeviceOutage> outage = {};
+  /// Its owner has drained it. It keeps its running jobs, so `usable` is unaffected.
+  Hint<4, bool> drained = {};
+  /// The memory that programs outside gpl hold. Absent if it is not being measured.
+  Hint<4, std::optional<std::uint64_t>> outside_bytes = {};
+  Hint<4, BusyGpus> when_busy = {};
+  /// The quality of the connection to each card of this kind, by `index`. Higher is better, and 0
+  /// or a missing entry is unknown.
+  Hint<4, std::vector<std::uint32_t>> links = {};
   friend bool operator==(const Accelerator&, const Accelerator&) = default;
 };
+
+/// Whether the card is usable, or is expected to become usable again.
+inline bool is_serviceable(const Accelerator& device) {
+  return device.usable || *device.outage != DeviceOutage::none;
+}
+/// Whether the card takes no new jobs for now.
+inline bool is_withdrawn(const Accelerator& device) {
+  return *device.outage != DeviceOutage::none || *device.drained;
+}
+/// Whether programs outside gpl hold more than half of the card's memory.
+inline bool is_busy(const Accelerator& device) {
+  return device.memory_bytes && device.partitions.empty() &&
+         device.outside_bytes->value_or(0) > *device.memory_bytes / 2;
+}
+/// Returns "faulty", "unavailable" or "drained" for a withdrawn card, and "" for any other.
+std::string_view withdrawal_name(const Accelerator& device);
 
 /// The names are those of the programs, and appear in JSON output.
 enum class ContainerRuntime : std::uint8_t { apptainer = 0, podman = 1 };

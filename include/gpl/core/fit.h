@@ -15,7 +15,7 @@ namespace gpl {
 
 /// Why a peer does not do for a job: stable names for programs.
 enum class ReasonCode {
-  other_peer,  ///< --on names another
+  other_peer,  ///< --on names another, or --exclude names this one
   label,       ///< --label
   unreachable,
   closed,        ///< it takes nothing new
@@ -52,6 +52,7 @@ enum class ReasonCode {
   pool,                     ///< a pool has requested an allocation
   platform,                 ///< of --platform, or of the job's program
   container_runtime,
+  failing,  ///< the job's tasks keep failing there, and not elsewhere
 };
 template <>
 inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::framework_driver> = {
@@ -74,6 +75,9 @@ inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::platform> = {
 template <>
 inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::container_runtime> = {
     3, ReasonCode::environment_missing, true};
+template <>
+inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::failing> = {4, ReasonCode::closed,
+                                                                           true};
 inline std::string_view name_of(ReasonCode code) { return enumerator_name(code); }
 
 /// What would have to be otherwise, to be read after "fits if": "jax >=0.4.30".
@@ -128,9 +132,10 @@ struct Fit {
 
 /// Decides whether a job fits one peer. Requires a valid requirement. `now` is used for the ages in
 /// the reasons. Among the devices that meet the requirement and that the job's framework builds
-/// support, it picks the smallest memory, then the lowest capability, then the lowest index. An
-/// unknown value sorts first. If no kind is requested, it uses the kind that a framework needs, or
-/// else the first of cuda, rocm, mps and xpu that fits.
+/// support, it picks those on which the job has failed least, then the least used, then the
+/// smallest memory, the lowest capability, the best connection and the lowest index. An unknown
+/// value sorts first. If no kind is requested, it uses the kind that a framework needs, or else the
+/// first of cuda, rocm, mps and xpu that fits.
 Fit judge(const Requirement& requirement, const PeerView& peer, Instant now);
 
 /// Whether the job's own Python is there without travelling.

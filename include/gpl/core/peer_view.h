@@ -70,6 +70,7 @@ struct PeerView {
   std::optional<Instant> reported_at;        ///< nothing: it has not reported yet
   std::optional<Instant> unreachable_since;  ///< nothing: it answers
   std::vector<ContentId> data = {};
+  Hint<4, bool> awaits_gpus = {};  ///< as in PeerOffer
 };
 
 /// Whether `--on` with this word means the peer: by its name, which several may have, or its id.
@@ -112,6 +113,9 @@ struct PeerOffer {
   Hint<3, std::string> version = {};  ///< of its gpl
   Hint<3, std::optional<RetiringKeeper>> retiring_keeper = {};
   Hint<3, Boxed<EphemeralOffer>> ephemeral = {};
+  /// Its cards are not known yet, so GPU jobs wait for them: the first probe is still running, or
+  /// the driver has not yet listed cards that were offered by name.
+  Hint<4, bool> awaits_gpus = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 
@@ -139,6 +143,7 @@ inline PeerView view_of(const PeerOffer& offer) {
   view.labels = offer.labels;
   view.closed = offer.closed;
   view.data = offer.data;
+  view.awaits_gpus = offer.awaits_gpus;
   return view;
 }
 

@@ -60,8 +60,26 @@ struct DataSet {
 };
 inline constexpr std::size_t most_data_sets = 32;  ///< of a job, and of a peer's offer
 
+/// A machine, or one of its cards, on which the last attempts of a job have failed.
+struct AvoidedPlace {
+  std::string peer;            ///< PeerView::id
+  std::string device;          ///< Accelerator::id; "": the whole machine
+  std::uint32_t failures = 0;  ///< in a row
+  bool is_barred = false;      ///< otherwise it is only the last choice
+  friend bool operator==(const AvoidedPlace&, const AvoidedPlace&) = default;
+};
+
+/// The places that the scheduler keeps a job away from at the moment.
+struct Avoidance {
+  bool busy_gpus = false;  ///< cards that are busy and whose worker leaves the choice to gpl
+  std::vector<AvoidedPlace> places = {};
+  friend bool operator==(const Avoidance&, const Avoidance&) = default;
+};
+
 /// What a job asks of the peer that runs it.
 struct Requirement {
+  static constexpr std::size_t max_excluded = 64;
+  static constexpr std::size_t max_excluded_name_bytes = 253;
   int gpus = 0;                                   ///< all of one kind
   std::optional<AcceleratorKind> kind;            ///< nothing: any kind
   std::optional<std::uint64_t> gpu_memory_bytes;  ///< of each
@@ -83,6 +101,9 @@ struct Requirement {
   Since<3, Boxed<Platform>> platform = {};  ///< of --platform
   Hint<3, Boxed<Platform>> built_for = {};  ///< of the job's uploaded program or image
   Since<3, Boxed<ContainerImage>> image = {};
+  Since<4, std::vector<std::string>> exclude = {};  ///< names or IDs of peers
+  /// Set only in the scheduler's own copy. A submitted requirement that has it is invalid.
+  Hint<4, Boxed<Avoidance>> avoid = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }
@@ -110,6 +131,7 @@ struct RequirementText {
   std::vector<std::string> labels;  ///< "KEY=VALUE"
   bool no_build_check = false;
   std::optional<std::string> platform;
+  std::vector<std::string> exclude = {};  ///< each may list several peers, separated by commas
   friend bool operator==(const RequirementText&, const RequirementText&) = default;
 };
 

@@ -200,6 +200,8 @@ class Worker {
     /// Tasks behind this one are ordered only to be asked back: the keeper has to know, since this
     /// process may be gone before the cluster does.
     std::optional<TaskId> last_kept = {};
+    bool had_room = false;     ///< outside programs left room on its cards when it was first seen
+    bool is_returned = false;  ///< a card is no longer fit for it, so no further task starts
   };
 
   void ask(Moment now);
@@ -208,6 +210,7 @@ class Worker {
                             const EndedAttempt& ended) const;
   void ask_back(Moment now, const Fence& fence, Known& known);
   void consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row);
+  void check_cards(const WorkerView& view, const PlacedTasks& placed, Row& row, bool is_new);
   void take_answers(const WorkerView& view);
   void compare(const WorkerView& view);
   void compare(const WorkerView& view, const PlacedTasks& placed);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/device.h"
 #include "gpl/core/feature_level.h"
 #include "gpl/core/lending_hours.h"
 #include "gpl/core/requirement.h"
@@ -66,6 +67,7 @@ struct Configuration {
   std::optional<bool> isolate_jobs;
   bool sample_gpus = true;
   Duration gpu_idle_after = seconds(60);  ///< a held GPU that is unused for this long is flagged
+  BusyGpus busy_gpus = BusyGpus::automatic;
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 

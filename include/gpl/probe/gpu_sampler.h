@@ -12,10 +12,27 @@
 
 namespace gpl::probe {
 
+/// A process that holds memory on a card.
+struct GpuProcess {
+  std::int64_t pid = 0;  ///< as the driver reports it, which may be in another PID namespace
+  std::uint64_t memory_bytes = 0;
+};
+
+/// Why a card cannot be used at the moment.
+struct GpuFault {
+  DeviceOutage outage = DeviceOutage::unknown;  ///< never `none`
+  std::string reason;
+};
+
 struct GpuReadings {
   std::map<std::string, GpuReading> by_device;  ///< by Accelerator::id; only recent readings
   std::map<std::string, Duration> ages;         ///< of those readings
   std::string problem;                          ///< why some are missing; "" if none are
+  /// The cards that are known to be unusable now. A card that merely lacks sensors, or whose first
+  /// reading is not yet overdue, is in neither this map nor `by_device`.
+  std::map<std::string, GpuFault> faults = {};
+  /// The compute processes of the cards for which they were listed recently.
+  std::map<std::string, std::vector<GpuProcess>> processes = {};
 };
 
 /// Measures cards in the background. No member, including the destructor, waits for a driver.

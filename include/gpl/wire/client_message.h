@@ -8,6 +8,7 @@
 
 #include "gpl/core/attempt.h"
 #include "gpl/core/explain.h"
+#include "gpl/core/failure_history.h"
 #include "gpl/core/finding.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
@@ -213,9 +214,11 @@ struct ForgetFiles {
 struct DrainPeer {
   std::string peer;
   bool wait = true;
+  Since<4, std::string> device = {};  ///< only this card, such as "cuda:1"
 };
 struct ResumePeer {
   std::string peer;
+  Since<4, std::string> device = {};
 };
 /// The peer that is asked leaves the cluster for good, and its process ends after Done. Refused
 /// while it has jobs, unless these are to be ended.
@@ -467,6 +470,8 @@ struct JobSummary {
   /// The cluster's level when the job was submitted; 0 if that was below 3.
   Hint<3, FeatureLevel> submitted_at_level = {};
   Hint<3, Boxed<ServiceSummary>> service = {};
+  /// The places where it kept failing although it works elsewhere.
+  Hint<4, std::vector<FailingPlace>> failing_places = {};
 };
 struct JobList {
   std::vector<JobSummary> jobs;

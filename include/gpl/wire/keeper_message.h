@@ -97,6 +97,8 @@ struct Current {
 /// What this machine lends: a job's devices are chosen anew among these if its own are taken.
 struct OfferChanged {
   PeerOffer offer;
+  /// The variables that the worker passes on to every job.
+  Hint<4, std::vector<EnvironmentVariable>> job_variables = {};
   friend bool operator==(const OfferChanged&, const OfferChanged&) = default;
 };
 /// Tell how its output grows (Grew), at once and from now on; or no more.

@@ -33,6 +33,18 @@ Result<ComputeCapability> parse_compute_capability(std::string_view text) {
                                   "' is not a compute capability. Use MAJOR.MINOR, such as 8.9"};
 }
 
+std::string_view withdrawal_name(const Accelerator& device) {
+  switch (*device.outage) {
+    case DeviceOutage::faulty:
+      return "faulty";
+    case DeviceOutage::unknown:
+      return "unavailable";
+    case DeviceOutage::none:
+      break;
+  }
+  return *device.drained ? "drained" : "";
+}
+
 std::string to_string(ComputeCapability capability) {
   return std::to_string(capability.major_number) + "." + std::to_string(capability.minor_number);
 }
