@@ -271,6 +271,8 @@ Setup draw_setup(Campaign campaign, std::uint64_t seed, PlantedBug bug) {
   if (campaign == Campaign::jobs || (campaign == Campaign::mixed && dice.one_in(4)))
     draw_workers(setup, dice);
   if (setup.uses_real_scheduler()) draw_services(setup, dice);
+  setup.samples_cards = setup.disturbs_cards =
+      (setup.has_services() || setup.has_quotas()) && seed % 2 == 0;
   if (setup.has_quotas()) {
     setup.clients = 3;
     setup.think_high = secs(2);

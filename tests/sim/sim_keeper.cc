@@ -192,6 +192,8 @@ void SimKeeper::run(const Fence& fence) {
   held_->started(fence, *process.begun);
   told_.has(fence, process.begun);
   if (is_service(process.order.description)) return run_server(fence);
+  if (const std::optional<End> end = end_of ? end_of(process.order) : std::nullopt)
+    return end_after(fence, end->after, end->outcome);
   end_after(fence, run_time(dice_), own_end(dice_, setup_.commands_run));
 }
 

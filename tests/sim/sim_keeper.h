@@ -50,6 +50,13 @@ class SimKeeper {
   /// Sees each outcome that has come to the disk.
   std::function<void(const EndedAttempt&)> on_kept;
 
+  struct End {
+    Micros after = 0;
+    Outcome outcome;
+  };
+  /// Decides how a process that starts now ends. If it returns nothing, the dice do.
+  std::function<std::optional<End>(const AttemptOrder&)> end_of;
+
   // Faults.
   void stop();  ///< SIGSTOP: nothing is seen or done until it wakes; processes run on
   void wake();

@@ -28,14 +28,20 @@ SimWorker::SimWorker(World& world, ProcessChecker& checker, const Setup& setup, 
       dice_(world.dice("worker", number)),
       release_dice_(world.dice("release", number)),
       results_dice_(world.dice("results", number)),
+      card_dice_(world.dice("cards", number)),
       keeper_(make_keeper()) {}
 
 std::unique_ptr<SimKeeper> SimWorker::make_keeper() {
   std::string name = machine_.name() + "-keeper";
   if (!left_behind_.empty()) name += std::to_string(left_behind_.size() + 1);
-  return std::make_unique<SimKeeper>(
+  auto keeper = std::make_unique<SimKeeper>(
       world_, checker_, setup_, machine_.clock(), std::move(name), [this] { return peer_; },
       keeper_told());
+  keeper->end_of = [this](const AttemptOrder& order) -> std::optional<SimKeeper::End> {
+    if (!cards_.has_lost(order.allocation)) return std::nullopt;
+    return SimKeeper::End{millis(5), Exited{1}};
+  };
+  return keeper;
 }
 
 void SimWorker::move_to_copy(bool begins_as_itself) {
@@ -150,6 +156,7 @@ void SimWorker::begin() {
   own_->level = installed_;
   if (ephemeral_) life_.emplace(self(), *ephemeral_, Clocks{now(), machine_.clock().wall()});
   own_->worker.offers(offer());
+  if (setup_.samples_cards) sample_cards_later();
   // A keeper that is touched before the state is current: the planted bug.
   if (setup_.planted_bug == PlantedBug::stale_state)
     own_->worker.renewed({{number, now()}, {}, 0, replica.state().epoch()});
@@ -168,7 +175,28 @@ PeerOffer SimWorker::offer() const {
     offer.host.cpus = 0;
     offer.accelerators.clear();
   }
+  if (own_)
+    for (Accelerator& card : offer.accelerators) own_->watch.publish(card);
   return offer;
+}
+
+void SimWorker::sample_cards_later() {
+  world_.after(secs(2), [this, process = process_] {
+    if (process != process_ || !machine_.up()) return;
+    machine_.replica().sees([this, process] {
+      if (process != process_ || !own_) return;
+      if (setup_.disturbs_cards && world_.now() >= setup_.faults_until)
+        cards_.restore();
+      else if (setup_.disturbs_cards && card_dice_.one_in(4))
+        cards_.change_one(card_dice_);
+      const ClusterState& state = machine_.replica().replica().state();
+      if (cards_.sample(offer(), state, self(), now(), own_->watch)) {
+        own_->worker.offers(offer());
+        look_soon();
+      }
+      sample_cards_later();
+    });
+  });
 }
 
 void SimWorker::become_ephemeral(const EphemeralOptions& options) {
@@ -422,7 +450,8 @@ void SimWorker::report_for_another(const Fence& fence) {
 void SimWorker::prepare(AttemptOrder order) {
   own_->preparing.insert(order.fence);
   if (setup_.planted_bug == PlantedBug::other_placing) jobs_[order.fence] = order.job;
-  const Micros takes = dice_.one_in(10) ? draw(dice_, millis(1), secs(15)) : 0;
+  const Micros takes =
+      setup_.prepares_slowly && dice_.one_in(10) ? draw(dice_, millis(1), secs(15)) : 0;
   world_.after(takes, [this, number = connection_, order = std::move(order)] {
     if (number != connection_ || own_->preparing.erase(order.fence) == 0) return;
     to_keeper([order](SimKeeper& keeper) { keeper.begin(order); });

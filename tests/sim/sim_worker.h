@@ -17,6 +17,7 @@
 #include "gpl/wire/link_message.h"
 #include "peer/cluster/log/proposals.h"
 #include "sim/machine.h"
+#include "sim/sim_cards.h"
 #include "sim/sim_keeper.h"
 #include "sim/world.h"
 
@@ -31,6 +32,7 @@ class SimWorker {
 
   Machine& machine() { return machine_; }
   SimKeeper& keeper() { return *keeper_; }
+  SimCards& cards() { return cards_; }
   /// Of the member that the machine is, or was last.
   PeerId peer() const { return peer_; }
   bool gone() const { return gone_; }
@@ -74,6 +76,7 @@ class SimWorker {
     std::set<Fence> with_traffic = {};  ///< replicas for which connections are simulated
     bool looks = false;
     FeatureLevel level = first_feature_level;  ///< the highest that its release supports
+    DeviceWatch watch = {};
   };
 
   PeerId self() const { return PeerId{machine_.id().value}; }
@@ -82,6 +85,7 @@ class SimWorker {
   std::unique_ptr<SimKeeper> make_keeper();
   void begin();
   PeerOffer offer() const;
+  void sample_cards_later();
   void step_life();
   void connect();
   void look_soon();
@@ -110,6 +114,8 @@ class SimWorker {
   Prng dice_;
   Prng release_dice_;
   Prng results_dice_;
+  Prng card_dice_;
+  SimCards cards_;
   FeatureLevel installed_ = first_feature_level;
   /// Before `keeper_`, whose name counts them.
   std::vector<std::unique_ptr<SimKeeper>> left_behind_;
