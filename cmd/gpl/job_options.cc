@@ -146,6 +146,8 @@ constexpr OptionRow run_options_rows[] = {
      "The default is "
      "that of the uploaded program; 'any' turns this off"},
     {"on", Kind::value, "PEER", "Resources:", "run on the machine that 'gpl peers' lists as PEER"},
+    {"exclude", Kind::list, "PEER",
+     "Resources:", "do not run on this machine (repeatable, or a comma-separated list)"},
     {"label", Kind::list, "K=V",
      "Resources:", "require a machine that has this label in its gpl.toml (repeatable)"},
     {"local", Kind::flag, "", "General:", "make a local run: run here, bypassing any cluster"},

@@ -149,6 +149,7 @@ RequirementText requirement_text(const ParsedOptions& options) {
   text.frameworks = options.all("framework");
   text.environment = value("environment");
   text.on = value("on");
+  text.exclude = options.all("exclude");
   text.platform = value("platform");
   text.labels = options.all("label");
   text.no_build_check = options.has("no-build-check");

@@ -479,4 +479,47 @@ TEST_CASE("with --on-loss restart, only a changed boot ID proves that an unrecor
   }
 }
 
+TEST_CASE("an unstarted task is given back once the cluster knows that its card is unfit") {
+  Scene scene;
+  scene.cluster.fine(command::SetFeatureLevel{4, scene.cluster.now()});
+  scene.begin();
+  JobDescription description = one_task();
+  PeerOffer offer = offer_named("lab1");
+  Accelerator& first = offer.accelerators[0];
+  SUBCASE("it is faulty") {
+    first.usable = false;
+    first.outage = DeviceOutage::faulty;
+  }
+  SUBCASE("it is drained") { first.drained = true; }
+  SUBCASE("it has been filled") { *first.outside_bytes = card_bytes - 1; }
+  SUBCASE("it lacks the job's --gpu-memory") {
+    description.requirement.gpus = 1;
+    description.requirement.gpu_memory_bytes = card_bytes - 1;
+    *first.outside_bytes = 2;
+  }
+  const JobId job = scene.cluster.add(description);
+  scene.cluster.run(job, task(0), claims({card(0)}));
+  scene.worker.offers(offer);
+  scene.look();
+  CHECK(scene.started().empty());
+  CHECK(all_of<command::Report>(scene.out.report).empty());
+  scene.settle();
+  CHECK(scene.cluster.job(job).waiting_count == 1);
+  CHECK(scene.cluster.state.try_of(job, task0) == 1);
+}
+
+TEST_CASE("a task starts on a card that was already busy when it was assigned") {
+  Scene scene;
+  scene.cluster.fine(command::SetFeatureLevel{4, scene.cluster.now()});
+  scene.begin();
+  PeerOffer offer = offer_named("lab1");
+  *offer.accelerators[0].outside_bytes = card_bytes - 1;
+  scene.worker.offers(offer);
+  scene.settle();
+  const std::vector<Fence> attempts =
+      scene.cluster.run(scene.cluster.add(one_task()), task(0), claims({card(0)}));
+  scene.look();
+  CHECK(scene.started() == attempts);
+}
+
 }  // TEST_SUITE("worker")

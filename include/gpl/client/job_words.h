@@ -46,6 +46,9 @@ std::string explanation_words(const Explanation& explanation);
 /// "2 output files kept at least until 2026-12-07. Fetch with 'gpl get 12'".
 std::string kept_words(const wire::JobSummary& job);
 
+/// "5 attempts in a row failed on lab1 cuda:0, while the job succeeded elsewhere"; "" if none did.
+std::string format_failing_places(const wire::JobSummary& job);
+
 /// How many characters of "2026-12-07 14:03:59".
 enum class Shown : std::size_t { date = 10, minute = 16, second = 19 };
 /// In this machine's time zone.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -118,7 +119,9 @@ struct Allocation {
   /// The host memory that its --gpu-memory takes on a card with unified memory.
   Hint<4, std::uint64_t> unified_bytes = {};
 
-  std::uint64_t host_bytes() const { return memory_bytes + *unified_bytes; }
+  std::uint64_t host_bytes() const {
+    return memory_bytes + std::min(*unified_bytes, ~memory_bytes);  // saturates
+  }
   friend bool operator==(const Allocation&, const Allocation&) = default;
 };
 

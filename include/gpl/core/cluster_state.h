@@ -131,6 +131,10 @@ struct JobRecord {
   friend bool operator==(const JobRecord& a, const JobRecord& b);
 };
 
+/// Whether a worker may give back a node of this gang that has not started. Below level 4, that
+/// would cancel the job.
+inline bool may_return_nodes(const JobRecord& job) { return job.feature_level() >= 4; }
+
 /// Tasks of a job that are to be placed. Ranges of a job that touch differ in `from`.
 struct WaitingTasks {
   JobId job;

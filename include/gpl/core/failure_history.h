@@ -16,7 +16,9 @@ struct FailingPlace {
   std::string device;  ///< Accelerator::id; "": the whole machine
   std::string peer_name;
   std::uint32_t failures = 0;
-  Instant last_at;
+  Instant last_at = {};
+  Duration longest = {};           ///< of the failed attempts
+  AttemptId next_assignment = {};  ///< the first one that was made after the last failure
   friend bool operator==(const FailingPlace&, const FailingPlace&) = default;
 };
 
@@ -32,5 +34,10 @@ struct FailureHistory {
   std::vector<std::string> succeeded_devices;
   friend bool operator==(const FailureHistory&, const FailureHistory&) = default;
 };
+
+struct JobRecord;
+
+/// The places where the job kept failing although it succeeds elsewhere, at most 16.
+std::vector<FailingPlace> failing_places(const JobRecord& job);
 
 }  // namespace gpl

@@ -201,7 +201,8 @@ class Worker {
     /// process may be gone before the cluster does.
     std::optional<TaskId> last_kept = {};
     bool had_room = false;     ///< outside programs left room on its cards when it was first seen
-    bool is_returned = false;  ///< a card is no longer fit for it, so no further task starts
+    bool is_paused = false;    ///< a card is no longer fit for it, so no further task starts
+    bool is_returned = false;  ///< the cluster knows that too, so those tasks are given back
   };
 
   void ask(Moment now);

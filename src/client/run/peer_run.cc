@@ -47,13 +47,16 @@ void say_outcome(const RunReport& report, const JobSpec& spec, const Voice& voic
              *report.outcome);
 }
 
-/// Reports the failed tasks of an array, with the commands that show their logs and rerun them.
-void say_failed_tasks(Session& session, const RunReport& report, const Voice& voice) {
-  if (report.interrupted || *report.outcome == Outcome{Exited{0}}) return;
+/// Reports where an array kept failing, and its failed tasks with the commands that show their logs
+/// and rerun them.
+void say_failed_tasks(Session& session, const RunReport& report, bool has_retries,
+                      const Voice& voice) {
+  if (report.interrupted || (!has_retries && *report.outcome == Outcome{Exited{0}})) return;
   Result<wire::JobList> list =
       session.ask_for<wire::JobList>(wire::ListJobs{ask_about(report.job).queries, true});
   if (!list.ok() || list.value().jobs.empty()) return;
   const wire::JobSummary& job = list.value().jobs.front();
+  if (const std::string places = format_failing_places(job); !places.empty()) voice.say(places);
   if (job.failed_tasks.empty()) return;
   constexpr std::size_t most_named = 5;
   const std::string number = std::to_string(job.id.value) + ".";
@@ -88,7 +91,7 @@ RunReport settle(Session& session, RunReport report, const Attachment& attachmen
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
   if (attachment.array && attachment.array->tasks.count() > 1)
-    say_failed_tasks(session, report, voice);
+    say_failed_tasks(session, report, attachment.is_retried, voice);
   else
     say_outcome(report, attachment.spec, voice);
   if (const std::string advice = loss_advice(attachment.on_loss);

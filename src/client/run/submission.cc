@@ -144,6 +144,19 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
                              " times. Run the command again to resume the upload"};
 }
 
+/// An unknown name is not an error, because that machine may have left or may join later.
+static void warn_of_unknown_exclusions(Session& session, const Requirement& requirement,
+                                       const Voice& voice) {
+  if (requirement.exclude->empty()) return;
+  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!cluster.ok()) return;  // the submission reports that
+  for (const std::string& name : *requirement.exclude)
+    if (std::ranges::none_of(cluster.value().peers, [&](const wire::PeerSummary& peer) {
+          return is_meant(name, peer.view);
+        }))
+      voice.say("--exclude: no peer is named " + in_quotes(name) + ". See 'gpl peers'");
+}
+
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
                                      const Voice& voice) {
   JobDescription checked = request.job;
@@ -157,6 +170,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
     before.job = last.value().job.id;
   }
   detect_platform(request);
+  warn_of_unknown_exclusions(session, request.job.requirement, voice);
   Submission submission(std::move(request));
   Result<RequestId> id = draw_request_id();
   if (!id.ok()) return std::move(id).error();

@@ -283,6 +283,7 @@ std::string requirement_words(const Requirement& asked) {
     add("platform " + printable(to_string(*platform)));
   if (*asked.image) add("image " + printable((*asked.image)->reference));
   if (!asked.on.empty()) add("on " + printable(asked.on));
+  if (!asked.exclude->empty()) add("not on " + printable(joined(*asked.exclude, " or ")));
   for (const Label& label : asked.labels) add(printable(label.key + "=" + label.value));
   return words;
 }
@@ -311,6 +312,19 @@ std::string loss_advice(OnLoss policy) {
       break;
   }
   return "";
+}
+
+std::string format_failing_places(const wire::JobSummary& job) {
+  std::vector<std::string> parts;
+  for (const FailingPlace& place : *job.failing_places) {
+    const std::string name =
+        printable(place.peer_name + (place.device.empty() ? "" : " " + place.device));
+    parts.push_back((parts.empty() ? counted(place.failures, "attempt") +
+                                         (place.failures > 1 ? " in a row" : "") + " failed"
+                                   : std::to_string(place.failures)) +
+                    " on " + name);
+  }
+  return parts.empty() ? "" : in_words(parts) + ", while the job succeeded elsewhere";
 }
 
 std::string kept_words(const wire::JobSummary& job) {
@@ -343,6 +357,7 @@ std::string job_text(const wire::JobSummary& job, Instant now,
   lines.add("where", printable(joined(job.where, ", ")));
   lines.add("tasks", task_words(job, now));
   lines.add("failed", format_failed_tasks(job));
+  lines.add("suspect", format_failing_places(job));
   if (*job.service)
     for (const auto& [label, text] : format_service_details(job, now))
       lines.add(label.c_str(), text);

@@ -230,11 +230,35 @@ Status read_platform(const RequirementText& text, Requirement& requirement) {
   return success();
 }
 
+void read_exclusions(const RequirementText& text, Requirement& requirement) {
+  for (const std::string& list : text.exclude) {
+    if (list.empty()) continue;  // as from an unset variable in a script
+    for (const std::string_view name : split(list, ',')) requirement.exclude->emplace_back(name);
+  }
+}
+
 bool asks_for_gpu(const RequirementText& text) {
   return text.gpu || text.gpu_memory || text.gpu_share || text.gpu_model || text.compute_capability;
 }
 
 Error invalid_requirement(std::string message) { return Error{Code::invalid, std::move(message)}; }
+
+Status check_exclusions(const Requirement& requirement) {
+  if (*requirement.avoid) return invalid_requirement("only the scheduler can steer a job");
+  if (requirement.exclude->size() > Requirement::max_excluded)
+    return invalid_requirement("--exclude can name at most " +
+                               std::to_string(Requirement::max_excluded) +
+                               " peers. Use --label to select a group of machines");
+  for (const std::string& name : *requirement.exclude) {
+    if (name.empty() || name.size() > Requirement::max_excluded_name_bytes)
+      return invalid_requirement(
+          "--exclude: expected names of peers, separated by commas, of 1 to " +
+          std::to_string(Requirement::max_excluded_name_bytes) + " bytes each");
+    if (name == requirement.on)
+      return invalid_requirement("--exclude " + in_quotes(name) + " conflicts with --on");
+  }
+  return success();
+}
 
 // The job would see no device of the kind that the framework's build drives.
 Status check_kinds(const Requirement& requirement) {
@@ -286,6 +310,7 @@ static Status validate_carried(const Requirement& requirement) {
 
 Status validate(const Requirement& requirement) {
   if (Status carried = validate_carried(requirement); !carried.ok()) return carried;
+  if (Status exclusions = check_exclusions(requirement); !exclusions.ok()) return exclusions;
   if (requirement.gpus < 0) return invalid_requirement("--gpus cannot be negative");
   if (requirement.gpus == 0 &&
       (requirement.kind || requirement.gpu_memory_bytes || !requirement.gpu_model.empty() ||
@@ -325,6 +350,7 @@ Result<Requirement> parse_requirement(const RequirementText& text) {
   requirement.gpu_model = text.gpu_model.value_or("");
   requirement.environment = text.environment.value_or("");
   requirement.on = text.on.value_or("");
+  read_exclusions(text, requirement);
   for (Status read :
        {read_count("gpus", text.gpus, gpus), read_kind(text, requirement),
         read_size("gpu-memory", text.gpu_memory, requirement.gpu_memory_bytes),

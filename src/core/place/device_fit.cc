@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "core/place/build_fit.h"
+#include "core/place/card_choice.h"
 #include "core/place/peer_load.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/text.h"
@@ -29,9 +30,8 @@ void check_abilities(const Requirement& requirement, const PeerView& peer,
   const Accelerator& device = *candidate.device;
   const bool sliced = candidate.slice == nullptr && !device.partitions.empty();
   if (sliced) candidate.lacks.push_back(ReasonCode::gpu_sliced);
-  if (!device.usable || (!sliced && !show(peer, candidate).ok())) {
+  if (device.usable ? !sliced && !show(peer, candidate).ok() : !is_serviceable(device))
     candidate.lacks.push_back(ReasonCode::gpu_unusable);
-  }
   if (is_unrequested_integrated(requirement, peer, device))
     candidate.lacks.push_back(ReasonCode::gpu_integrated);
   if (!requirement.gpu_model.empty() && !matches_model(requirement.gpu_model, device.name)) {
@@ -69,11 +69,28 @@ void check_holds(const Requirement& requirement, const PeerView& peer, DeviceCan
     }
   }
   if (!requirement.gpu_memory_bytes || !candidate.memory_bytes || !candidate.holds.empty()) return;
-  // What the driver counts beyond what jobs said that they take; of a slice it counts nothing.
-  const std::uint64_t used =
-      candidate.slice == nullptr ? candidate.device->memory_used_bytes.value_or(0) : 0;
-  candidate.outside_bytes = used - std::min(used, shared_bytes);
+  // A worker of an earlier release reports only the total use. The driver counts none for a slice.
+  const std::uint64_t used = candidate.device->memory_used_bytes.value_or(0);
+  if (candidate.slice == nullptr)
+    candidate.outside_bytes =
+        candidate.device->outside_bytes->value_or(used - std::min(used, shared_bytes));
   candidate.memory_is_used = *requirement.gpu_memory_bytes > candidate.left_bytes();
+}
+
+void check_condition(const Requirement& requirement, const PeerView& peer,
+                     DeviceCandidate& candidate) {
+  const Accelerator& device = *candidate.device;
+  const Avoidance* avoid = requirement.avoid->get();
+  const bool waits_if_busy =
+      *device.when_busy == BusyGpus::wait ||
+      (*device.when_busy == BusyGpus::automatic && avoid != nullptr && avoid->busy_gpus);
+  if (waits_if_busy && !requirement.gpu_share && is_busy(device))
+    candidate.set_aside = ReasonCode::gpu_memory_used;
+  if (const AvoidedPlace* place = find_avoided(requirement, peer, device.id)) {
+    candidate.failures = place->failures;
+    if (place->is_barred) candidate.set_aside = ReasonCode::failing;
+  }
+  if (is_withdrawn(device)) candidate.set_aside = ReasonCode::gpu_unusable;
 }
 
 bool less_capable(const DeviceCandidate& one, const DeviceCandidate& other) {
@@ -101,6 +118,7 @@ std::vector<DeviceCandidate> device_candidates(const Requirement& requirement, c
       candidate.mismatch = check_builds(requirement, *environment, peer, device);
     if (candidate.mismatch) candidate.lacks.push_back(candidate.mismatch->code);
     check_holds(requirement, peer, candidate);
+    check_condition(requirement, peer, candidate);
     all.push_back(std::move(candidate));
   };
   for (const Accelerator& device : peer.accelerators) {
@@ -289,6 +307,20 @@ Reason no_device_reason(const Requirement& requirement, const PeerView& peer) {
   return reason;
 }
 
+/// The peer may still turn out to have the devices.
+Reason awaited_devices_reason(const Requirement& requirement, const PeerView& peer) {
+  const std::string failure = probe_failure(peer, AcceleratorKind::cuda);
+  return {.code = ReasonCode::gpu_none,
+          .text = "its GPUs are unavailable for now (" +
+                  (failure.empty() ? "the driver has not responded yet" : failure) + ")",
+          .subject = "gpu",
+          .asked = std::to_string(requirement.gpus),
+          .has = "unknown",
+          .free = "unknown",
+          .passes = true,
+          .remedies = {{"its GPU driver responds"}}};
+}
+
 /// It has some of the kind, and too few of them serve, ever: one reason for the count, and one for
 /// everything by which each falls short.
 std::vector<Reason> shortage_reasons(const Requirement& requirement, const KindFit& fit,
@@ -400,6 +432,26 @@ std::string probe_failure(const PeerView& peer, AcceleratorKind kind) {
   return found == peer.problems.end() ? "" : found->source + ": " + found->message;
 }
 
+const AvoidedPlace* find_avoided(const Requirement& requirement, const PeerView& peer,
+                                 std::string_view device) {
+  if (const Avoidance* avoid = requirement.avoid->get())
+    for (const AvoidedPlace& place : avoid->places)
+      if (place.device == device && place.peer == peer.id) return &place;
+  return nullptr;
+}
+
+std::uint64_t unified_bytes_of(const Requirement& requirement, const PeerView& peer,
+                               const std::vector<DeviceChoice>& devices) {
+  if (!requirement.gpu_memory_bytes) return 0;
+  std::uint64_t bytes = 0;
+  for (const DeviceChoice& choice : devices)
+    if (const Accelerator* device = find_device(peer.accelerators, choice);
+        device != nullptr && device->unified_memory)
+      bytes = saturating_add(bytes, *requirement.gpu_memory_bytes);
+  const std::uint64_t host = peer.host.memory_bytes;
+  return std::min(bytes, host - std::min(host, requirement.memory_bytes.value_or(0)));
+}
+
 void choose_devices(const Requirement& requirement, const PeerView& peer,
                     const PythonEnvironment* environment, Instant now, Placement& placement,
                     Fit& fit) {
@@ -409,8 +461,8 @@ void choose_devices(const Requirement& requirement, const PeerView& peer,
   for (const AcceleratorKind kind : kinds_for(requirement)) {
     KindFit of_kind(requirement, peer, kind, environment);
     if (of_kind.ready.size() >= of_kind.asked) {
-      of_kind.ready.resize(of_kind.asked);
-      for (const DeviceCandidate* each : of_kind.ready) placement.devices.push_back(each->choice());
+      for (const DeviceCandidate* each : choose_cards(std::move(of_kind.ready), of_kind.asked))
+        placement.devices.push_back(each->choice());
       if (requirement.gpu_share) placement.shared_memory_bytes = requirement.gpu_memory_bytes;
       return;
     }
@@ -421,6 +473,7 @@ void choose_devices(const Requirement& requirement, const PeerView& peer,
     }
   }
   if (!busy.empty()) return explain_busy(requirement, busy, now, fit);
+  if (*peer.awaits_gpus) return fit.reasons.push_back(awaited_devices_reason(requirement, peer));
   if (unable.empty()) fit.reasons.push_back(no_device_reason(requirement, peer));
   for (const KindFit& of_kind : unable) {
     std::vector<Reason> reasons = shortage_reasons(requirement, of_kind, now);

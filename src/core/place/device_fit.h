@@ -22,9 +22,13 @@ struct DeviceCandidate {
   bool memory_is_used = false;                  ///< by sharers, or outside gpl
   std::vector<const DeviceHold*> sharers = {};  ///< jobs that have a part of it
   std::uint64_t outside_bytes = 0;              ///< used by what is no job of gpl's
+  /// Why the job must not take it for now, even if no job holds it: gpu_unusable if it is
+  /// withdrawn, gpu_memory_used if it is busy, or failing.
+  std::optional<ReasonCode> set_aside = {};
+  std::uint32_t failures = 0;  ///< of this job on it, in a row
 
   bool able() const { return lacks.empty(); }
-  bool free() const { return holds.empty() && !memory_is_used; }
+  bool free() const { return holds.empty() && !memory_is_used && !set_aside; }
   DeviceChoice choice() const;
   /// What is left beside the sharers and what is used outside. Requires known memory.
   std::uint64_t left_bytes() const;
@@ -56,6 +60,16 @@ struct KindFit {
 /// "nvidia-smi: Driver/library version mismatch": what the peer's probe of that kind of device
 /// failed of, so that how many there are is unknown. "" when it did not.
 std::string probe_failure(const PeerView& peer, AcceleratorKind kind);
+
+/// The entry for a card of the peer, or for the machine if `device` is empty. Null if there is
+/// none.
+const AvoidedPlace* find_avoided(const Requirement& requirement, const PeerView& peer,
+                                 std::string_view device);
+
+/// The host memory that the job's --gpu-memory takes on these devices. Together with its --memory,
+/// that is never more than the host has.
+std::uint64_t unified_bytes_of(const Requirement& requirement, const PeerView& peer,
+                               const std::vector<DeviceChoice>& devices);
 
 /// The devices that a job gets of a peer, into `placement`; or why it gets none, into `fit`.
 /// With an `environment`, only cards that its builds support are chosen.

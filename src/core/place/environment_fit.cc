@@ -18,9 +18,10 @@ std::string upper(std::string_view word) {
 }
 
 bool usable_device(const PeerView& peer, AcceleratorKind kind) {
-  return std::any_of(
-      peer.accelerators.begin(), peer.accelerators.end(),
-      [&](const Accelerator& device) { return device.kind == kind && device.usable; });
+  return *peer.awaits_gpus ||
+         std::ranges::any_of(peer.accelerators, [&](const Accelerator& device) {
+           return device.kind == kind && is_serviceable(device);
+         });
 }
 
 std::string in_environment(const PythonEnvironment& environment) {
@@ -167,7 +168,7 @@ void judge_framework(const FrameworkWish& wish, const PeerView& peer,
 std::set<AcceleratorKind> kinds_offered(const Requirement& requirement, const PeerView& peer) {
   std::set<AcceleratorKind> kinds;
   for (const Accelerator& device : peer.accelerators)
-    if (requirement.gpus > 0 && device.usable &&
+    if (requirement.gpus > 0 && is_serviceable(device) &&
         requirement.kind.value_or(device.kind) == device.kind)
       kinds.insert(device.kind);
   return kinds;
@@ -207,7 +208,7 @@ std::vector<Reason> mismatches_of_all_cards(const Requirement& requirement, cons
   if (!*requirement.checks_builds) return reasons;
   const std::set<AcceleratorKind> kinds = kinds_offered(requirement, peer);
   for (const Accelerator& card : peer.accelerators) {
-    if (!card.usable || !kinds.contains(card.kind) ||
+    if (!is_serviceable(card) || !kinds.contains(card.kind) ||
         cannot_drive(requirement, environment, card.kind))
       continue;
     std::optional<Reason> mismatch = check_builds(requirement, environment, peer, card);

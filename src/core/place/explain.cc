@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -9,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/place/steering.h"
 #include "core/pool/pool_explanation.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/one_of.h"
@@ -108,7 +110,10 @@ std::pair<int, std::int64_t> delay_of(const PeerAnswer& answer) {
   if (has(answer, ReasonCode::not_reported)) return {4, 0};
   if (has(answer, ReasonCode::unreachable)) return {3, 0};
   if (has(answer, ReasonCode::closed)) return {2, 0};
-  if (!answer.fit.free_by) return {1, 0};
+  if (has(answer, ReasonCode::failing) || has(answer, ReasonCode::gpu_unusable) ||
+      has(answer, ReasonCode::gpu_none))
+    return {1, 2};
+  if (!answer.fit.free_by) return {1, has(answer, ReasonCode::gpu_memory_used) ? 1 : 0};
   return {0, answer.fit.free_by->since_epoch_ms};
 }
 
@@ -143,6 +148,10 @@ std::string never_headline(const Requirement& requirement, const std::vector<Pee
     if (!has(peer, ReasonCode::other_peer)) meant.push_back(&peer);
   }
   const std::string asked = " (" + counted(peers.size(), "peer") + " checked)";
+  if (meant.empty() && !requirement.exclude->empty() && requirement.on.empty())
+    return "never: --exclude leaves no peer" + asked;
+  if (meant.empty() && !requirement.exclude->empty())
+    return "never: no peer outside --exclude is named " + requirement.on + asked;
   if (meant.empty()) return "never: no peer is named " + requirement.on + asked;
   const std::string why = lasting(*meant.front());
   if (meant.size() == 1) return "never: " + meant.front()->peer + " cannot run this job: " + why;
@@ -441,6 +450,26 @@ std::string asked_devices(const Requirement& asked) {
          (asked.gpus == 1 ? "GPU" : "GPUs");
 }
 
+/// Returns "; 1 is faulty, 2 are busy", or "" if all cards are in order.
+std::string format_withdrawn_cards(const ClusterState& state, const Requirement& asked) {
+  std::map<std::string_view, std::size_t> counts;
+  for (const PeerId id : state.peers()) {
+    const PeerRecord& peer = *state.find_peer(id);
+    if (peer.down_at || (!asked.on.empty() && asked.on != peer.offer.name)) continue;
+    if (*peer.offer.awaits_gpus) counts.try_emplace("", 0);
+    for (const Accelerator& card : peer.offer.accelerators)
+      if (is_withdrawn(card) || is_busy(card))
+        ++counts[is_withdrawn(card) ? withdrawal_name(card) : "busy"];
+  }
+  std::vector<std::string> parts;
+  parts.reserve(counts.size());
+  for (const auto& [name, count] : counts)
+    parts.push_back(count == 0 ? "a driver is not ready"
+                               : std::to_string(count) + (count == 1 ? " is " : " are ") +
+                                     std::string(name));
+  return parts.empty() ? "" : "; " + joined(parts, ", ");
+}
+
 /// What it asks for, in a few words: what of that is missing takes the scheduler to say.
 Wait wait_for_room(const ClusterState& state, const Requirement& asked, Instant now) {
   if (std::string closed = closed_words(state, now); !closed.empty())
@@ -465,6 +494,7 @@ Wait wait_for_room(const ClusterState& state, const Requirement& asked, Instant 
             asked.on.empty() ? waiting_for_any_peer : "waiting for " + asked.on};
   std::string words = "waiting for " + joined(parts, ", ");
   if (!asked.on.empty()) words += " on " + asked.on;
+  if (asked.gpus > 0) words += format_withdrawn_cards(state, asked);
   return {JobReason::resources, std::move(words)};
 }
 
@@ -624,8 +654,8 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
     return result;
   }
   const std::vector<PeerView> views = all_views(state);
-  explanation = for_nodes(explain_over(asked_in_cluster(job->description->requirement), views, now,
-                                       &state, job->description->spec.time_limit, job),
+  explanation = for_nodes(explain_over(steered_requirement(state, *job, now), views, now, &state,
+                                       job->description->spec.time_limit, job),
                           least_peers(job->description->shape));
   if (job->held) {
     explanation.verdict = Verdict::held;
@@ -658,9 +688,10 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
                         bool all_reported, Instant now, std::uint32_t nodes,
                         std::optional<Duration> time_limit) {
-  Explanation explanation = for_nodes(
-      explain_over(asked_in_cluster(requirement), all_views(state), now, &state, time_limit),
-      nodes);
+  Explanation explanation =
+      for_nodes(explain_over(steered_requirement(state, requirement, nodes, now), all_views(state),
+                             now, &state, time_limit),
+                nodes);
   if (explanation.verdict != Verdict::never || all_reported) return explanation;
   explanation.verdict = Verdict::waiting;
   explanation.headline = "waiting: some peers have not reported their resources yet";

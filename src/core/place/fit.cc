@@ -25,6 +25,26 @@ void judge_name(const Requirement& requirement, const PeerView& peer,
   reasons.push_back(std::move(reason));
 }
 
+void judge_exclusion(const Requirement& requirement, const PeerView& peer,
+                     std::vector<Reason>& reasons) {
+  const auto named = std::ranges::find_if(
+      *requirement.exclude, [&](const std::string& word) { return is_meant(word, peer); });
+  if (named != requirement.exclude->end())
+    reasons.push_back({.code = ReasonCode::other_peer,
+                       .text = "excluded by --exclude " + *named,
+                       .subject = "exclude",
+                       .asked = *named,
+                       .has = peer.name,
+                       .remedies = {{"you omit --exclude " + *named}}});
+  if (const AvoidedPlace* place = find_avoided(requirement, peer, ""); place && place->is_barred)
+    reasons.push_back(
+        {.code = ReasonCode::failing,
+         .text = "avoided after " + counted(place->failures, "failure") + " of this job",
+         .subject = "peer",
+         .passes = true,
+         .remedies = {{"it is tried again"}}});
+}
+
 void judge_contact(const PeerView& peer, Instant now, std::vector<Reason>& reasons) {
   Reason reason;
   reason.subject = "peer";
@@ -120,13 +140,12 @@ std::uint64_t missing_memory(std::uint64_t asked, const PeerView& peer) {
              : asked + over;
 }
 
-void judge_memory(const Requirement& requirement, const PeerView& peer, Instant now,
+/// Returns whether `asked` bytes are free.
+bool judge_memory(std::uint64_t asked, const PeerView& peer, Instant now,
                   std::vector<Reason>& reasons, FreeTimes& free_times) {
-  if (!requirement.memory_bytes) return;
-  const std::uint64_t asked = *requirement.memory_bytes;
   const std::uint64_t has = peer.host.memory_bytes;
   const std::uint64_t held = std::min(has, peer.memory_held_bytes);
-  if (asked <= has - held) return;
+  if (asked <= has - held) return true;
   const bool known = has > 0;
   const MemoryWords words(asked, has);
   Reason reason;
@@ -154,6 +173,7 @@ void judge_memory(const Requirement& requirement, const PeerView& peer, Instant 
     reason.remedies = {{"you omit --memory", "its memory size is unknown", 20}};
   }
   reasons.push_back(std::move(reason));
+  return false;
 }
 
 bool is_of_devices(const Reason& reason) {
@@ -196,6 +216,7 @@ bool Fit::will_fit() const {
 Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   Fit fit;
   judge_name(requirement, peer, fit.reasons);
+  judge_exclusion(requirement, peer, fit.reasons);
   judge_contact(peer, now, fit.reasons);
   if (!peer.reported_at) return fit;
   Placement placement;
@@ -203,7 +224,8 @@ Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   judge_platform(requirement, peer.host, fit.reasons);
   FreeTimes free_times;
   judge_cpus(requirement, peer, now, fit.reasons, free_times);
-  judge_memory(requirement, peer, now, fit.reasons, free_times);
+  const std::uint64_t memory = requirement.memory_bytes.value_or(0);
+  const bool has_memory = judge_memory(memory, peer, now, fit.reasons, free_times);
   std::vector<Reason> of_environment;
   choose_environment(requirement, peer, placement, of_environment);
   std::optional<Requirement> narrowed;
@@ -213,6 +235,9 @@ Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   const PythonEnvironment* environment =
       of_environment.empty() ? environment_of(requirement, peer, placement) : nullptr;
   choose_devices(narrowed ? *narrowed : requirement, peer, environment, now, placement, fit);
+  if (const std::uint64_t unified = unified_bytes_of(requirement, peer, placement.devices);
+      has_memory && !judge_memory(memory + unified, peer, now, fit.reasons, free_times))
+    fit.reasons.back().text += ", including --gpu-memory, because its GPU has unified memory";
   fit.reasons.insert(fit.reasons.end(), of_environment.begin(), of_environment.end());
   leave_out_twice_said(fit.reasons);
   if (std::any_of(fit.reasons.begin(), fit.reasons.end(), is_of_devices))

@@ -30,14 +30,16 @@ NotificationOwners running_notifications(const ClusterState& state, const std::s
   return all;
 }
 
-/// The subject's --on or --label may be what keeps its files off an untrusted machine.
+/// The subject's --on, --exclude or --label may be what keeps its files off an untrusted machine.
 bool may_see_files(const ClusterState& state, PeerId id, const Requirement& subject) {
   const PeerOffer& offer = state.find_peer(id)->offer;
   const auto has_label = [&](const Label& label) {
     return std::ranges::count(offer.labels, label) > 0;
   };
   return !state.roster().is_worker(id) ||
-         ((subject.on.empty() || subject.on == offer.name || subject.on == hex(id.value)) &&
+         (std::ranges::count(*subject.exclude, offer.name) == 0 &&
+          std::ranges::count(*subject.exclude, hex(id.value)) == 0 &&
+          (subject.on.empty() || subject.on == offer.name || subject.on == hex(id.value)) &&
           std::ranges::all_of(subject.labels, has_label));
 }
 

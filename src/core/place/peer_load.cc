@@ -16,8 +16,29 @@ std::string describe_hold(const DeviceHold& hold, Instant now) {
   return hold.holder + (hold.since ? " for " + format_short(now - *hold.since) : "");
 }
 
+std::string describe_set_aside(const DeviceCandidate& candidate) {
+  const Accelerator& device = *candidate.device;
+  if (candidate.set_aside == ReasonCode::failing)
+    return "avoided after " + counted(candidate.failures, "failure") + " of this job";
+  if (candidate.set_aside == ReasonCode::gpu_memory_used)
+    return "busy, " + format_memory_size(**device.outside_bytes) + " of " +
+           format_memory_size(*device.memory_bytes) + " used by processes outside gpl";
+  const bool has_reason = *device.outage != DeviceOutage::none && !device.problems.empty();
+  return std::string(withdrawal_name(device)) + (has_reason ? ": " + device.problems.front() : "");
+}
+
+/// Completes "it can run when ...".
+std::string awaited_return(const DeviceCandidate& candidate) {
+  const std::string name = candidate.shown_name();
+  if (candidate.set_aside == ReasonCode::failing) return name + " is tried again";
+  if (candidate.set_aside == ReasonCode::gpu_memory_used)
+    return "the processes outside gpl free " + name;
+  return name + (*candidate.device->outage != DeviceOutage::none ? " works again" : " is resumed");
+}
+
 // Why an able one is not free, as "held by job 12 for 3m" behind its name.
 std::string describe_use(const DeviceCandidate& candidate, Instant now) {
+  if (candidate.set_aside) return describe_set_aside(candidate);
   std::vector<std::string> parts;
   if (!candidate.holds.empty()) {
     for (const DeviceHold* hold : candidate.holds) parts.push_back(describe_hold(*hold, now));
@@ -36,6 +57,7 @@ std::string describe_use(const DeviceCandidate& candidate, Instant now) {
 
 // What ends by itself does not help where too much is used outside gpl.
 bool frees_by_jobs(const Requirement& requirement, const DeviceCandidate& candidate) {
+  if (candidate.set_aside) return false;
   if (!candidate.memory_is_used) return true;
   return *candidate.memory_bytes - std::min(*candidate.memory_bytes, candidate.outside_bytes) >=
          *requirement.gpu_memory_bytes;
@@ -54,6 +76,12 @@ std::optional<Instant> free_by(const Requirement& requirement, const DeviceCandi
   return last;
 }
 
+const DeviceCandidate* first_set_aside(const KindFit& fit) {
+  const auto found = std::ranges::find_if(
+      fit.able, [](const DeviceCandidate* each) { return each->set_aside.has_value(); });
+  return found != fit.able.end() ? *found : nullptr;
+}
+
 // What has to happen until enough are free.
 Remedy wait_for(const Requirement& requirement, const KindFit& fit) {
   Candidates by_jobs;
@@ -69,9 +97,13 @@ Remedy wait_for(const Requirement& requirement, const KindFit& fit) {
     ends = (free_then <= fit.asked ? "" : "enough of ") + in_words(holders) + " end";
   }
   if (free_then >= fit.asked) return {std::move(ends)};
-  const std::string memory = "enough memory on its " + std::string(name_of(fit.kind)) +
-                             (fit.all.size() == 1 ? " device" : " devices") + " is free";
-  return {ends.empty() ? memory : ends + " and " + memory};
+  std::string rest = "enough memory on its " + std::string(name_of(fit.kind)) +
+                     (fit.all.size() == 1 ? " device" : " devices") + " is free";
+  if (const DeviceCandidate* aside = first_set_aside(fit))
+    rest = free_then + 1 == fit.asked
+               ? awaited_return(*aside)
+               : std::to_string(fit.asked - free_then) + " more of its GPUs are available";
+  return {ends.empty() ? rest : ends + " and " + rest};
 }
 
 constexpr std::size_t most_users_named = 4;
@@ -84,6 +116,7 @@ Status check_claim(const PeerOffer& offer, const PeerLoad& load,
   if (device == nullptr || (slice == nullptr && !claim.device.slice.empty()))
     return Error{Code::invalid, "it has no " + name};
   if (!device->usable) return Error{Code::invalid, name + " is not usable"};
+  if (*device->drained) return Error{Code::busy, name + " is drained"};
   std::uint64_t held_bytes = 0;
   const auto count = [&](const DeviceClaim& other) {
     if (other.device == claim.device) held_bytes += other.shared_memory_bytes.value_or(0);
@@ -120,11 +153,11 @@ Status check_amounts(const PeerOffer& offer, const PeerLoad& load, const Allocat
                      " of " + std::to_string(cpus) + " are free"};
   const std::uint64_t memory = offer.host.memory_bytes;
   const std::uint64_t memory_left = memory - std::min(memory, load.memory_bytes);
-  if (allocation.memory_bytes <= memory_left) return success();
+  if (allocation.host_bytes() <= memory_left) return success();
   if (memory == 0)
     return Error{Code::invalid, "memory requested, but the peer's memory size is unknown"};
-  return Error{allocation.memory_bytes > memory ? Code::invalid : Code::busy,
-               std::to_string(allocation.memory_bytes) + " bytes of memory requested, " +
+  return Error{allocation.host_bytes() > memory ? Code::invalid : Code::busy,
+               std::to_string(allocation.host_bytes()) + " bytes of memory requested, " +
                    std::to_string(memory_left) + " of " + std::to_string(memory) + " are free"};
 }
 
@@ -173,7 +206,10 @@ Reason busy_reason(const Requirement& requirement, const KindFit& fit, Instant n
   const bool held = std::any_of(fit.able.begin(), fit.able.end(),
                                 [](const DeviceCandidate* each) { return !each->holds.empty(); });
   Reason reason;
-  reason.code = held ? ReasonCode::gpu_held : ReasonCode::gpu_memory_used;
+  const DeviceCandidate* aside = first_set_aside(fit);
+  reason.code = held               ? ReasonCode::gpu_held
+                : aside != nullptr ? *aside->set_aside
+                                   : ReasonCode::gpu_memory_used;
   reason.subject = name_of(fit.kind);
   reason.asked = std::to_string(requirement.gpus);
   reason.has = std::to_string(fit.able.size());
@@ -281,15 +317,15 @@ bool can_coexist(const DeviceClaim& a, const DeviceClaim& b) {
 
 void PeerLoad::add(AttemptId slot, JobId job, Instant since, const Allocation& allocation) {
   cpus += allocation.cpus;
-  memory_bytes += allocation.memory_bytes;
+  memory_bytes += allocation.host_bytes();
   for (const DeviceClaim& claim : allocation.devices) claims.push_back({claim, slot, job, since});
-  if (allocation.cpus > 0 || allocation.memory_bytes > 0)
-    shares.insert({slot, {job, allocation.cpus, allocation.memory_bytes, since}});
+  if (allocation.cpus > 0 || allocation.host_bytes() > 0)
+    shares.insert({slot, {job, allocation.cpus, allocation.host_bytes(), since}});
 }
 
 void PeerLoad::remove(AttemptId slot, const Allocation& allocation) {
   cpus -= allocation.cpus;
-  memory_bytes -= allocation.memory_bytes;
+  memory_bytes -= allocation.host_bytes();
   shares.erase(slot);
   if (allocation.devices.empty()) return;
   std::erase_if(claims, [&](const HeldClaim& held) { return held.slot == slot; });

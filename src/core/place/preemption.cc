@@ -27,7 +27,7 @@ PreemptionPlanner::PreemptionPlanner(const ClusterState& state, Instant now, Pas
 
 bool PreemptionPlanner::make_room(const JobRecord& job) {
   if (rooms_.empty() || *job.description->preemptible) return false;
-  Wish& wish = work_.search().wish_for(job.description->requirement);
+  Wish& wish = work_.wish_of(job);
   if (wish.cannot_preempt) return false;
   const std::size_t nodes = least_peers(job.description->shape);
   std::vector<Plan> plans;

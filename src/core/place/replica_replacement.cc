@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "core/state/failure_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 
@@ -26,9 +27,12 @@ class ReplacementPlanner {
   Plan move_replica() {
     for (const AttemptId id : state_.placed_of(job_.id)) {
       const PlacedTasks& placed = *state_.find_placed(id);
-      if (!should_move(placed)) continue;
-      const std::optional<std::size_t> room = find_free_room();
-      if (!room) break;
+      std::optional<std::size_t> room;
+      if (should_move(placed))
+        room = find_free_room();
+      else if (keeps_failing(placed))
+        room = find_untried_room();
+      if (!room) continue;
       return plan(attempt_of(placed).task, *room, *wish().seen[*room].allocation, {placed.name});
     }
     return std::nullopt;
@@ -56,11 +60,28 @@ class ReplacementPlanner {
   }
 
  private:
-  Wish& wish() { return pass_.search().wish_for(job_.description->requirement); }
+  Wish& wish() { return pass_.wish_of(job_); }
 
   std::optional<std::size_t> find_free_room() {
     return pass_.search().best(wish(), job_.submitter.peer,
                                [&](std::size_t room) { return !pass_.refuses(job_, room, true); });
+  }
+
+  /// A move skips the back-off, so a replica that fails everywhere must not move in circles.
+  std::optional<std::size_t> find_untried_room() {
+    Wish& steered = wish();
+    return pass_.search().best(steered, job_.submitter.peer, [&](std::size_t room) {
+      return !pass_.refuses(job_, room, true) &&
+             !has_failed_at(**job_.failure_history, pass_.search().rooms()[room].peer(),
+                            cards_of(*steered.seen[room].allocation));
+    });
+  }
+
+  /// Whether the replica waits to be restarted in the place where it has failed repeatedly.
+  bool keeps_failing(const PlacedTasks& placed) const {
+    return !is_leaving(placed) && !placed.begun && placed.replica->start_delay > Duration{} &&
+           *job_.failure_history &&
+           has_failed_at(**job_.failure_history, placed.peer, cards_of(placed.allocation));
   }
 
   /// Whether the owner's caps allow another replica once `released` is free.
@@ -83,8 +104,15 @@ class ReplacementPlanner {
   bool should_move(const PlacedTasks& placed) {
     if (is_leaving(placed)) return false;
     const PeerRecord& peer = *state_.find_peer(placed.peer);
+    // A running program survives a driver that has merely stopped responding to queries.
+    const auto must_leave = [&](const DeviceClaim& claim) {
+      const Accelerator* card = find_device(peer.offer.accelerators, claim.device);
+      return card != nullptr && (*card->drained || *card->outage == DeviceOutage::faulty);
+    };
     if (!peer.down_at)
-      return peer.offer.closed == draining_word && (!accepts_connections(placed) || is_settled());
+      return (peer.offer.closed == draining_word ||
+              std::ranges::any_of(placed.allocation.devices, must_leave)) &&
+             (!accepts_connections(placed) || is_settled());
     if (service_of(*job_.description)->has_loss_policy) return false;
     const Instant due = *peer.down_at + replace_unreachable_after;
     if (!is_due(due, now_)) pass_.come_back(due);

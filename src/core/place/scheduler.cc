@@ -6,9 +6,11 @@
 #include <utility>
 #include <vector>
 
+#include "core/place/device_fit.h"
 #include "core/place/fair_pass.h"
 #include "core/place/replica_replacement.h"
 #include "core/place/scheduler_pass.h"
+#include "core/place/steering.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/upgrade.h"
 
@@ -73,7 +75,8 @@ std::vector<command::Placing> Newcomer::place() {
     if (in_front_.size() == most_in_front) return {};
     in_front_.push_back(*job);
   }
-  Wish& wish = search_.wish_for(description_.requirement);
+  Wish& wish = steered_wish(state_, search_, description_.requirement, {}, 1,
+                            [](std::size_t) { return true; });
   TaskId task = tasks_of(description_.shape).first;
   for (std::uint64_t left = most_placings(description_); left > 0; --left, ++task.value) {
     if (!placings_.empty() && search_.checks() >= most_checks) break;
@@ -134,6 +137,7 @@ Allocation allocation_of(const Requirement& asked, const Placement& placement,
   Allocation allocation;
   allocation.cpus = asked.cpus.value_or(0);
   allocation.memory_bytes = asked.memory_bytes.value_or(0);
+  allocation.unified_bytes = unified_bytes_of(asked, peer, placement.devices);
   for (const DeviceChoice& device : placement.devices)
     allocation.devices.push_back({device, placement.shared_memory_bytes});
   if (placement.environment)

@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "core/place/card_choice.h"
+#include "core/place/steering.h"
 #include "core/state/state_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
@@ -67,14 +69,14 @@ Allocation unused_loan(const ClusterState& state, const JobRecord& lender, const
     if (lent.lent_to != update.id || lent.placing.peer != peer) continue;
     const Allocation& part = lent.placing.allocation;
     loan.cpus += part.cpus;
-    loan.memory_bytes += part.memory_bytes;
+    loan.memory_bytes += part.host_bytes();
     loan.devices.insert(loan.devices.end(), part.devices.begin(), part.devices.end());
   }
   bool has_replica = false;
   const auto subtract = [&](const Allocation& used) {
     has_replica = true;
     loan.cpus -= std::min(loan.cpus, used.cpus);
-    loan.memory_bytes -= std::min(loan.memory_bytes, used.memory_bytes);
+    loan.memory_bytes -= std::min(loan.memory_bytes, used.host_bytes());
     for (const DeviceClaim& claim : used.devices)
       if (const auto same = std::ranges::find(loan.devices, claim); same != loan.devices.end())
         loan.devices.erase(same);
@@ -87,14 +89,35 @@ Allocation unused_loan(const ClusterState& state, const JobRecord& lender, const
   return has_replica ? loan : Allocation{};
 }
 
+Drawbacks drawbacks_in(const PeerView& view, const Requirement& asked,
+                       const Allocation& allocation) {
+  const auto failures_at = [&](std::string_view device) {
+    const AvoidedPlace* place = find_avoided(asked, view, device);
+    return place != nullptr ? place->failures : 0;
+  };
+  Drawbacks drawbacks{failures_at("")};
+  if (allocation.devices.empty()) return drawbacks;
+  for (const Accelerator& device : view.accelerators) {
+    if (device.kind == AcceleratorKind::cuda && *device.outage == DeviceOutage::faulty)
+      drawbacks.has_lost_card = true;
+    if (!is_claimed(allocation, device)) continue;
+    drawbacks.card_failures += failures_at(device.id);
+    drawbacks.is_busy = drawbacks.is_busy || is_busy(device);
+    drawbacks.outside_eighths = std::max(drawbacks.outside_eighths, outside_eighths(device));
+  }
+  return drawbacks;
+}
+
 }  // namespace
 
-PeerView with_services_only(const ClusterState& state, Room& room) {
+PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_actors) {
   PeerView view = emptied(room.view());
-  if (state.services().empty()) return view;
+  if (state.services().empty() && !keeps_actors) return view;
   for (const AttemptId id : state.placed_on(room.peer())) {
     const PlacedTasks& placed = *state.find_placed(id);
-    if (is_active_service(state.find_job(placed.job)) && !is_leaving(placed))
+    const JobRecord* job = state.find_job(placed.job);
+    if ((is_active_service(job) || (keeps_actors && is_actor(job->description->spec))) &&
+        !is_leaving(placed))
       hold(view, placed.job, placed.allocation);
   }
   // A job that reserved the peer to wait for a loan could keep that update from finishing.
@@ -157,7 +180,7 @@ bool has_free_cpu(const std::vector<Room>& rooms) {
 
 void hold(PeerView& view, JobId job, const Allocation& allocation) {
   view.cpus_held += allocation.cpus;
-  view.memory_held_bytes += allocation.memory_bytes;
+  view.memory_held_bytes += allocation.host_bytes();
   for (const DeviceClaim& claim : allocation.devices) {
     DeviceHold hold;
     hold.kind = claim.device.kind;
@@ -171,13 +194,13 @@ void hold(PeerView& view, JobId job, const Allocation& allocation) {
 
 void let_go(PeerView& view, const Allocation& allocation) {
   view.cpus_held -= allocation.cpus;
-  view.memory_held_bytes -= allocation.memory_bytes;
+  view.memory_held_bytes -= allocation.host_bytes();
   view.holds.resize(view.holds.size() - allocation.devices.size());
 }
 
 void release_in_view(PeerView& view, const Allocation& allocation) {
   view.cpus_held -= allocation.cpus;
-  view.memory_held_bytes -= allocation.memory_bytes;
+  view.memory_held_bytes -= allocation.host_bytes();
   for (const DeviceClaim& claim : allocation.devices) {
     const auto held = std::ranges::find_if(view.holds, [&](const DeviceHold& hold) {
       return DeviceChoice{hold.kind, hold.index, hold.slice} == claim.device &&
@@ -214,11 +237,11 @@ Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocatio
       device_memory = std::max(device_memory, device.memory_bytes.value_or(0));
       capability = std::max(capability, device.compute_capability.value_or(ComputeCapability{}));
     }
-    if (!device.usable) continue;
+    if (!device.usable || *device.drained) continue;
     ++usable;
     if (!claimed && !is_held(view, device)) ++left;
   }
-  const std::uint64_t held = view.memory_held_bytes + allocation.memory_bytes;
+  const std::uint64_t held = view.memory_held_bytes + allocation.host_bytes();
   const std::uint64_t memory_left = view.host.memory_bytes - std::min(view.host.memory_bytes, held);
   return {device_memory,
           capability,
@@ -268,6 +291,18 @@ Fit Search::judge_in(const Requirement& asked, Room& room) {
   return judge(asked, room.view(), now_);
 }
 
+bool Search::fits_in_the_end(const ClusterState& state, const Requirement& asked, Room& room) {
+  ++checks_;
+  return judge(asked, with_services_only(state, room, true), now_).fits();
+}
+
+bool Search::finds_busy_gpu(const ClusterState& state) const {
+  for (const Room& room : rooms_)
+    for (const Accelerator& device : state.find_peer(room.peer())->offer.accelerators)
+      if (*device.when_busy == BusyGpus::automatic && is_busy(device)) return true;
+  return false;
+}
+
 Wish& Search::wish_for(const Requirement& requirement) {
   std::vector<Wish>& alike = wishes_[digest_of(requirement)];
   for (Wish& wish : alike) {
@@ -294,11 +329,13 @@ void Search::look(Wish& wish, std::size_t number) {
   if (!fit.fits()) return;
   seen.allocation = allocation_of(wish.asked, *fit.placement, room.view());
   seen.rank = rank_of(room, room.view(), *seen.allocation);
+  seen.drawbacks = drawbacks_in(room.view(), wish.asked, *seen.allocation);
   seen.lacking_bytes = lacking_bytes(room.view(), wish.asked);
 }
 
 std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
-                                        const std::function<bool(std::size_t)>& lets) {
+                                        const std::function<bool(std::size_t)>& lets,
+                                        bool is_gang) {
   std::vector<std::size_t> fitting;
   if (!wish.fits_nowhere) {
     for (std::size_t room = 0; room < rooms_.size(); ++room) {
@@ -311,8 +348,10 @@ std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
     const auto& [memory, capability, unwanted, cpus, memory_left, devices, peer] =
         wish.seen[room].rank;
     const std::uint64_t lacking = peer == home ? 0 : wish.seen[room].lacking_bytes;
-    return std::tuple(memory, capability, unwanted, lacking, cpus, peer != home, memory_left,
-                      devices, peer);
+    Drawbacks drawbacks = wish.seen[room].drawbacks;
+    if (!is_gang && wish.asked.gpus < 2) drawbacks.has_lost_card = false;
+    return std::tuple(drawbacks, memory, capability, unwanted, lacking, cpus, peer != home,
+                      memory_left, devices, peer);
   };
   std::sort(fitting.begin(), fitting.end(),
             [&](std::size_t a, std::size_t b) { return order(a) < order(b); });
@@ -380,16 +419,20 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
     if (ledger_.may_earmark(job) && !is_impossible(place_of(job))) ledger_.earmark(job);
     return Look::capped;
   }
-  Wish& wish = search_.wish_for(job.description->requirement);
+  const Steering steering(*state_, job, now_);
+  come_back(steering.changes_at());
+  Wish& wish = wish_of(job, steering.places_for(Steering::Task::regular));
   if (const auto* gang = std::get_if<Gang>(&job.description->shape)) {
     const Look look = look_at_gang(job, *gang, wish);
     if (look == Look::placed) remaining.assignments = 0;
     return look;
   }
-  if (wish.fits_nowhere) return Look::stuck;
+  if (wish.fits_nowhere)
+    return place_on_trial(job, steering, remaining) ? Look::placed : Look::stuck;
   if (counts_checks && !may_look()) return Look::out_of_checks;
   ++looked_;
   const auto room = find_room(wish, job);
+  if (!room && place_on_trial(job, steering, remaining)) return Look::placed;
   if (!room) return job.refused_by.empty() ? Look::stuck : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
   const Allocation& allocation = *wish.seen[*room].allocation;
@@ -398,15 +441,51 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
   return Look::placed;
 }
 
+Wish& PassAtWork::wish_of(const JobRecord& job) {
+  return wish_of(job, Steering(*state_, job, now_).places_for(Steering::Task::regular));
+}
+
+Wish& PassAtWork::wish_of(const JobRecord& job, std::vector<AvoidedPlace> places) {
+  return steered_wish(*state_, search_, job.description->requirement, std::move(places),
+                      least_peers(job.description->shape),
+                      [&](std::size_t room) { return !refuses(job, room, true); });
+}
+
+/// Gives one task to a suspect place. If possible, that is a task which has all its retries left.
+bool PassAtWork::place_on_trial(const JobRecord& job, const Steering& steering,
+                                Remaining& remaining) {
+  if (remaining.has_trial || !steering.allows_trial(Steering::Task::first_attempt_on_trial))
+    return false;
+  auto tasks = std::ranges::find_if(remaining.ready, [&](const TaskRange& range) {
+    return state_->try_of(job.id, range.first) == 1;
+  });
+  const Steering::Task kind = tasks != remaining.ready.end()
+                                  ? Steering::Task::first_attempt_on_trial
+                                  : Steering::Task::retry_on_trial;
+  if (!steering.allows_trial(kind)) return false;
+  if (tasks == remaining.ready.end()) tasks = remaining.ready.begin();
+  Wish& wish = wish_of(job, steering.places_for(kind));
+  const std::optional<std::size_t> room = find_room(wish, job);
+  if (!room) return false;
+  const TaskRange task{tasks->first, tasks->first};
+  if (++tasks->first.value > tasks->last.value) remaining.ready.erase(tasks);
+  --remaining.assignments;
+  remaining.has_trial = true;
+  const Allocation& allocation = *wish.seen[*room].allocation;
+  places_.push_back({job.id, {task, take(job.id, *room, allocation), allocation}, now_});
+  return true;
+}
+
 /// With those that have refused it for good only for want of others.
 PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish) {
   ++looked_;
   std::vector<std::size_t> rooms;
   const bool for_good = has_enough_others(job, wish);
-  search_.best(wish, job.submitter.peer, [&](std::size_t room) {
+  const auto collect = [&](std::size_t room) {
     if (!refuses(job, room, for_good) && lets(wish, room, job)) rooms.push_back(room);
     return rooms.size() == gang.nodes + gang.more_nodes;
-  });
+  };
+  search_.best(wish, job.submitter.peer, collect, true);
   if (rooms.size() < gang.nodes) {
     await_refusers(job);
     return Look::stuck;
@@ -564,8 +643,9 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
                                             const std::optional<KeptPeer>& before) {
   const JobRecord& record = *state_->find_job(place.job);
   const JobDescription& job = *record.description;
-  Wish& wish = search_.wish_for(job.requirement);
-  if (!reservations_.empty() || wish.never_alone) return std::nullopt;
+  if (!reservations_.empty()) return std::nullopt;
+  Wish& wish = wish_of(record);
+  if (wish.never_alone) return std::nullopt;
   constexpr Instant latest{std::numeric_limits<std::int64_t>::max()};
   // Where it could start and when, the soonest first: as time limits say, else where most is free.
   std::map<std::tuple<bool, Instant, std::int64_t, std::uint64_t, std::size_t>,

@@ -74,11 +74,23 @@ using Rank = std::tuple<std::uint64_t,      // memory of the largest device
                         PeerId>;
 Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocation);
 
+/// What speaks against a place, whatever its rank. The members are in the order of their weight.
+struct Drawbacks {
+  std::uint32_t machine_failures = 0;  ///< of the job, in a row
+  std::uint32_t card_failures = 0;
+  bool is_busy = false;
+  /// NCCL cannot start on a machine that has lost a card, even on the other cards.
+  bool has_lost_card = false;
+  std::uint32_t outside_eighths = 0;
+  friend auto operator<=>(const Drawbacks&, const Drawbacks&) = default;
+};
+
 /// The peer with nothing held there: whether a job could ever start on it. What the driver counts
 /// as used of devices that were held says nothing of that.
 PeerView emptied(PeerView view);
-/// The peer as it will be when all jobs except services have ended.
-PeerView with_services_only(const ClusterState& state, Room& room);
+/// The peer as it will be when all jobs except services have ended. With `keeps_actors`, actors
+/// stay too.
+PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_actors = false);
 
 /// A peer that is kept for a job which waits for what is held there. What is behind that job may
 /// still start there when the job does not wait longer for it: beside the job, once all that is in
@@ -113,6 +125,9 @@ struct Wish {
     std::uint64_t lacking_bytes = 0;  ///< of its data sets
     bool not_beside = false;          ///< a reservation does not let it in beside
     std::optional<bool> could_fit;    ///< if the peer were idle; nothing: not judged
+    /// The same once only services and actors are left there.
+    std::optional<bool> fits_in_the_end;
+    Drawbacks drawbacks;
   };
 
   Requirement requirement;  ///< as the job has it
@@ -128,7 +143,7 @@ struct Wish {
 class Search {
  public:
   Search(const ClusterState& state, Instant now, const std::set<PeerId>& away)
-      : now_(now), rooms_(open_rooms(state, away)) {}
+      : now_(now), rooms_(open_rooms(state, away)), has_busy_gpu_(finds_busy_gpu(state)) {}
 
   std::vector<Room>& rooms() { return rooms_; }
   const std::vector<Room>& rooms() const { return rooms_; }
@@ -136,29 +151,38 @@ class Search {
   std::size_t checks() const { return checks_; }
   void count_check() { ++checks_; }
   Fit judge_in(const Requirement& asked, Room& room);
+  /// Whether it fits once only services and actors are left in the room.
+  bool fits_in_the_end(const ClusterState& state, const Requirement& asked, Room& room);
+  /// Whether some room has a busy card that jobs take only for want of others.
+  bool has_busy_gpu() const { return has_busy_gpu_; }
 
   /// The wish with this requirement: valid until the next call.
   Wish& wish_for(const Requirement& requirement);
   /// The number of the best room that fits and that `lets` (it is asked of the best first, with the
   /// number of the room), or nothing.
   ///
-  /// Where the devices are as good, who lacks least of the data comes first.
-  /// Of peers on which as many processors and devices are left, `home` comes first: its files are
-  /// there, and nothing has to come from elsewhere.
+  /// The fewest drawbacks come first. Where the devices are as good, who lacks least of the data
+  /// comes first. Of peers on which as many processors and devices are left, `home` comes first:
+  /// its files are there, and nothing has to come from elsewhere.
   std::optional<std::size_t> best(Wish& wish, PeerId home,
-                                  const std::function<bool(std::size_t)>& lets);
+                                  const std::function<bool(std::size_t)>& lets,
+                                  bool is_gang = false);
 
  private:
+  bool finds_busy_gpu(const ClusterState& state) const;
   void look(Wish& wish, std::size_t room);
 
   Instant now_;
   std::vector<Room> rooms_;
+  bool has_busy_gpu_;
   std::map<std::uint64_t, std::vector<Wish>> wishes_;  ///< by the digest of the requirement
   std::size_t checks_ = 0;
 };
 
 /// Whether its tasks are placed one by one.
 bool is_placed_by_task(const JobShape& shape);
+
+class Steering;
 
 /// One pass of the scheduler at work.
 class PassAtWork {
@@ -204,6 +228,8 @@ class PassAtWork {
   void allow_another() { looked_ = 0; }
 
   Search& search() { return search_; }
+  /// The wish by which the job is placed now (steering.h).
+  Wish& wish_of(const JobRecord& job);
   /// Whether the job must avoid the peer although it fits there. `for_good` includes peers that
   /// have refused it permanently.
   bool refuses(const JobRecord& job, std::size_t room, bool for_good) const;
@@ -224,12 +250,15 @@ class PassAtWork {
     std::vector<TaskRange> ready;
     std::uint64_t assignments = 0;
     std::uint64_t batch = 0;  ///< 0: not computed yet
+    bool has_trial = false;   ///< this pass has given a task to a suspect place
 
     TaskRange take_batch();
   };
 
   Remaining remaining_of(const JobRecord& job);
   Look place_from(const JobRecord& job, Remaining& remaining, bool counts_checks);
+  Wish& wish_of(const JobRecord& job, std::vector<AvoidedPlace> places);
+  bool place_on_trial(const JobRecord& job, const Steering& steering, Remaining& remaining);
   bool may_look() const;
   Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
   bool has_enough_others(const JobRecord& job, const Wish& wish);

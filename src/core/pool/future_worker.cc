@@ -28,7 +28,11 @@ FutureWorker::FutureWorker(const PoolRecord& pool) : pool_(&pool) {
   if (pool.sample) {
     view_ = view_of(*pool.sample);
     view_.closed.clear();
-    for (Accelerator& device : view_.accelerators) device.memory_used_bytes.reset();
+    for (Accelerator& device : view_.accelerators) {
+      device.memory_used_bytes.reset();
+      device.outside_bytes->reset();
+      device.drained = false;
+    }
   } else {
     view_.host.cpus = static_cast<int>(std::min(pool.expected.cpus.value_or(any_cpus), any_cpus));
     view_.host.memory_bytes = pool.expected.memory_bytes.value_or(any_memory_bytes);

@@ -459,16 +459,20 @@ Status apply(State& state, const command::PeerUp& up, Effect&) {
                         : is_departing(before->offer) && !is_departing(up.offer))
     return Error{Code::denied, "an ephemeral worker cannot return after it has started to leave"};
   PeerRecord record{up.peer, up.life, up.offer, up.at, up.at, std::nullopt};
+  // A pool learns what its workers offer once their cards are known.
+  const bool has_started = *up.offer.ephemeral && !*up.offer.awaits_gpus &&
+                           (before == nullptr || *before->offer.awaits_gpus);
   if (before == nullptr) {
     state.index.loads.emplace(up.peer, PeerLoad{});
     ++state.index.peer_changes;
     state.peers.insert(std::move(record));
-    if (*up.offer.ephemeral) pool_worker_started(state, up.peer, up.offer);
+    if (has_started) pool_worker_started(state, up.peer, up.offer);
     return success();
   }
   if (!before->down_at && before->life == up.life) record.up_at = before->up_at;
   ++state.index.peer_changes;
   state.peers.write(up.peer) = std::move(record);
+  if (has_started) pool_worker_started(state, up.peer, up.offer);
   return success();
 }
 

@@ -26,6 +26,7 @@ JobDescription notification_for(JobId id, const JobDescription& subject) {
   job.spec.time_limit = notification_time_limit;
   job.tree = subject.tree;
   job.requirement.on = subject.requirement.on;
+  job.requirement.exclude = subject.requirement.exclude;
   job.requirement.labels = subject.requirement.labels;
   for (const DataSet& set : subject.requirement.data)
     if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)

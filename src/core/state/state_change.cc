@@ -13,6 +13,7 @@
 
 #include "core/state/account_change.h"
 #include "core/state/dependencies.h"
+#include "core/state/failure_change.h"
 #include "core/state/outcome_text.h"
 #include "core/state/service_change.h"
 #include "core/state/stored_tasks.h"
@@ -385,10 +386,14 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   const bool is_for_now = end.refusal == TasksEnd::Refusal::not_now;
   const bool is_bound = !state_.jobs.find(id)->description->requirement.on.empty() ||
                         is_notification(*state_.jobs.find(id)->description);
+  const std::vector<std::string>& excluded =
+      *state_.jobs.find(id)->description->requirement.exclude;
   bool another = is_for_now;
   for (const PeerRecord* peer = state_.peers.first(); peer != nullptr && !is_bound && !another;
        peer = state_.peers.after(peer->id))
     another = peer->id != refuses && !peer->down_at && peer->offer.closed.empty() &&
+              std::ranges::count(excluded, peer->offer.name) == 0 &&
+              std::ranges::count(excluded, hex(peer->id.value)) == 0 &&
               std::none_of(refused_by.begin(), refused_by.end(), [&](const RefusedBy& each) {
                 return each.peer == peer->id && !each.until;
               });
@@ -428,12 +433,16 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   if (end.began || has_run(end.outcome)) note_run(placed.job, part.tasks, part.placing);
   if (const std::optional<TaskRange> started = started_among(placed, part.tasks, end))
     stored_tasks::record_end(state_, placed, *started, end);
+  record_result(state_, placed, part.tasks, end, at_);
   if (state_.jobs.find(placed.job)->gang) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
     // A node may fail because another one was preempted a moment earlier.
     const bool is_preempted =
         *placed.is_preempted && !std::holds_alternative<TimedOut>(end.outcome);
-    return end_node(part, end.outcome, is_preempted || may_begin_elsewhere(part, end));
+    const bool is_returned = end.refusal == TasksEnd::Refusal::given_back &&
+                             may_return_nodes(*state_.jobs.find(placed.job));
+    return end_node(part, end.outcome,
+                    is_preempted || is_returned || may_begin_elsewhere(part, end));
   }
   if (is_service(*state_.jobs.find(placed.job)->description)) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
@@ -624,6 +633,7 @@ void StateChange::settle() {
 void StateChange::finish(JobRecord& job) {
   state_.index.touch(job);
   job.ended_at = at_;
+  trim_failure_history(job);
   job.end_number = state_.index.ends.empty() ? 1 : state_.index.ends.rbegin()->first + 1;
   state_.index.end(job);
   if (JobDescription row = abridged(*job.description); row != *job.description) {

@@ -79,6 +79,29 @@ bool are_different_boots(std::string_view one, std::string_view other) {
   return one != other && !one.empty() && one != "unknown" && other != "unknown";
 }
 
+/// Whether a card of the allocation is missing from the offer, or takes no new jobs.
+bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation) {
+  return std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
+    const Accelerator* card = find_device(offer.accelerators, claim.device);
+    return card == nullptr || !card->usable || is_withdrawn(*card);
+  });
+}
+
+/// Whether programs outside gpl have taken what the job needs of one of its cards.
+bool lacks_gpu_room(const PeerOffer& offer, const Allocation& allocation,
+                    const Requirement& asked) {
+  return std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
+    const Accelerator* card = find_device(offer.accelerators, claim.device);
+    if (card == nullptr || !card->memory_bytes || !*card->outside_bytes ||
+        !claim.device.slice.empty())
+      return false;
+    const std::uint64_t left =
+        *card->memory_bytes - std::min(*card->memory_bytes, **card->outside_bytes);
+    return left < asked.gpu_memory_bytes.value_or(0) ||
+           (!asked.gpu_share && *card->when_busy != BusyGpus::use && is_busy(*card));
+  });
+}
+
 /// At most.
 std::size_t bytes_of(const TasksEnd& end) {
   constexpr std::size_t fixed = 63;
@@ -263,7 +286,9 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   std::vector<TaskRange> next;
   std::size_t under_way = 0;
   const TaskId last = placed.tasks.back().last;
-  Row& row = rows_.try_emplace(placed.name, Row{view.clocks.now}).first->second;
+  const auto [entry, is_new] = rows_.try_emplace(placed.name, Row{view.clocks.now});
+  Row& row = entry->second;
+  check_cards(view, placed, row, is_new);
   consider_giving_back(view, placed, row);
   const JobRecord& job = *view.state.find_job(placed.job);
   const bool has_checkpoint = job.description->checkpoint.has_value();
@@ -299,7 +324,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
         else
           look_after(view, placed, known->first, known->second, task == last);
         if (!ended) ++under_way;
-        if (!ended && row.last_kept && task > *row.last_kept)
+        if (!ended && (row.is_paused || (row.last_kept && task > *row.last_kept)))
           ask_back(view.clocks.now, known->first, known->second);
         ++task.value;
         continue;
@@ -311,7 +336,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
       task = TaskId{unknown.last.value + 1};
     }
   }
-  start(view, placed, next, under_way);
+  if (!row.is_paused) start(view, placed, next, under_way);
   if (row.last_kept && !next.empty()) wake(view.clocks.now + options_.ask_again);
   if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
 }
@@ -348,6 +373,26 @@ void Worker::ask_back(Moment now, const Fence& fence, Known& known) {
     output_.end_waiting.push_back(fence);
   }
   wake(known.ask_back_at);
+}
+
+/// Tasks that the keeper does not have are given back only once the recorded offer shows the
+/// reason. A successor of this process then gives them back too, and the scheduler does not return
+/// them.
+void Worker::check_cards(const WorkerView& view, const PlacedTasks& placed, Row& row, bool is_new) {
+  const JobRecord& job = *view.state.find_job(placed.job);
+  if (placed.allocation.devices.empty() || (job.gang && !may_return_nodes(job))) return;
+  const Requirement& asked = job.description->requirement;
+  const PeerOffer& recorded = view.state.find_peer(self_)->offer;
+  // The scheduler may have chosen a busy card for want of others. Below level 4, it cannot tell.
+  if (is_new && view.state.feature_level() >= decltype(Accelerator::outside_bytes)::added_in)
+    row.had_room =
+        placed.name.attempt < *first_own_ || !lacks_gpu_room(recorded, placed.allocation, asked);
+  const auto is_unfit = [&](const PeerOffer& offer) {
+    return lacks_a_card(offer, placed.allocation) ||
+           (row.had_room && lacks_gpu_room(offer, placed.allocation, asked));
+  };
+  row.is_returned = row.is_returned || is_unfit(recorded);
+  row.is_paused = row.is_returned || (offer_ && is_unfit(*offer_));
 }
 
 /// All but the one whose turn it is.
@@ -471,7 +516,7 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       add_end(ends, {alike, Lost{lives ? "its keeper has no record of it"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
-    } else if (*placed.is_preempted || hand_back_) {
+    } else if (*placed.is_preempted || hand_back_ || rows_.at(placed.name).is_returned) {
       add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
       next.push_back(alike);
