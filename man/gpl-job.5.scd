@@ -26,7 +26,7 @@ Paths and patterns are relative to the current directory, not to the job file. A
 arguments.
 
 Repeatable options on the command line are added to those in the file: *--env*,
-*--env-file*, *--out*, *--stage*, *--framework*, *--integration*, *--label*, *--after*,
+*--env-file*, *--out*, *--stage*, *--framework*, *--integration*, *--label*, *--exclude*, *--after*,
 *--secret*, *--service* and *--data*. Other options override the file, and so do the
 variables of *--env* and *--env-file*.
 
@@ -116,6 +116,9 @@ variables of *--env* and *--env-file*.
 
 *platform* = "_OS_/_ARCH_"
 	Same as *--platform*.
+
+*exclude* = ["_PEER_", ...]
+	Same as *--exclude*.
 
 *label* = ["_K=V_", ...]
 	Same as *--label*.

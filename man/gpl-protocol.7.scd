@@ -492,13 +492,14 @@ Final response
 	downloaded them. Files of attempts after _attempt_ are not meant. A peer of
 	gpl 0.1.0 deletes the files. Response: done.
 
-*23 drain peer* (peer, wait)
+*23 drain peer* (peer, wait, device@4)
 	Stops assigning new tasks to a peer. _Peer_ is a name, an ID of 16 hex digits if
 	the name is ambiguous, or "" for the peer that receives the request. Response:
 	done. With _wait_, done is sent once nothing runs there, and refused is sent if
-	the peer is resumed first.
+	the peer is resumed first. With a _device_, such as "cuda:1", only that card is
+	drained.
 
-*24 resume peer* (peer)
+*24 resume peer* (peer, device@4)
 	Response: done.
 
 *25 leave cluster* (end jobs)
@@ -944,9 +945,9 @@ as lost otherwise.
 	resulting changes to the local attempts. No attempt starts more than 10 s after
 	that moment. Leases are counted from it.
 
-*5 offer changed* (offer)
+*5 offer changed* (offer, job variables...@4)
 	The resources that this machine offers. If an attempt's devices are in use, the
-	keeper chooses others from the offer.
+	keeper chooses others from the offer. Every job gets the _job variables_.
 
 *6 watch* (attempt, on)
 	Turns grew messages for an attempt on or off. Turning them on sends one
@@ -1525,9 +1526,14 @@ batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3)
 
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
-platform?@3, built for?@3, image?@3)
+platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
-	uploaded program, and applies if there is no _platform_.
+	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
+	scheduler, and a job that has it is refused.
+
+*avoidance* (busy gpus, places...)
+
+*avoided place* (peer, device, failures, is barred)
 
 *platform* (os, arch)
 	"" matches any.
@@ -1659,7 +1665,7 @@ is ephemeral@3)
 started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, where...,
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
 description?, failed tasks..., cancelled, checkpoint, is own, status@3, user@3, copies?@3,
-submitted at level@3, service?@3) _(+)_
+submitted at level@3, service?@3, failing places...@4) _(+)_
 	_State_ is one of the strings queued, held, blocked, starting, running and ended.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
 	behind the first 10,000. _Left out bytes_ counts dropped output. _Description_ is
@@ -1696,9 +1702,13 @@ feature level@3, keeper version@3, status@3, is ephemeral@3) _(+)_
 	responding peer reaches this one, or "". _Status_ is _state_ as an enumeration:
 	unknown (not reported), up, unreachable, given up, draining, drained.
 
+*failing place* (peer, device, peer name, failures, last at, longest, next assignment)
+	A card, or with an empty _device_ a machine, where _failures_ attempts of a job have
+	failed in a row. _Longest_ is the longest of their run times.
+
 *peer view* (name, id, host, accelerators..., environments..., problems..., labels...,
 holds..., cpus held, memory held, loads..., closed, reported at?, unreachable since?,
-data...)
+data..., awaits gpus@4)
 	A peer's last report, and the resources that jobs hold there. _Closed_ is the
 	reason why it accepts no new tasks, or "".
 
@@ -1747,7 +1757,7 @@ data...)
 	python, framework missing, framework version, framework backend, framework device,
 	environment stayed, environment architecture, environment libc, environment interpreter,
 	framework driver@3, framework architecture@3, gpu integrated@3, time left@3, pool@3,
-	platform@3, container runtime@3.
+	platform@3, container runtime@3, failing@4.
 
 *remedy* (change, now, effort)
 
@@ -1777,8 +1787,10 @@ data...)
 	Levels: ok, warn, fail.
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
-feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3)
-	_Feature level_ is the highest level that this peer allows the cluster to reach.
+feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3,
+awaits gpus@4)
+	_Feature level_ is the highest level that this peer allows the cluster to reach. With
+	_awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
 
 *ephemeral offer* (ends at?, lifetime?)
 	The worker hands back its jobs at _ends at_, by the clock of the peer that admitted it.
@@ -1866,7 +1878,11 @@ emulated architectures...@3)
 
 *accelerator* (id, kind, vendor, name, index, uuid, memory?, memory used?, unified memory,
 compute capability?, driver, pci, mig mode?, partitions..., usable, problems...,
-architecture@3, integrated@3, exclusive@3)
+architecture@3, integrated@3, exclusive@3, outage@4, drained@4, outside bytes?@4, when
+busy@4, links...@4)
+	Outages: none, faulty, unknown. Jobs wait for a card that has one. When busy: automatic,
+	wait, use. _Links_ rates the connection to each card by index; higher is better, and 0 is
+	unknown.
 
 *partition* (uuid, profile, memory?, gpu instance?)
 
@@ -1881,7 +1897,8 @@ warnings..., architectures...@3)
 *attempt order* (attempt, job, allocation, description, try number)
 	The launch specification: everything needed to run the attempt.
 
-*allocation* (cpus, memory, devices..., environment)
+*allocation* (cpus, memory, devices..., environment, unified bytes@4)
+	_Unified bytes_ is GPU memory that also counts against the host's memory.
 
 *resource limits* (memory bytes, processes, is enforced)
 

@@ -81,7 +81,8 @@ the handling of signals.
 *--retries* _N_
 	Restart the job up to _N_ times if it fails. A cancelled job is not restarted. Each
 	attempt gets a fresh copy of the files, plus its *--checkpoint* directory. The delay
-	before a retry starts at 100 ms and grows to one minute. Default: 0. Needs a cluster.
+	before a retry starts at 100 ms and grows to one minute. A retry prefers another machine,
+	then another GPU. Default: 0. Needs a cluster.
 
 *--retry-on* _CODES_
 	With *--retries*, retry only after these exit codes, such as *1,137*. 128+N stands for
@@ -268,7 +269,7 @@ These options need a cluster. See *gpl-launcher*(5).
 
 *--gpu-memory* _SIZE_
 	Require this much memory on each GPU. Memory in use outside *gpl* does not count as
-	available.
+	available. On a GPU with unified memory, the amount is also reserved of the main memory.
 
 *--gpu-share*
 	Reserve only the *--gpu-memory* amount. Other jobs with *--gpu-share* may use the rest
@@ -320,6 +321,10 @@ These options need a cluster. See *gpl-launcher*(5).
 *--on* _PEER_
 	Run on this machine. _PEER_ is a name from *gpl peers* or *gpl devices*. If several
 	machines have that name, use the ID from *gpl peers --json*.
+
+*--exclude* _PEER_
+	Do not run on this machine, given by name or ID. May be repeated, or be a comma-separated
+	list, of up to 64 machines. An unknown name gets a warning.
 
 *--image* _IMAGE_
 	Run the command in a container, on a machine that has apptainer or podman. _IMAGE_ is a
@@ -469,9 +474,30 @@ wait for a GPU reports who holds it.
 
 *gpl* never assigns one GPU to two jobs on a machine, even if they belong to different
 users, unless both use *--gpu-share*. It holds a lock for each device under _/run/lock_,
-or else _/tmp_, until the job's last process has ended. A job gets the least capable
-devices that meet its requirements. A GPU in MIG mode is assigned by slice, one slice per
-job.
+or else _/tmp_, until the job's last process has ended. A GPU in MIG mode is assigned by
+slice, one slice per job.
+
+A job gets the least used GPUs that meet its requirements, and among those the least
+capable. Use is compared in eighths of a card's memory. On a machine with up to 16 free
+NVIDIA cards, it then gets the best-connected set: NVLink, then a PCIe switch, then a NUMA
+node. A job with several GPUs prefers a machine that has no faulty NVIDIA card.
+
+A GPU is _busy_ when programs outside *gpl* hold more than half of its memory. A job without
+*--gpu-share* does not take a busy GPU while the cluster has enough suitable ones that are
+free or held by jobs other than services and actors. Otherwise, and in a local run, it
+starts there with a warning. See *busy_gpus* in *gpl.toml*(5).
+
+A job waits for a GPU that is faulty or drained, or whose driver does not respond, if the
+worker has seen that GPU work or offers it by name. A task whose GPU becomes unfit before
+it starts is queued again, and uses no retry.
+
+If tasks of an array fail on one GPU or machine while others succeed or keep running
+elsewhere, that place gets one task at a time. After the second failure in a row it pauses
+for 1 s, then for 10 s, for 1 minute, and from the fifth on for an hour. More failures are
+tolerated if tasks also fail elsewhere. A retry waits at least 30 s for another place. One
+success ends the pauses. They never apply to other jobs, or when the array has no other
+place, or once it fails in 256 places. Tasks that were assigned before the first failure
+was reported still run there.
 
 A job gets only GPUs that its framework build supports. *gpl* compares the build's CUDA or
 ROCm version with the driver, and its architectures with each card. It checks the

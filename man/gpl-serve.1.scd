@@ -77,7 +77,7 @@ restart one replica.
 *--gpus*, *--gpu*, *--gpu-memory*, *--gpu-share*, *--gpu-model*, *--compute-capability*, *--cpus*, *--memory*
 	Reserve resources for each replica, as in *gpl-run*(1).
 
-*--framework*, *--integration*, *--environment*, *--no-build-check*, *--on*, *--label*
+*--framework*, *--integration*, *--environment*, *--no-build-check*, *--on*, *--exclude*, *--label*
 	Select the environment and the machines, as in *gpl-run*(1).
 
 *--image*, *--platform*

@@ -170,6 +170,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 *--platform* _OS_/_ARCH_
 	Require an operating system, an architecture or both.
 
+*--exclude* _PEER_
+	Do not run on this machine.
+
 *--label* _K=V_
 	Require a machine with this label.
 
