@@ -242,4 +242,15 @@ TEST_CASE("properties of any bytes are read or passed over") {
   CHECK(rc::check("any bytes", [](const std::string& bytes) { parse_kfd_properties(bytes); }));
 }
 
+TEST_CASE("partitions that share a unique ID have no UUID") {
+  const Machine machine;
+  machine.add_gpu(1, 128);
+  machine.add_gpu(2, 129);
+  machine.add_gpu(3, 130, {152, 90402, 29857, 7, 1});
+  const std::vector<Accelerator> cards = machine.cards();
+  CHECK(cards.at(0).uuid.empty());
+  CHECK(cards.at(1).uuid.empty());
+  CHECK(cards.at(2).uuid == "GPU-0000000000000007");
+}
+
 }  // TEST_SUITE("amd")

@@ -235,6 +235,9 @@ DeviceFindings find_amd(const SystemRoot& root) {
     found.accelerators.push_back(from_kfd(root, node, told, index));
   }
   const std::vector<Accelerator> offered = found.accelerators;
+  // A UUID names a card's lock and selects the card, so one that is shared is worse than none.
+  for (Accelerator& card : found.accelerators)
+    if (std::ranges::count(offered, card.uuid, &Accelerator::uuid) > 1) card.uuid.clear();
   for (const DrmCard& drm : drm_cards(root, amd_pci_vendor)) {
     const bool known = std::any_of(offered.begin(), offered.end(),
                                    [&](const Accelerator& card) { return card.pci == drm.pci; });
@@ -267,6 +270,18 @@ DeviceFindings find_intel(const SystemRoot& root) {
     found.accelerators.push_back(std::move(card));
   }
   return found;
+}
+
+std::vector<std::string> compute_paths(const SystemRoot& root, const Accelerator& card) {
+  if (card.kind == AcceleratorKind::xpu) {
+    for (const DrmCard& drm : discrete_intel_cards(root))
+      if (drm.pci == card.pci && !drm.render_node.empty()) return {drm.folder, drm.render_node};
+    return {};
+  }
+  for (const auto& [node, gpu] : kfd_gpus(root))
+    if (pci_of(gpu) == card.pci)
+      return {node, "/dev/kfd", "/dev/dri/renderD" + std::to_string(gpu.render_minor)};
+  return {};
 }
 
 std::vector<RenderNode> compute_render_nodes(const SystemRoot& root) {

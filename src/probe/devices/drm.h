@@ -63,13 +63,18 @@ KfdProperties parse_kfd_properties(std::string_view text);
 std::string gfx_name(std::uint64_t gfx_target);
 
 /// AMD's GPUs: those that KFD offers, in its order, which is ROCr's; then those that only have a
-/// display driver, as not usable. A card is usable when /dev/kfd and its render node are.
+/// display driver, as not usable. A card is usable when /dev/kfd and its render node are. The
+/// partitions of one card have no UUID if KFD gives them all the same.
 DeviceFindings find_amd(const SystemRoot& root);
 
 /// Intel's discrete GPUs: that they are there, and their PCI identity for a name. The integrated
 /// one is left out: it always sits at bus 00, device 02 of the first PCI domain (its virtual
 /// functions too), where no card in a slot can be.
 DeviceFindings find_intel(const SystemRoot& root);
+
+/// The sysfs entry and the device nodes that a job needs to use an AMD or Intel card, whether or
+/// not the nodes exist. Empty if the kernel does not list the card.
+std::vector<std::string> compute_paths(const SystemRoot& root, const Accelerator& card);
 
 struct RenderNode {
   std::string device_id;  ///< "rocm:0"
