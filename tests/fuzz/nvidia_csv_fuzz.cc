@@ -6,6 +6,7 @@
 
 #include "probe/devices/nvidia_query.h"
 #include "probe/devices/nvidia_sample.h"
+#include "probe/devices/nvidia_topology.h"
 #include "probe/devices/system_root.h"
 
 namespace {
@@ -38,5 +39,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     require(sample->reading.temperature_celsius <= 200);
     require(sample->reading.power_milliwatts <= 10'000'000U);
   }
+  for (const auto& [uuid, processes] : gpl::probe::parse_nvidia_processes(text))
+    for (const gpl::probe::GpuProcess& process : processes) require(process.pid > 0);
+  for (const auto& [index, links] : gpl::probe::parse_nvidia_topology(text))
+    require(links.size() <= 64 && links.at(static_cast<std::size_t>(index)) == 0);
   return 0;
 }

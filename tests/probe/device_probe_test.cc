@@ -16,7 +16,8 @@ using gpl::probe::probe_devices;
 namespace {
 
 const std::string unified =
-    "0, GPU-0, 0000000F:01:00.0, 580.95.05, [N/A], [N/A], 12.1, [N/A], P8, 31, 0, Default, NVIDIA "
+    "0, GPU-0, 0000000F:01:00.0, 580.95.05, [N/A], [N/A], 12.1, [N/A], P8, 31, 0, Default, None, "
+    "NVIDIA "
     "GB10";
 
 /// A tool that answers every query with `answer`.
@@ -108,8 +109,9 @@ TEST_CASE("a tool that hangs is given up at the deadline, and told") {
   short_one.deadline_ms = 100;
   const DeviceReport report = probe_devices(short_one);
   CHECK(report.accelerators.empty());
-  CHECK(report.problems ==
-        std::vector<gpl::ProbeProblem>{{"nvidia-smi", std::nullopt, "timed out"}});
+  REQUIRE(report.problems.size() == 2);
+  CHECK(report.problems[0] == gpl::ProbeProblem{"nvidia-smi", std::nullopt, "timed out"});
+  CHECK(report.problems[1].source == "nvidia-persistenced");
 }
 
 }  // TEST_SUITE("device probe")

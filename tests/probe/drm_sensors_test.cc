@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <filesystem>
+
 #include "../temporary_folder.h"
 
 TEST_SUITE("drm sensors") {
@@ -98,6 +100,35 @@ TEST_CASE("Intel power comes from the energy counter of the whole card") {
   gpu.read(0);
   gpu.set("device/hwmon/hwmon1/energy1_input", "81000000");
   CHECK(gpu.read(2000).power_milliwatts == 40'000U);
+}
+
+TEST_CASE("an AMD card's memory is current while its sensors are left alone") {
+  SysfsCard gpu(AcceleratorKind::rocm);
+  gpu.set("device/power/control", "auto");
+  gpu.set("device/power/autosuspend_delay_ms", "5000");
+  gpu.set("device/gpu_busy_percent", "0");
+  gpu.set("device/mem_info_vram_used", "4096");
+  gpu.read(0);
+  gpu.set("device/mem_info_vram_used", "1");
+  CHECK(gpu.read(2000) == GpuReading{0, 1});
+  gpu.set("device/power/runtime_status", "suspended");
+  CHECK(gpu.read(4000) == GpuReading{0, 1});
+}
+
+TEST_CASE("a card is faulty while its device node or its sysfs entry is gone") {
+  for (const AcceleratorKind kind : {AcceleratorKind::rocm, AcceleratorKind::xpu}) {
+    SysfsCard gpu(kind);
+    gpu.set("device/drm/renderD128/dev", "226:128");
+    gpu.root.write("sys/class/kfd/kfd/topology/nodes/1/properties",
+                   "simd_count 1\nvendor_id 4098\nlocation_id 768\ndrm_render_minor 128\n");
+    gpu.root.write("dev/kfd", "");
+    gpu.read(0);
+    CHECK(gpu.sensors->find_fault() == "/dev/dri/renderD128 no longer exists");
+    gpu.root.write("dev/dri/renderD128", "");
+    CHECK(gpu.sensors->find_fault().empty());
+    std::filesystem::remove_all(gpu.root / "sys/class/drm/card1");
+    CHECK(gpu.sensors->find_fault() == "the driver no longer lists the GPU");
+  }
 }
 
 }  // TEST_SUITE("drm sensors")

@@ -3,6 +3,8 @@
 #include <doctest/doctest.h>
 #include <poll.h>
 
+#include <filesystem>
+
 #include "../temporary_folder.h"
 #include "gpl/posix/clock.h"
 #include "probe/devices/streaming_tool.h"
@@ -46,6 +48,20 @@ struct ScriptedGpus {
   bool reports(const std::string& text) const {
     return eventually([&] { return sampler->latest().problem.find(text) != std::string::npos; });
   }
+  /// Samples through fake_nvidia_smi.py, whose case `set_case` writes.
+  void start_fake() {
+    start("FAKE_SMI_CASE=case.json exec python3 '" GPL_TEST_CASES
+          "/nvidia/fake_nvidia_smi.py' \"$@\"");
+  }
+  void set_case(const std::string& json) const {
+    std::filesystem::rename(root.write("case.new", json), root / "case.json");
+  }
+  bool has_fault(const std::string& device, gpl::DeviceOutage outage) const {
+    return eventually([&] {
+      const auto faults = sampler->latest().faults;
+      return faults.contains(device) && faults.at(device).outage == outage;
+    });
+  }
   /// Waits for the script to write a process ID to the file `pid`.
   std::string written_pid() const {
     REQUIRE(eventually([&] { return root.read("pid").ends_with('\n'); }));
@@ -84,13 +100,13 @@ TEST_CASE_FIXTURE(ScriptedGpus, "the child of a wrapper script dies with a kille
 }
 
 TEST_CASE_FIXTURE(ScriptedGpus, "rows are matched by UUID, among garbage") {
-  start("head -c 9000 /dev/zero; echo; echo 0, GPU-1, 7, 0, 30, 1.5; exec sleep 100");
+  start("head -c 9000 /dev/zero; echo; echo 0, GPU-1, 7, 0, 30, 1.5, P0, None; exec sleep 100");
   CHECK(reads("cuda:1", {7, 0, 30, 1500}));
   CHECK(sampler->latest().by_device.size() == 1);
 }
 
 TEST_CASE_FIXTURE(ScriptedGpus, "a tool that exits is reported and restarted") {
-  start("if [ -e fixed ]; then echo 0, GPU-0, 7,,,; else echo no driver >&2; fi");
+  start("if [ -e fixed ]; then echo 0, GPU-0, 7,,,,,; else echo no driver >&2; fi");
   CHECK(reports("cuda:0, cuda:1: nvidia-smi exited: no driver"));
   root.write("fixed", "");
   CHECK(reads("cuda:0", {7}));
@@ -109,7 +125,8 @@ TEST_CASE_FIXTURE(ScriptedGpus, "a missing tool is reported") {
 TEST_CASE_FIXTURE(ScriptedGpus, "a hung tool is reported and killed") {
   options.deadline_ms = 100;
   start("echo $$ >> pid; exec sleep 100");
-  CHECK(reports("nvidia-smi printed no measurements for 300ms"));
+  CHECK(reports("nvidia-smi printed no measurements in time"));
+  CHECK(has_fault("cuda:0", gpl::DeviceOutage::unknown));
   CHECK(tool_exits(written_pid()));
 }
 
@@ -122,10 +139,11 @@ TEST_CASE_FIXTURE(ScriptedGpus, "an unknown field and a bad card do not hide the
   root.write("case.json", R"({"known_absent": ["temperature.gpu"], "gpus": [
     {"uuid": "GPU-0", "bad": "Unable to determine the device handle"},
     {"uuid": "GPU-1", "utilization.gpu": 9, "power.draw": 2}]})");
-  start("FAKE_SMI_CASE=case.json exec python3 '" GPL_TEST_CASES
-        "/nvidia/fake_nvidia_smi.py' \"$@\"");
+  start_fake();
   CHECK(reads("cuda:1", {9, {}, {}, 2000}));
-  CHECK(reports("cuda:0: nvidia-smi exited: Unable to determine the device handle"));
+  CHECK(reports("cuda:0: Unable to determine the device handle"));
+  CHECK(has_fault("cuda:0", gpl::DeviceOutage::faulty));
+  CHECK_FALSE(sampler->latest().faults.contains("cuda:1"));
 }
 
 TEST_CASE_FIXTURE(ScriptedGpus, "a hung nvidia-smi does not delay an AMD card") {
@@ -144,6 +162,59 @@ TEST_CASE_FIXTURE(ScriptedGpus, "destruction kills the tool's descendants") {
   const std::string pid = written_pid();
   sampler.reset();
   CHECK(tool_exits(pid));
+}
+
+TEST_CASE_FIXTURE(ScriptedGpus, "a fault affects only its card, and clears by itself") {
+  const std::string healthy = R"({"uuid": "GPU-0", "utilization.gpu": 1},)";
+  const auto with_first_card = [&](const std::string& first) {
+    set_case(R"({"gpus": [)" + first + R"({"uuid": "GPU-1", "utilization.gpu": 2}]})");
+  };
+  with_first_card(healthy);
+  start_fake();
+  for (const char* first : {R"({"uuid": "GPU-0", "utilization.gpu": "[GPU is lost]"},)",
+                            R"({"uuid": "GPU-0", "gpu_recovery_action": "Reset"},)", ""}) {
+    CAPTURE(first);
+    REQUIRE(reads("cuda:0", {1}));
+    with_first_card(first);
+    CHECK(has_fault("cuda:0", gpl::DeviceOutage::faulty));
+    CHECK_FALSE(sampler->latest().faults.contains("cuda:1"));
+    with_first_card(healthy);
+    CHECK(eventually([&] { return sampler->latest().faults.empty(); }));
+  }
+}
+
+TEST_CASE_FIXTURE(ScriptedGpus,
+                  "a driver that new processes cannot open is noticed beside a working loop") {
+  start(R"(if [ -e upgraded ]; then echo Failed to initialize NVML: mismatch; exit 18; fi
+    while :; do echo 0, GPU-0, 7,,,,,; echo 1, GPU-1, 7,,,,,
+    case "$*" in *--loop*) sleep 0.05;; *) exit;; esac; done)");
+  REQUIRE(reads("cuda:1", {7}));
+  root.write("upgraded", "");
+  CHECK(has_fault("cuda:1", gpl::DeviceOutage::unknown));
+  std::filesystem::remove(root / "upgraded");
+  CHECK(eventually([&] { return sampler->latest().faults.empty(); }));
+}
+
+TEST_CASE_FIXTURE(ScriptedGpus, "a tool without loop mode is queried repeatedly") {
+  start(R"(case "$*" in *--loop*) echo Invalid option; exit 2;; esac
+    echo 0, GPU-0, 7,,,,,; echo 1, GPU-1, 7,,,,,)");
+  CHECK(reads("cuda:1", {7}));
+  CHECK(sampler->latest().faults.empty());
+}
+
+TEST_CASE_FIXTURE(ScriptedGpus, "a tool that rejects only the sampler's fields is not a fault") {
+  cards[0].outage = gpl::DeviceOutage::unknown;
+  start(R"(case "$*" in *power.draw*) echo KeyError; exit 1;; esac; echo GPU-0)");
+  CHECK(eventually([&] { return sampler->latest().faults.empty(); }));
+}
+
+TEST_CASE_FIXTURE(ScriptedGpus, "the processes of a card that is in use are listed") {
+  cards[0].memory_bytes = std::uint64_t{16} << 30U;
+  set_case(R"({"gpus": [{"uuid": "GPU-0", "memory.used": 2000, "processes": [{"pid": 7, "mem": 1}]},
+                        {"uuid": "GPU-1"}]})");
+  start_fake();
+  REQUIRE(eventually([&] { return !sampler->latest().processes["cuda:0"].empty(); }));
+  CHECK(sampler->latest().processes["cuda:0"].at(0).pid == 7);
 }
 
 }  // TEST_SUITE("gpu sampler")

@@ -24,7 +24,7 @@ ProbeAnswer exited(int status, std::string out, std::string err = "") {
 std::string row(int index, const std::string& mig = "Disabled", const std::string& name = "A30") {
   const std::string number = std::to_string(index);
   return number + ", GPU-" + number + ", 00000000:0" + number + ":00.0, 550.54, 24576, 0, 8.0, " +
-         mig + ", P0, 31, 0, Default, NVIDIA " + name + "\n";
+         mig + ", P0, 31, 0, Default, None, NVIDIA " + name + "\n";
 }
 
 /// Whether the run asks for cards, and for which one alone ("" all).
@@ -44,14 +44,17 @@ struct Probed {
 };
 
 /// With a tool that gives these answers. It has to be asked for all of them, and for no more.
-Probed probed(const std::vector<std::vector<ProbeAnswer>>& answers) {
+Probed probed(const std::vector<std::vector<ProbeAnswer>>& answers,
+              const gpl::probe::NvidiaPlan& plan = {}) {
   Probed probed;
-  probed.found = gpl::probe::ask_nvidia([&](const std::vector<Words>& runs) {
-    REQUIRE(probed.asked.size() < answers.size());
-    probed.asked.push_back(runs);
-    REQUIRE(answers[probed.asked.size() - 1].size() == runs.size());
-    return answers[probed.asked.size() - 1];
-  });
+  probed.found = gpl::probe::ask_nvidia(
+      [&](const std::vector<Words>& runs) {
+        REQUIRE(probed.asked.size() < answers.size());
+        probed.asked.push_back(runs);
+        REQUIRE(answers[probed.asked.size() - 1].size() == runs.size());
+        return answers[probed.asked.size() - 1];
+      },
+      plan);
   CHECK(probed.asked.size() == answers.size());
   return probed;
 }
@@ -85,6 +88,7 @@ TEST_CASE("a field that the tool does not know is left out, once each, without a
   };
   CHECK(asks_for(0, "compute_cap"));
   CHECK_FALSE(asks_for(1, "compute_cap"));
+  CHECK_FALSE(asks_for(1, "gpu_recovery_action"));
   CHECK(asks_for(1, "pstate"));
   CHECK_FALSE(asks_for(2, "pstate"));
   CHECK(all.found.problems.empty());
@@ -255,7 +259,7 @@ TEST_CASE("a card in MIG mode without a slice is not usable; a virtual GPU on a 
 
 TEST_CASE("a row without an index has the index of its place") {
   std::string lost = "[GPU is lost]";
-  for (int i = 0; i < 12; ++i) lost += ", [GPU is lost]";
+  for (int i = 0; i < 13; ++i) lost += ", [GPU is lost]";
   const DeviceFindings found = probed({{exited(0, row(0) + lost + "\n" + row(2))}}).found;
   CHECK(ids(found) == std::vector<std::string>{"cuda:0", "cuda:1", "cuda:2"});
   CHECK(found.accelerators[1].driver == "550.54");
@@ -271,6 +275,23 @@ TEST_CASE("how a tool ended without an answer is told in words") {
     CHECK(probed({{answer}}).found.problems ==
           std::vector<ProbeProblem>{{"nvidia-smi", std::nullopt, words}});
   }
+}
+
+TEST_CASE("the topology is read beside the first query or after it, and may fail") {
+  using Topology = gpl::probe::NvidiaPlan::Topology;
+  const ProbeAnswer cards = exited(0, row(0) + row(1));
+  const ProbeAnswer matrix = exited(0, "\tGPU0\tGPU1\nGPU0\t X \tNV2\nGPU1\tNV2\t X \n");
+  const std::vector<std::uint32_t> links = {7, 0};
+  CHECK(*probed({{cards, matrix}}, {Topology::at_once}).found.accelerators.at(1).links == links);
+  CHECK(*probed({{cards}, {matrix}}, {Topology::afterwards}).found.accelerators.at(1).links ==
+        links);
+  CHECK(probed({{exited(0, row(0))}}, {Topology::afterwards})
+            .found.accelerators.at(0)
+            .links->empty());
+  const DeviceFindings found =
+      probed({{cards, {Ending::timed_out, 0, "", ""}}}, {Topology::at_once}).found;
+  CHECK(found.accelerators.at(1).links->empty());
+  CHECK(found.problems.empty());
 }
 
 }  // TEST_SUITE("nvidia probe")

@@ -39,11 +39,13 @@ struct Row {
   std::string utilization = "0";
   std::string compute_mode = "Default";
   std::string name = "NVIDIA GeForce RTX 4080 SUPER";
+  std::string recovery_action = "None";
 
   std::string line() const {
     std::string text;
-    for (const std::string* cell : {&index, &uuid, &pci, &driver, &total, &used, &capability, &mig,
-                                    &pstate, &temperature, &utilization, &compute_mode, &name}) {
+    for (const std::string* cell :
+         {&index, &uuid, &pci, &driver, &total, &used, &capability, &mig, &pstate, &temperature,
+          &utilization, &compute_mode, &recovery_action, &name}) {
       text += (text.empty() ? "" : ", ") + *cell;
     }
     return text + "\n";
@@ -160,7 +162,7 @@ TEST_CASE("a card that needs a reset is not usable, wherever it shows, and says 
 
 TEST_CASE("a lost card keeps its place, even with nothing but the fault in every cell") {
   const std::string lost = "[GPU is lost]";
-  const Row row{lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost};
+  const Row row{lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost, lost};
   const Accelerator card = only_card(row);
   CHECK_FALSE(card.usable);
   CHECK(card.index == -1);
@@ -206,7 +208,7 @@ TEST_CASE("a header is passed over") {
   const NvidiaCards answer = query(
       "index, uuid, pci.bus_id, driver_version, memory.total [MiB], memory.used [MiB], "
       "compute_cap, mig.mode.current, pstate, temperature.gpu, utilization.gpu [%], compute_mode, "
-      "name\n" +
+      "gpu_recovery_action, name\n" +
       Row{}.line());
   CHECK(answer.cards.size() == 1);
   CHECK(answer.notes.empty());
@@ -394,6 +396,16 @@ TEST_CASE("a deprecation notice is not part of the driver's version") {
   const Row row{.driver =
                     "610.47 [Deprecated; will be removed in CUDA 14.0. Use KMD Version instead]"};
   CHECK(parse_nvidia_query(row.line(), nvidia_query_fields()).cards.at(0).driver == "610.47");
+}
+
+TEST_CASE("a recovery action other than None makes a card unusable") {
+  for (const std::string action : {"Reset", "Reboot", "Drain P2P", "Drain and Reset"}) {
+    const Accelerator card = only_card({.recovery_action = action});
+    CHECK_FALSE(card.usable);
+    CHECK(card.problems.at(0).ends_with("(recovery action: " + action + ")"));
+  }
+  for (const char* action : {"None", "[N/A]", "[Not Supported]", "Recover IMEX Domain"})
+    CHECK(only_card({.recovery_action = action}).usable);
 }
 
 }  // TEST_SUITE("nvidia")

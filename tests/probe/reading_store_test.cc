@@ -28,4 +28,21 @@ TEST_CASE("cards without any value share one problem") {
   CHECK(store.latest({}).problem == "cuda:0, cuda:1: the driver reports no measurements");
 }
 
+TEST_CASE("a card is unavailable after its deadline") {
+  ReadingStore store({}, gpl::seconds(10), {});
+  store.set_deadline("cuda:0", {5});
+  CHECK(store.latest({5}).faults.empty());
+  CHECK(store.latest({6}).faults.at("cuda:0").outage == gpl::DeviceOutage::unknown);
+}
+
+TEST_CASE("a card keeps the outage that it was given with until it is cleared") {
+  gpl::Accelerator card;
+  card.outage = gpl::DeviceOutage::faulty;
+  card.problems = {"GPU is lost"};
+  ReadingStore store({card}, gpl::seconds(10), {});
+  CHECK(store.latest({}).faults.at(card.id).reason == "GPU is lost");
+  store.set_fault(card.id, std::nullopt);
+  CHECK(store.latest({}).faults.empty());
+}
+
 }  // TEST_SUITE("reading store")

@@ -29,7 +29,7 @@ DeviceFindings parse_apple(std::string_view sysctl, std::string_view displays_js
 
 struct DeviceProbeOptions {
   std::string root;                   ///< of /sys, /proc, /dev, /usr/lib/wsl; "": the machine's
-  std::int64_t deadline_ms = 10'000;  ///< of each run of a vendor's tool
+  std::int64_t deadline_ms = 60'000;  ///< of each run of a vendor's tool
   /// "NAME=VALUE": PATH, GPL_NVIDIA_SMI; the tools get it.
   std::vector<std::string> environment = own_environment();
   std::string working_folder = probe::working_folder();  ///< for relative paths in it
@@ -37,6 +37,8 @@ struct DeviceProbeOptions {
   /// Loads NVIDIA's unified memory module if it is missing. CUDA would do so through a setuid
   /// program, which does not work in a job's user namespace.
   bool loads_nvidia_uvm = false;
+  /// Fills Accelerator::links, which takes one more run of nvidia-smi if there are several cards.
+  bool reads_topology = true;
 };
 
 /// What a machine has, and what could not be found out.

@@ -45,8 +45,9 @@ class GpuSampler {
   GpuSampler(const GpuSampler&) = delete;
   GpuSampler& operator=(const GpuSampler&) = delete;
 
-  /// A reading expires after `options.deadline_ms` or three intervals, whichever is longer. A card
-  /// has that long to deliver its first reading before its silence is a problem.
+  /// A reading expires after 10 seconds or three intervals, whichever is longer. A driver has
+  /// `options.deadline_ms` to start before its silence is a fault. A card that was given with an
+  /// outage keeps it as its fault until the driver has responded.
   GpuReadings latest() const;
 
  private:

@@ -64,27 +64,54 @@ std::string cannot_run(const std::string& what, int errno_value) {
                                 : posix::errno_text(errno_value));
 }
 
+/// A run of nvidia-smi can take many seconds, so the kernel's files are used to save runs.
+NvidiaPlan plan_nvidia_probe(const DeviceProbeOptions& options, const SystemRoot& root,
+                             std::string_view driver) {
+  constexpr int first_with_recovery_action = 565;
+  NvidiaPlan plan;
+  const std::optional<int> branch = number_in<int>(driver.substr(0, driver.find('.')));
+  plan.queries_recovery_action = !branch || *branch >= first_with_recovery_action;
+  if (!options.reads_topology) return plan;
+  const std::optional<posix::KernelFiles> kernel = posix::kernel_files();
+  plan.topology = kernel && root.names(kernel->nvidia_gpus).size() > 1
+                      ? NvidiaPlan::Topology::at_once
+                      : NvidiaPlan::Topology::afterwards;
+  return plan;
+}
+
 DeviceFindings find_nvidia(const DeviceProbeOptions& options, const SystemRoot& root) {
   const NvidiaTool tool = find_nvidia_tool(options);
   DeviceFindings found;
   if (!tool.problem.empty()) found.problems.push_back({"nvidia-smi", std::nullopt, tool.problem});
   if (tool.path.empty()) return found;
-  DeviceFindings cards = ask_nvidia([&](const std::vector<std::vector<std::string>>& runs) {
+  bool has_timed_out = false;
+  const NvidiaRuns run = [&](const std::vector<std::vector<std::string>>& runs) {
     std::vector<ProbeRequest> requests;
     for (std::vector<std::string> words : runs) {
       words.insert(words.begin(), tool.path);
       requests.push_back({{std::move(words), options.environment, "/"}, options.deadline_ms});
     }
-    return run_probes(requests, options.given_up);
-  });
+    std::vector<ProbeAnswer> answers = run_probes(requests, options.given_up);
+    // The topology is never the first of several runs, and its failure is no problem.
+    if (runs.front().front() != "topo" && answers.front().ending == ProbeAnswer::Ending::timed_out)
+      has_timed_out = true;
+    return answers;
+  };
+  const std::string driver = sysfs_word(root, "/sys/module/nvidia/version");
+  DeviceFindings cards = ask_nvidia(run, plan_nvidia_probe(options, root, driver));
+  if (has_timed_out)
+    cards.problems.push_back({"nvidia-persistenced", std::nullopt,
+                              "without this service, the driver can take minutes to start. If it "
+                              "is not running, run 'systemctl start nvidia-persistenced' as root"});
   // With MPS, its server is the card's one process, and jobs share the card through it.
   const std::string mps(
       posix::value_in(options.environment, "CUDA_MPS_PIPE_DIRECTORY").value_or("/tmp/nvidia-mps"));
   for (Accelerator& card : cards.accelerators) {
     if (*card.exclusive && root.exists(mps + "/control")) card.exclusive = false;
-    if (card.driver.empty()) card.driver = sysfs_word(root, "/sys/module/nvidia/version");
+    if (card.driver.empty()) card.driver = driver;
   }
-  if (options.loads_nvidia_uvm && !cards.accelerators.empty() && !root.exists("/dev/nvidia-uvm"))
+  if (options.loads_nvidia_uvm && !has_timed_out && !cards.accelerators.empty() &&
+      !root.exists("/dev/nvidia-uvm"))
     run_probes(
         {{{{"nvidia-modprobe", "-u", "-c=0"}, options.environment, "/"}, options.deadline_ms}},
         options.given_up);

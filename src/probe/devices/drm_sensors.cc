@@ -31,15 +31,34 @@ GpuReading DrmSensors::read(Instant now) {
     idle_ms_ = {};
     energy_microjoules_ = {};
     next_read_at_ = now;
-    return {.utilization_percent = 0};
+    return {.utilization_percent = 0, .memory_used_bytes = memory_used_bytes()};
   }
-  if (now < next_read_at_) return last_;
+  if (now < next_read_at_ && memory_used_bytes() == last_.memory_used_bytes) return last_;
   last_ = card_.kind == AcceleratorKind::rocm ? read_amd() : read_intel(now);
   last_.temperature_celsius = scaled_in_range<std::int32_t>(
       number(hwmon_, {"temp1_input", "temp2_input"}), 1e-3, min_gpu_celsius, max_gpu_celsius);
   // Reading a sensor restarts the autosuspend timer, which would keep an idle card awake forever.
   if (last_.utilization_percent == 0U) next_read_at_ = now + time_to_suspend();
   return last_;
+}
+
+std::string DrmSensors::find_fault() {
+  const auto exists = [this](const std::string& path) { return root_.exists(path); };
+  const auto is_in_drm = [&] { return !was_in_drm_ || (!drm_.empty() && exists(drm_)); };
+  if (!compute_paths_.empty() && std::ranges::all_of(compute_paths_, exists) && is_in_drm())
+    return "";
+  // The card may be back under other numbers.
+  locate();
+  compute_paths_ = compute_paths(root_, card_);
+  if (compute_paths_.empty() || !is_in_drm()) return "the driver no longer lists the GPU";
+  const auto missing = std::ranges::find_if_not(compute_paths_, exists);
+  return missing == compute_paths_.end() ? "" : *missing + " no longer exists";
+}
+
+// The kernel counts this itself, so reading it neither wakes the card nor keeps it awake.
+std::optional<std::uint64_t> DrmSensors::memory_used_bytes() const {
+  if (card_.kind != AcceleratorKind::rocm) return std::nullopt;
+  return amd_memory_used_bytes(root_, drm_ + "/device", card_);
 }
 
 void DrmSensors::locate() {
@@ -49,6 +68,7 @@ void DrmSensors::locate() {
   for (const DrmCard& drm : drm_cards(root_, amd ? amd_pci_vendor : intel_pci_vendor))
     if (!drm.pci.empty() && drm.pci == card_.pci) drm_ = drm.folder;
   if (drm_.empty()) return;
+  was_in_drm_ = true;
   const std::string parent = drm_ + "/device/hwmon/";
   for (const std::string& name : sysfs_names(root_, parent)) {
     const std::string directory = parent + name;
@@ -72,7 +92,7 @@ GpuReading DrmSensors::read_amd() const {
   GpuReading reading;
   reading.utilization_percent =
       scaled_in_range<std::uint32_t>(number(device, {"gpu_busy_percent"}), 1, 0, 100);
-  reading.memory_used_bytes = amd_memory_used_bytes(root_, device, card_);
+  reading.memory_used_bytes = memory_used_bytes();
   reading.power_milliwatts = scaled_in_range<std::uint32_t>(
       number(hwmon_, {"power1_average", "power1_input"}), 1e-3, 0, max_gpu_milliwatts);
   return reading;

@@ -3,6 +3,7 @@
 #include <initializer_list>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "gpl/core/device.h"
 #include "gpl/core/gpu_reading.h"
@@ -22,6 +23,9 @@ class DrmSensors {
   /// woken.
   GpuReading read(Instant now);
 
+  /// Returns why the card is gone, or "" if it is still there. Does not wake the card.
+  std::string find_fault();
+
  private:
   /// A cumulative counter.
   class Counter {
@@ -35,6 +39,7 @@ class DrmSensors {
   };
 
   void locate();
+  std::optional<std::uint64_t> memory_used_bytes() const;
   /// Returns the number in the first of `files` that has one.
   std::optional<double> number(const std::string& directory,
                                std::initializer_list<const char*> files) const;
@@ -46,6 +51,8 @@ class DrmSensors {
   Accelerator card_;
   std::string drm_;  ///< the card's directory in /sys/class/drm; "" if not found
   std::string hwmon_;
+  bool was_in_drm_ = false;  ///< a partition of an AMD card never is
+  std::vector<std::string> compute_paths_;
   Instant next_locate_at_;
   Instant next_read_at_;
   Counter idle_ms_;

@@ -11,8 +11,10 @@
 #include "gpl/posix/crash_report.h"
 #include "probe/devices/drm_sensors.h"
 #include "probe/devices/nvidia_monitor.h"
+#include "probe/devices/nvidia_side_queries.h"
 #include "probe/devices/reading_store.h"
 #include "probe/devices/sampler_stop.h"
+#include "probe/devices/sampler_times.h"
 
 namespace gpl::probe {
 namespace {
@@ -33,34 +35,42 @@ void start_sampling_thread(const std::vector<Accelerator>& cards, ReadingStore& 
   ::pthread_sigmask(SIG_SETMASK, &previous, nullptr);
 }
 
-void sample_drm_card(const std::string& root, const Accelerator& card, Duration interval,
+void sample_drm_card(const std::string& root, const Accelerator& card, SamplerTimes times,
                      ReadingStore& store, SamplerStop& stop) {
   DrmSensors sensors(SystemRoot(root), card);
   // An Intel card may have no values until its counters have been read twice.
-  if (card.kind == AcceleratorKind::xpu) {
-    sensors.read(posix::awake_clock());
-    if (!stop.sleep(interval)) return;
-  }
+  bool skips_reading = card.kind == AcceleratorKind::xpu;
   do {
+    const Instant now = posix::boot_clock();
+    // A card that was never usable, such as one without a compute driver, cannot fail.
+    if (is_serviceable(card)) {
+      store.set_deadline(card.id, now + times.silence + times.grace);
+      const std::string fault = sensors.find_fault();
+      store.set_fault(card.id, fault.empty()
+                                   ? std::nullopt
+                                   : std::optional(GpuFault{DeviceOutage::faulty, fault}));
+    }
     const GpuReading reading = sensors.read(posix::awake_clock());
-    store.record(card.id, reading, posix::boot_clock());
-  } while (stop.sleep(interval));
+    if (!std::exchange(skips_reading, false)) store.record(card.id, reading, now);
+  } while (stop.sleep(times.interval));
 }
 
 }  // namespace
 
 struct GpuSampler::State {
-  State(const std::vector<Accelerator>& cards, Duration max_age)
-      : store(cards, max_age, posix::boot_clock()) {}
+  State(const std::vector<Accelerator>& cards, SamplerTimes sampler_times)
+      : times(sampler_times), store(cards, times.silence, posix::boot_clock()) {}
 
+  const SamplerTimes times;
   ReadingStore store;
   SamplerStop stop;
+  NvidiaSideQueries::Link side_queries;
 };
 
 GpuSampler::GpuSampler(const std::vector<Accelerator>& cards, const DeviceProbeOptions& options,
                        Duration interval)
-    : state_(std::make_shared<State>(
-          cards, milliseconds(std::max(options.deadline_ms, 3 * interval.count_ms)))) {
+    : state_(std::make_shared<State>(cards,
+                                     SamplerTimes(interval, milliseconds(options.deadline_ms)))) {
   std::vector<Accelerator> nvidia;
   for (const Accelerator& card : cards) {
     switch (card.kind) {
@@ -70,10 +80,9 @@ GpuSampler::GpuSampler(const std::vector<Accelerator>& cards, const DeviceProbeO
       case AcceleratorKind::rocm:
       case AcceleratorKind::xpu:
         // Each card has its own thread, so that a hung card does not hide the others.
-        start_sampling_thread({card}, state_->store,
-                              [state = state_, root = options.root, card, interval] {
-                                sample_drm_card(root, card, interval, state->store, state->stop);
-                              });
+        start_sampling_thread({card}, state_->store, [state = state_, root = options.root, card] {
+          sample_drm_card(root, card, state->times, state->store, state->stop);
+        });
         break;
       case AcceleratorKind::mps:
         state_->store.set_problem(card.id, "measuring Apple GPUs is not supported");
@@ -81,12 +90,19 @@ GpuSampler::GpuSampler(const std::vector<Accelerator>& cards, const DeviceProbeO
     }
   }
   if (nvidia.empty()) return;
-  start_sampling_thread(nvidia, state_->store, [state = state_, nvidia, options, interval] {
-    NvidiaMonitor(options, interval, state->store, state->stop).run(nvidia);
+  start_sampling_thread(nvidia, state_->store, [state = state_, nvidia, options] {
+    NvidiaMonitor(nvidia, options, state->times, state->store, state->stop, state->side_queries)
+        .run();
+  });
+  start_sampling_thread({}, state_->store, [state = state_, nvidia, options] {
+    NvidiaSideQueries(nvidia, options, state->times, state->store, state->side_queries).run();
   });
 }
 
-GpuSampler::~GpuSampler() { state_->stop.request(); }
+GpuSampler::~GpuSampler() {
+  state_->stop.request();
+  state_->side_queries.stop.request();
+}
 
 GpuReadings GpuSampler::latest() const { return state_->store.latest(posix::boot_clock()); }
 

@@ -5,6 +5,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "probe/devices/nvidia_query.h"
+#include "probe/devices/nvidia_topology.h"
 #include "probe/devices/system_root.h"
 
 namespace gpl::probe {
@@ -13,19 +14,6 @@ namespace {
 constexpr const char* tool = "nvidia-smi";
 constexpr std::size_t longest_message = 1000;
 constexpr int most_numbers = 64;
-
-// The tool exits with NVML's return code: what these say holds for every card.
-bool speaks_of_all_cards(int exit_status) {
-  constexpr int no_permission = 4;
-  constexpr int not_found = 6;
-  constexpr int driver_not_loaded = 9;
-  constexpr int library_not_found = 12;
-  constexpr int function_not_found = 13;
-  constexpr int library_mismatch = 18;
-  return exit_status == no_permission || exit_status == not_found ||
-         exit_status == driver_not_loaded || exit_status == library_not_found ||
-         exit_status == function_not_found || exit_status == library_mismatch;
-}
 
 bool exited(const ProbeAnswer& answer) { return answer.ending == ProbeAnswer::Ending::exited; }
 
@@ -83,20 +71,38 @@ bool is_virtual(const Accelerator& card) {
 /// Used once.
 class NvidiaQuestions {
  public:
-  explicit NvidiaQuestions(const NvidiaRuns& run) : run_(run) {}
+  NvidiaQuestions(const NvidiaRuns& run, const NvidiaPlan& plan) : run_(run), plan_(plan) {
+    if (!plan.queries_recovery_action) std::erase(fields_, recovery_action_field);
+  }
 
   DeviceFindings ask() {
     ask_for_all();
     if (cards_.empty() && may_help_to_ask_alone_) ask_for_each();
     if (std::any_of(cards_.begin(), cards_.end(), is_cut)) ask_for_slices();
+    if (plan_.topology != NvidiaPlan::Topology::never && cards_.size() > 1) add_links();
     return findings();
   }
 
  private:
   static bool is_cut(const Accelerator& card) { return card.mig_mode == true && card.usable; }
 
-  std::vector<ProbeAnswer> answers_to(const std::vector<Words>& runs) {
+  static Words topology_words() { return {"topo", "-m"}; }
+
+  void add_links() {
+    if (!topology_ && !gave_up_) topology_ = run_({topology_words()}).front();
+    if (!topology_ || !exited(*topology_)) return;
+    NvidiaLinks links = parse_nvidia_topology(topology_->out);
+    for (Accelerator& card : cards_) card.links = std::move(links[card.index]);
+  }
+
+  std::vector<ProbeAnswer> answers_to(std::vector<Words> runs) {
+    const bool adds_topology = plan_.topology == NvidiaPlan::Topology::at_once && !topology_;
+    if (adds_topology) runs.push_back(topology_words());
     std::vector<ProbeAnswer> answers = run_(runs);
+    if (adds_topology) {
+      topology_ = std::move(answers.back());
+      answers.pop_back();
+    }
     for (const ProbeAnswer& answer : answers) {
       gave_up_ = gave_up_ || answer.ending == ProbeAnswer::Ending::timed_out ||
                  answer.ending == ProbeAnswer::Ending::not_started;
@@ -118,20 +124,10 @@ class NvidiaQuestions {
       if (cards.empty()) runs.push_back(query_words());
       std::vector<ProbeAnswer> answers = answers_to(runs);
       const bool again = std::any_of(answers.begin(), answers.end(), [&](const ProbeAnswer& said) {
-        return drop_unknown_field(said);
+        return drop_unknown_nvidia_field(said.out + said.err, fields_);
       });
       if (!again || gave_up_) return answers;
     }
-  }
-
-  /// True when the query is worth asking again without the field.
-  bool drop_unknown_field(const ProbeAnswer& answer) {
-    const std::optional<std::string> field = unknown_nvidia_field(answer.out + answer.err);
-    if (!field) return false;
-    const auto known = std::find(fields_.begin(), fields_.end(), *field);
-    if (known == fields_.end() || fields_.size() <= 2) return false;
-    fields_.erase(known);
-    return true;
   }
 
   void note_problem(const ProbeAnswer& answer, const std::vector<std::string>& notes) {
@@ -162,8 +158,8 @@ class NvidiaQuestions {
     }
     one_card_failed_all_ = names_a_bad_card(failure);
     may_help_to_ask_alone_ =
-        exited(answer) &&
-        (answer.number == 0 || !speaks_of_all_cards(answer.number) || names_a_bad_card(answer.out));
+        exited(answer) && (answer.number == 0 || !is_driver_wide_status(answer.number) ||
+                           names_a_bad_card(answer.out));
   }
 
   /// Whether the list is whole.
@@ -278,6 +274,8 @@ class NvidiaQuestions {
   }
 
   const NvidiaRuns& run_;
+  NvidiaPlan plan_;
+  std::optional<ProbeAnswer> topology_;
   std::vector<std::string> fields_ = nvidia_query_fields();
   std::vector<Accelerator> cards_;
   std::vector<ProbeProblem> problems_;
@@ -289,6 +287,8 @@ class NvidiaQuestions {
 
 }  // namespace
 
-DeviceFindings ask_nvidia(const NvidiaRuns& run) { return NvidiaQuestions(run).ask(); }
+DeviceFindings ask_nvidia(const NvidiaRuns& run, const NvidiaPlan& plan) {
+  return NvidiaQuestions(run, plan).ask();
+}
 
 }  // namespace gpl::probe

@@ -236,45 +236,89 @@ std::string fault_in(std::string_view cell) {
   return fault ? std::string(bare(cell)) : "";
 }
 
-bool shows_health(std::string_view field) {
-  return field == "pstate" || field == "temperature.gpu" || field == "utilization.gpu" ||
-         field == "memory.total";
+// NVML's actions are None, Reset, Reboot, Drain P2P, Drain and Reset, and Recover IMEX Domain. The
+// last one concerns only NVLink between machines.
+std::string fault_of_recovery_action(std::string_view cell) {
+  if (is_absent(cell)) return "";
+  const std::string action = to_lower(cell);
+  const auto has = [&](const char* word) { return action.find(word) != std::string::npos; };
+  const char* need = has("reboot")  ? "the machine needs a reboot"
+                     : has("reset") ? "the GPU needs a reset"
+                     : has("drain") ? "the GPU's processes must be stopped"
+                                    : nullptr;
+  constexpr std::size_t max_action_bytes = 40;
+  if (need == nullptr) return "";
+  return need + (" (recovery action: " + std::string(cell.substr(0, max_action_bytes)) + ")");
 }
 
 // A sensor alone may fail on a card that works; the state or the memory, or several, do not.
+constexpr int fatal_error_weight = 2;
+int weight_of_error(std::string_view field, std::string_view cell) {
+  if (!is_unknown_error(cell)) return 0;
+  if (field == "pstate" || field == "memory.total") return fatal_error_weight;
+  return field == "temperature.gpu" || field == "utilization.gpu" ? 1 : 0;
+}
+
 void judge(const std::vector<std::string>& fields, const std::vector<std::string_view>& cells,
            Accelerator& card) {
-  card.usable = true;
-  int unknown_errors = 0;
+  const std::string fault = nvidia_fault_in(fields, cells);
+  card.usable = fault.empty();
+  if (!fault.empty()) card.problems.push_back(fault);
   for (std::size_t i = 0; i < cells.size(); ++i) {
-    if (const std::string fault = fault_in(cells[i]); !fault.empty()) {
-      card.usable = false;
-      const auto same = std::find(card.problems.begin(), card.problems.end(), fault);
-      if (same == card.problems.end()) card.problems.push_back(fault);
-    } else if (fields[i] == "compute_mode" && cells[i] == "Prohibited") {
+    if (fields[i] == "compute_mode" && cells[i] == "Prohibited") {
       card.usable = false;
       card.problems.emplace_back(
           "its compute mode is Prohibited. To allow jobs, run 'nvidia-smi -c DEFAULT' as root");
-    } else if (shows_health(fields[i]) && is_unknown_error(cells[i])) {
-      unknown_errors += fields[i] == "pstate" || fields[i] == "memory.total" ? 2 : 1;
-      card.problems.push_back(fields[i] + ": Unknown Error");
+    } else if (weight_of_error(fields[i], cells[i]) > 0) {
+      if (std::string error = fields[i] + ": Unknown Error"; error != fault)
+        card.problems.push_back(std::move(error));
     }
   }
-  if (unknown_errors >= 2) card.usable = false;
   card.unified_memory = card.unified_memory && card.usable && card.mig_mode != true;
 }
 
 }  // namespace
 
-bool names_a_bad_card(std::string_view message) {
-  const std::string words = to_lower(message);
-  if (words.starts_with("failed to initialize")) return false;
+bool is_card_verdict(std::string_view line) {
+  const std::string words = to_lower(line);
   constexpr std::array<std::string_view, 4> faults = {"device handle", "gpu is lost",
                                                       "requires reset", "off the bus"};
-  const bool fault = std::any_of(faults.begin(), faults.end(), [&](std::string_view known) {
-    return words.find(known) != std::string::npos;
-  });
-  return fault || !pci_address_in(message).empty();
+  return !words.starts_with("failed to initialize") &&
+         std::ranges::any_of(faults, [&](std::string_view known) {
+           return words.find(known) != std::string::npos;
+         });
+}
+
+bool names_a_bad_card(std::string_view message) {
+  return is_card_verdict(message) || (!to_lower(message).starts_with("failed to initialize") &&
+                                      !pci_address_in(message).empty());
+}
+
+bool is_driver_wide_status(int exit_status) {
+  constexpr int no_permission = 4;
+  constexpr int not_found = 6;
+  constexpr int driver_not_loaded = 9;
+  constexpr int library_not_found = 12;
+  constexpr int function_not_found = 13;
+  constexpr int library_mismatch = 18;
+  return exit_status == no_permission || exit_status == not_found ||
+         exit_status == driver_not_loaded || exit_status == library_not_found ||
+         exit_status == function_not_found || exit_status == library_mismatch;
+}
+
+std::string nvidia_fault_in(const std::vector<std::string>& fields,
+                            const std::vector<std::string_view>& cells) {
+  int weight = 0;
+  std::string first_error;
+  for (std::size_t i = 0; i < std::min(fields.size(), cells.size()); ++i) {
+    std::string fault = fault_in(cells[i]);
+    if (fault.empty() && fields[i] == recovery_action_field)
+      fault = fault_of_recovery_action(cells[i]);
+    if (!fault.empty()) return fault;
+    weight += weight_of_error(fields[i], cells[i]);
+    if (weight > 0 && first_error.empty()) first_error = fields[i] + ": Unknown Error";
+  }
+  return weight >= fatal_error_weight ? first_error : "";
 }
 
 Accelerator bad_nvidia_card(int index, const std::string& message) {
@@ -332,6 +376,7 @@ std::vector<std::string> nvidia_query_fields() {
           "temperature.gpu",
           "utilization.gpu",
           "compute_mode",
+          std::string(recovery_action_field),
           "name"};
 }
 
@@ -361,6 +406,14 @@ std::optional<std::string> unknown_nvidia_field(std::string_view text) {
   const std::size_t end = text.find(after);
   if (end == std::string_view::npos || end == 0 || end > 100) return std::nullopt;
   return std::string(text.substr(0, end));
+}
+
+bool drop_unknown_nvidia_field(std::string_view message, std::vector<std::string>& fields) {
+  constexpr std::size_t min_fields = 2;
+  const std::optional<std::string> field = unknown_nvidia_field(message);
+  if (!field || fields.size() <= min_fields || std::erase(fields, *field) == 0) return false;
+  std::erase(fields, recovery_action_field);
+  return true;
 }
 
 std::string normalised_pci_address(std::string_view text) {

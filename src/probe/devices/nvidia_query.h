@@ -28,10 +28,24 @@ Accelerator bad_nvidia_card(int index, const std::string& message);
 /// Whether a message speaks of one card that cannot be reached, not of the driver.
 bool names_a_bad_card(std::string_view message);
 
+/// Whether the line is the driver's verdict on a card. Unlike `names_a_bad_card`, it is false for
+/// warnings and events, which also contain PCI addresses.
+bool is_card_verdict(std::string_view line);
+
+/// Whether nvidia-smi's exit status, which is NVML's return code, applies to every card.
+bool is_driver_wide_status(int exit_status);
+
+/// Returns why the cells of a CSV row show a faulty card, or "" if they do not.
+std::string nvidia_fault_in(const std::vector<std::string>& fields,
+                            const std::vector<std::string_view>& cells);
+
 /// Reads `nvidia-smi -q -x` of any version, of any bytes: the cards with their slices, of which it
 /// tells all but the UUID, in the order of -L. A document that breaks off gives the cards that are
 /// whole.
 std::vector<Accelerator> parse_nvidia_xml(std::string_view text);
+
+/// The newest field that is queried. Drivers before 565 do not know it.
+inline constexpr std::string_view recovery_action_field = "gpu_recovery_action";
 
 /// The fields to ask `nvidia-smi --query-gpu` for. `name` is last: cells are split by ", " and
 /// never quoted, so that only there a comma would do no harm. pstate, temperature and utilization
@@ -45,6 +59,10 @@ NvidiaCards parse_nvidia_query(std::string_view text, const std::vector<std::str
 
 /// The field that this driver's tool does not know, by its message: one such fails the whole query.
 std::optional<std::string> unknown_nvidia_field(std::string_view text);
+
+/// Removes the field that `message` calls unknown, and `recovery_action_field`, which a driver that
+/// lacks any other field lacks too. Returns whether the query is worth repeating.
+bool drop_unknown_nvidia_field(std::string_view message, std::vector<std::string>& fields);
 
 /// A PCI address as sysfs writes it: `00000000:3A:00.0` is `0000:3a:00.0`. "" for what is none.
 std::string normalised_pci_address(std::string_view text);

@@ -1,18 +1,27 @@
 #include "probe/devices/reading_store.h"
 
+#include <utility>
+
 #include "gpl/core/text.h"
 
 namespace gpl::probe {
 
 ReadingStore::ReadingStore(const std::vector<Accelerator>& cards, Duration max_age, Instant now)
     : max_age_(max_age) {
-  for (const Accelerator& card : cards) entries_[card.id].updated_at = now;
+  for (const Accelerator& card : cards) {
+    Entry& entry = entries_[card.id];
+    entry.updated_at = now;
+    if (*card.outage != DeviceOutage::none)
+      entry.fault = GpuFault{*card.outage, card.problems.empty() ? "" : card.problems.front()};
+  }
 }
 
 void ReadingStore::record(const std::string& device, const GpuReading& reading, Instant now) {
   const std::lock_guard lock(mutex_);
-  entries_[device] = {now, reading,
-                      reading == GpuReading{} ? "the driver reports no measurements" : ""};
+  Entry& entry = entries_[device];
+  entry.updated_at = now;
+  entry.reading = reading;
+  entry.problem = reading == GpuReading{} ? "the driver reports no measurements" : "";
 }
 
 void ReadingStore::set_problem(const std::string& device, const std::string& problem) {
@@ -20,15 +29,38 @@ void ReadingStore::set_problem(const std::string& device, const std::string& pro
   entries_[device].problem = problem;
 }
 
+void ReadingStore::set_fault(const std::string& device, std::optional<GpuFault> fault) {
+  const std::lock_guard lock(mutex_);
+  entries_[device].fault = std::move(fault);
+}
+
+void ReadingStore::set_deadline(const std::string& device, Instant deadline) {
+  const std::lock_guard lock(mutex_);
+  entries_[device].deadline = deadline;
+}
+
+void ReadingStore::set_processes(const std::string& device,
+                                 std::optional<std::vector<GpuProcess>> processes) {
+  const std::lock_guard lock(mutex_);
+  entries_[device].processes = std::move(processes);
+}
+
 GpuReadings ReadingStore::latest(Instant now) const {
   const std::lock_guard lock(mutex_);
   GpuReadings result;
   std::vector<SameWords> problems;
   for (const auto& [device, entry] : entries_) {
+    if (entry.fault)
+      result.faults.emplace(device, *entry.fault);
+    else if (entry.deadline && now > *entry.deadline)
+      result.faults.emplace(device, GpuFault{DeviceOutage::unknown, "the driver does not respond"});
     const bool stale = now - entry.updated_at > max_age_;
     if (!stale && entry.reading != GpuReading{}) {
       result.by_device.emplace(device, entry.reading);
       result.ages.emplace(device, now - entry.updated_at);
+      if (entry.processes) result.processes.emplace(device, *entry.processes);
+    } else if (entry.fault) {
+      add_same(problems, device, entry.fault->reason);
     } else if (!entry.problem.empty()) {
       add_same(problems, device, entry.problem);
     } else if (stale) {

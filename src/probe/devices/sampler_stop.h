@@ -33,6 +33,21 @@ class SamplerStop {
                               [this] { return requested_; });
   }
 
+  /// Ends the current or the next `wait_for_wake`.
+  void wake() {
+    const std::lock_guard lock(mutex_);
+    is_woken_ = true;
+    changed_.notify_all();
+  }
+
+  /// Returns true after `wake`, or false as soon as a stop is requested.
+  bool wait_for_wake() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return requested_ || is_woken_; });
+    is_woken_ = false;
+    return !requested_;
+  }
+
   /// Sets the process group to kill. Set it to 0 before reaping the leader, whose ID can be reused.
   void set_process_group(pid_t group) {
     const std::lock_guard lock(mutex_);
@@ -43,6 +58,7 @@ class SamplerStop {
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   bool requested_ = false;
+  bool is_woken_ = false;
   pid_t group_ = 0;
 };
 

@@ -65,6 +65,17 @@ std::optional<std::string> StreamingTool::read(Duration timeout) {
   return std::string(buffer, static_cast<std::size_t>(size));
 }
 
+std::optional<int> StreamingTool::exit_status() {
+  constexpr int max_polls = 1000;
+  for (int polls = 0; polls < max_polls && !has_exited(); ++polls)
+    if (!stop_.sleep(milliseconds(5))) break;
+  siginfo_t info = {};
+  if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
+      info.si_pid != pid_ || info.si_code != CLD_EXITED)
+    return std::nullopt;
+  return info.si_status;
+}
+
 bool StreamingTool::has_exited() const {
   siginfo_t info = {};
   return ::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||

@@ -24,6 +24,9 @@ class StreamingTool {
   Status start(const posix::Command& command);
   /// Returns the next output, "" after `timeout`, or nothing once the output has ended.
   std::optional<std::string> read(Duration timeout);
+  /// Call it once the output has ended. Returns nothing if the child was killed by a signal, or
+  /// does not exit within a few seconds.
+  std::optional<int> exit_status();
 
  private:
   bool has_exited() const;
