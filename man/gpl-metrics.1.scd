@@ -34,10 +34,20 @@ Names that end in *total* are counters. The others are gauges, unless noted.
 All but the first have the labels *peer* and *gpu*.
 
 *gpl_gpus*{state}
-	The number of GPUs that are free, held, unusable, closed or unreachable.
+	The number of GPUs that are free, held, busy, drained, unusable, closed or unreachable.
+	A faulty or unavailable GPU is unusable. One that a job holds is held, even if it is
+	also busy or drained.
 
 *gpl_gpu_info*{model, uuid}, *gpl_gpu_usable*
-	The first is always 1. The second is 0 if the driver reports a fault.
+	The first is always 1. The second is 0 if the driver reports a fault, fails or does not
+	respond.
+
+*gpl_gpu_drained*
+	1 if the GPU was drained with *gpl-peers*(1).
+
+*gpl_gpu_memory_outside_bytes*, *gpl_gpu_busy*
+	The memory that programs outside gpl hold, in the coarse steps that the scheduler sees,
+	and 1 if that is more than half.
 
 *gpl_gpu_utilization_ratio*, *gpl_gpu_temperature_celsius*, *gpl_gpu_power_watts*
 	The latest reading. Utilization is from 0 to 1.
@@ -97,6 +107,9 @@ All have the label *peer*.
 
 *gpl_peer_info*{version, role}, *gpl_peer_up*
 	The first is always 1. The second is 1 if the peer is reachable.
+
+*gpl_peer_awaits_gpus*
+	1 while the peer waits for its driver to list its GPUs.
 
 *gpl_peer_cpus*, *gpl_peer_cpus_allocated*
 	CPUs that are offered and reserved.

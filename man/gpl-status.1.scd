@@ -49,7 +49,19 @@ The cluster's ID is unrelated to the key fingerprint that *gpl-key*(1) prints.
 ## The table of peers
 
 CPUS, MEMORY and GPUS IN USE show what jobs have reserved, out of what the peer offers.
-They are not measurements of load. The states are:
+They are not measurements of load. GPUS IN USE also counts these cards, as in
+"2/3 cuda (1 faulty)":
+
+- *busy*: programs outside gpl hold more than half of its memory.
+- *faulty*: the driver reports a fault, or no longer lists it.
+- *unavailable*: the driver fails or does not respond.
+- *drained*: see *gpl-peers*(1).
+- *unusable*: see *gpl-devices*(1).
+
+The reason for the first faulty or unavailable card follows the row. "waiting for driver"
+means that the peer's GPUs are not known yet.
+
+The states of a peer are:
 
 *up*
 	The peer is reachable. *closed* is added, with the reason, if it accepts no jobs now.
@@ -237,6 +249,10 @@ has the list *jobs*. Otherwise it has these keys:
 *service*
 	An object with the keys of a service, or null for any other job.
 
+*failing_places*
+	The places where the job kept failing although it works elsewhere: a list of objects
+	with *peer*, *device* (null for the whole machine) and *failures*.
+
 *checkpoint_state*
 	disabled, not_saved or saved.
 
@@ -350,7 +366,13 @@ With _JOB_ and no filter, a job has the object *used*.
 	The offered and the reserved CPUs and memory.
 
 *devices*
-	A list of objects with *id*, *name*, *usable* and *problems*.
+	A list of objects with *id*, *name*, *usable*, *problems*, *withdrawn* (faulty,
+	unavailable, drained or null), *drained*, *busy* and *outside_bytes*, the memory that
+	programs outside gpl hold. A faulty or unavailable card is not *usable*, and the first of
+	its *problems* is the reason.
+
+*awaits_gpus*
+	True while the peer waits for its driver to list its GPUs.
 
 *holds*
 	The GPU reservations: a list of objects with *device*, *slice*,

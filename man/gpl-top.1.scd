@@ -26,9 +26,13 @@ shows temperature and power. A shared card has a row for each job, with its rese
 or its MIG slice. *unreserved, but busy* is a card at 10% or more that no job holds. The
 table of peers shows reservations, not measurements.
 
+*busy* is a card of which programs outside gpl hold more than half the memory. *faulty*,
+*unavailable* and *drained* cards take no new jobs; see *gpl-status*(1). The reasons for the
+first two are printed below the table.
+
 *idle* marks a job whose GPU has stayed at 2% or less for the worker's *gpu_idle_after*; see
-*gpl.toml*(5). The table takes at most half of the screen. If it does not fit, idle GPUs come
-first, then the other held ones.
+*gpl.toml*(5). The table takes at most half of the screen. If it does not fit, faulty and
+unavailable GPUs come first, then idle ones, then the other held ones.
 
 # OPTIONS
 

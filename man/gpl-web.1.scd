@@ -12,7 +12,7 @@ gpl-web - show a cluster's GPUs, jobs and logs in a browser
 
 *gpl web* serves a read-only web page on 127.0.0.1, prints its URL on standard output, and
 opens it in a browser. The page shows GPUs, the queue, jobs, services, pools and usage. It
-loads nothing from other hosts.
+loads nothing from other hosts. The states of GPUs are those of *gpl-status*(1).
 
 With _JOB_, the page opens at that job. See JOBS in *gpl*(1).
 

@@ -16,7 +16,7 @@ constexpr std::array counted_codes = {
     ReasonCode::memory_held,    ReasonCode::gpu_none,   ReasonCode::gpu_count,
     ReasonCode::gpu_held,       ReasonCode::gpu_memory, ReasonCode::gpu_memory_unknown,
     ReasonCode::gpu_memory_used};
-static_assert(enumerator_count<ReasonCode> == 37, "a new reason: does it tell counts or bytes?");
+static_assert(enumerator_count<ReasonCode> == 38, "a new reason: does it tell counts or bytes?");
 
 Json figure(const Reason& reason, const std::string& text) {
   // A label's value may be any word.
@@ -82,7 +82,8 @@ Json asked_json(const Requirement& asked) {
       {"platform", asked.needed_platform() != nullptr ? Json(to_string(*asked.needed_platform()))
                                                       : Json(nullptr)},
       {"image", *asked.image ? Json((*asked.image)->reference) : Json(nullptr)},
-      {"labels", list_of(asked.labels, label_json)}};
+      {"labels", list_of(asked.labels, label_json)},
+      {"exclude", *asked.exclude}};
 }
 
 /// With the signal that ended a job which was told to end.
@@ -160,7 +161,16 @@ Json device_json(const Accelerator& device) {
   return {{"id", device.id},
           {"name", or_null(device.name)},
           {"usable", device.usable},
-          {"problems", device.problems}};
+          {"problems", device.problems},
+          {"withdrawn", or_null(std::string(withdrawal_name(device)))},
+          {"drained", *device.drained},
+          {"busy", is_busy(device)},
+          {"outside_bytes", or_null(*device.outside_bytes)}};
+}
+
+Json failing_place_json(const FailingPlace& place) {
+  return {
+      {"peer", place.peer_name}, {"device", or_null(place.device)}, {"failures", place.failures}};
 }
 
 }  // namespace
@@ -201,6 +211,7 @@ Json job_json(const wire::JobSummary& job) {
       {"left_out_bytes", job.left_out_bytes},
       {"kept_until_ms", or_null(job.kept_until)},
       {"service", *job.service ? service_json(**job.service) : Json(nullptr)},
+      {"failing_places", list_of(*job.failing_places, failing_place_json)},
   };
   if (job.description) add_description(*job.description, json);
   return json;
@@ -234,7 +245,8 @@ Json peer_json(const wire::PeerSummary& peer) {
           {"memory_bytes", or_null(peer.memory_lent_bytes)},
           {"memory_held_bytes", view.memory_held_bytes},
           {"devices", list_of(view.accelerators, device_json)},
-          {"holds", list_of(view.holds, hold_json)}};
+          {"holds", list_of(view.holds, hold_json)},
+          {"awaits_gpus", *view.awaits_gpus}};
 }
 
 Json file_json(const artifact::Entry& entry) {

@@ -27,7 +27,8 @@ constexpr const char* top_help =
 Usage: gpl top [OPTIONS]
 
 '?' is a value that is unknown. 'idle' marks a job that holds a GPU without using
-it. A wide terminal also shows temperature and power.
+it. 'busy' marks a GPU of which other programs hold more than half the memory.
+A wide terminal also shows temperature and power.
 )";
 
 std::string top_text(const wire::ClusterStatus& status, const wire::ClusterLoad& load,

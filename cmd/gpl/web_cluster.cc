@@ -54,6 +54,9 @@ Json web_gpu_json(const client::GpuStatus& gpu) {
                {"state", enumerator_name(gpu.state)},
                {"problem", or_null(gpu.problem)},
                {"problems", gpu.device.problems},
+               {"withdrawn", or_null(std::string(withdrawal_name(gpu.device)))},
+               {"busy", is_busy(gpu.device)},
+               {"outside_bytes", or_null(*gpu.device.outside_bytes)},
                {"holders", list_of(gpu.holders, web_holder_json)}};
   json.update(web_reading_json(gpu.reading));
   json["history"] = web_history_json(gpu.history);

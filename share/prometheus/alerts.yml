@@ -48,6 +48,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} {{ $labels.gpu }} is unusable. Run gpl doctor there."
+      - alert: GplGpuBusy
+        expr: gpl_gpu_busy == 1
+        for: 12h
+        labels: {severity: info}
+        annotations:
+          summary: "Programs outside gpl fill {{ $labels.peer }} {{ $labels.gpu }}."
+      - alert: GplGpusMissing
+        expr: gpl_peer_awaits_gpus == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The driver on {{ $labels.peer }} does not list its GPUs. Run gpl doctor there."
       - alert: GplLongWait
         expr: gpl_queue_longest_wait_seconds > 12 * 3600
         for: 10m

@@ -268,6 +268,26 @@ TEST_CASE("a cluster without GPUs has no GPU table") {
   CHECK(format_gpu_table(list_gpus(single_machine(), {}), unlimited).empty());
 }
 
+TEST_CASE("a faulty, unavailable, drained or busy card is not shown as free") {
+  wire::ClusterStatus status;
+  status.peers = {make_peer("lab1", 4)};
+  std::vector<Accelerator>& cards = status.peers[0].view.accelerators;
+  cards[0].usable = cards[1].usable = false;
+  cards[0].outage = DeviceOutage::faulty;
+  cards[0].problems = {"GPU is lost"};
+  cards[1].outage = DeviceOutage::unknown;
+  cards[2].drained = true;
+  cards[3].memory_bytes = std::uint64_t{24} << 30U;
+  cards[3].outside_bytes = std::optional(std::uint64_t{20} << 30U);
+  const std::string top = format_gpu_table(list_gpus(status, {}), unlimited);
+  for (const char* part : {" faulty\n", " unavailable\n", " drained\n",
+                           " busy, 20.0 GiB outside gpl\n", "\nlab1 cuda:0: GPU is lost\n"})
+    CHECK_MESSAGE(occurrences(top, part) == 1, top);
+  const std::string peers = peers_text(status.peers, unlimited);
+  CHECK(occurrences(peers, "0/4 cuda (1 busy, 1 drained, 1 faulty, 1 unavailable)") == 1);
+  CHECK(occurrences(peers, "(cuda:0: GPU is lost)") == 1);
+}
+
 }  // TEST_SUITE("status screen")
 
 }  // namespace gpl::client::status_screen_test

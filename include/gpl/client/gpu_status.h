@@ -21,8 +21,9 @@ struct GpuHolder {
 
 /// One card with its holders and its load. The strings are not escaped.
 struct GpuStatus {
-  /// The names appear in metrics and on the web page.
-  enum class State { free, held, unusable, closed, unreachable };
+  /// The names appear in metrics and on the web page. A card with an outage is `unusable`. One
+  /// that has holders is `held`, even if it is also busy or drained.
+  enum class State { free, held, unusable, closed, unreachable, busy, drained };
   PeerId peer_id;
   std::string peer;
   Accelerator device;

@@ -44,7 +44,9 @@ GpuStatus::State classify_gpu(const wire::PeerSummary& peer, const GpuStatus& gp
     return State::unreachable;
   if (!gpu.device.usable) return State::unusable;
   if (!gpu.holders.empty()) return State::held;
-  return peer.view.closed.empty() ? State::free : State::closed;
+  if (*gpu.device.drained) return State::drained;
+  if (!peer.view.closed.empty()) return State::closed;
+  return is_busy(gpu.device) ? State::busy : State::free;
 }
 
 void add_gpu_load(const wire::PeerLoad& load, GpuStatus& gpu) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <tuple>
 
 #include "gpl/client/text_table.h"
 #include "gpl/core/text.h"
@@ -53,14 +54,23 @@ std::string format_holder(const GpuHolder& holder, std::size_t title_width) {
   return text;
 }
 
-std::vector<std::string> format_job_cells(const GpuStatus& gpu, std::size_t title_width) {
+/// Why the card takes no new jobs, or is the last choice for them; "" if neither is the case.
+std::string format_gpu_obstacle(const GpuStatus& gpu) {
   using State = GpuStatus::State;
+  if (gpu.state == State::unreachable) return "unreachable";
+  if (is_withdrawn(gpu.device)) return std::string(withdrawal_name(gpu.device));
+  if (gpu.state == State::unusable) return "unusable";
+  if (gpu.state == State::closed) return "not accepting jobs";
+  if (!is_busy(gpu.device)) return "";
+  return "busy, " + format_memory_size(gpu.device.outside_bytes->value_or(0)) + " outside gpl";
+}
+
+std::vector<std::string> format_job_cells(const GpuStatus& gpu, std::size_t title_width) {
   std::vector<std::string> cells;
   const std::size_t slices = gpu.device.partitions.size();
-  const bool is_available = gpu.state == State::free || gpu.state == State::held;
-  if (!is_available)
-    cells.emplace_back(gpu.state == State::closed ? "not accepting jobs"
-                                                  : enumerator_name(gpu.state));
+  const std::string obstacle = format_gpu_obstacle(gpu);
+  const bool is_available = obstacle.empty();
+  if (!is_available) cells.push_back(obstacle);
   for (const GpuHolder& holder : gpu.holders) cells.push_back(format_holder(holder, title_width));
   if (is_available && slices > gpu.holders.size())
     cells.push_back(counted(slices - gpu.holders.size(), "slice") + " free");
@@ -112,23 +122,36 @@ TextTable fit_gpu_table(const std::vector<GpuStatus>& gpus, std::optional<std::s
 std::string format_gpu_problems(const std::vector<GpuStatus>& gpus, const Screen& screen) {
   constexpr std::size_t max_lines_on_screen = 2;
   std::vector<SameWords> problems;
+  std::vector<SameWords> outages;
   const GpuStatus* last = nullptr;
   for (const GpuStatus& gpu : gpus) {
-    if (gpu.problem.empty() || (last != nullptr && last->peer == gpu.peer)) continue;
-    add_same(problems, gpu.peer, gpu.problem);
-    last = &gpu;
+    if (*gpu.device.outage != DeviceOutage::none && !gpu.device.problems.empty() &&
+        gpu.state != GpuStatus::State::unreachable) {
+      add_same(outages, gpu.peer + " " + gpu.device.id, gpu.device.problems.front());
+    } else if (!gpu.problem.empty() && (last == nullptr || last->peer != gpu.peer)) {
+      add_same(problems, gpu.peer, gpu.problem);
+      last = &gpu;
+    }
   }
-  if (screen.height && problems.size() > max_lines_on_screen) problems.resize(max_lines_on_screen);
-  std::string text;
+  std::vector<std::string> lines;
+  lines.reserve(outages.size() + problems.size());
+  for (const SameWords& outage : outages) {
+    const std::size_t others = outage.subjects.size() - 1;
+    lines.push_back(outage.subjects.front() +
+                    (others > 0 ? " and " + std::to_string(others) + " more: " : ": ") +
+                    outage.words);
+  }
   for (const SameWords& problem : problems)
-    text += shortened(printable("No readings from " + subjects_of(problem) + ": " + problem.words),
-                      screen.width.value_or(SIZE_MAX)) +
-            "\n";
+    lines.push_back("No readings from " + subjects_of(problem) + ": " + problem.words);
+  if (screen.height && lines.size() > max_lines_on_screen) lines.resize(max_lines_on_screen);
+  std::string text;
+  for (const std::string& line : lines)
+    text += shortened(printable(line), screen.width.value_or(SIZE_MAX)) + "\n";
   return text;
 }
 
-/// Keeps the GPUs that fit in `max_rows`, preferring idle and then held ones. Returns a line about
-/// the others.
+/// Keeps the GPUs that fit in `max_rows`, preferring those with an outage, then idle and then held
+/// ones. Returns a line about the others.
 std::string drop_excess_gpus(std::vector<GpuStatus>& gpus, std::size_t max_rows) {
   const auto rows_of = [](const GpuStatus& gpu) { return format_job_cells(gpu, 1).size(); };
   std::size_t rows = 0;
@@ -136,7 +159,8 @@ std::string drop_excess_gpus(std::vector<GpuStatus>& gpus, std::size_t max_rows)
   if (rows <= max_rows || gpus.size() == 1) return "";
   std::ranges::stable_sort(gpus, {}, [](const GpuStatus& gpu) {
     const auto is_idle = [](const GpuHolder& holder) { return holder.idle_for.has_value(); };
-    return std::pair(std::ranges::none_of(gpu.holders, is_idle), gpu.holders.empty());
+    return std::tuple(*gpu.device.outage == DeviceOutage::none,
+                      std::ranges::none_of(gpu.holders, is_idle), gpu.holders.empty());
   });
   std::size_t dropped = 0;
   std::size_t free = 0;

@@ -49,6 +49,8 @@ void add_cluster_metrics(const wire::ClusterStatus& status, const PeerLabels& na
             with_label(with_label(labels, "version", *peer.version), "role", peer.part), 1);
     out.add({"peer_up", "Whether the peer is reachable."}, labels,
             state != wire::PeerState::unreachable && state != wire::PeerState::given_up);
+    out.add({"peer_awaits_gpus", "Whether the peer is waiting for its driver to list GPUs."},
+            labels, *peer.view.awaits_gpus);
     out.add({"peer_cpus", "CPUs that the peer offers."}, labels, peer.cpus_lent);
     out.add({"peer_cpus_allocated", "CPUs that jobs have reserved."}, labels, peer.view.cpus_held);
     if (peer.memory_lent_bytes > 0)
@@ -92,6 +94,11 @@ void add_gpu_metrics(const GpuStatus& gpu, const PeerLabels& names, MetricWriter
   }
   out.add({"gpu_usable", "Whether the driver reports the GPU as usable."}, labels,
           gpu.device.usable);
+  out.add({"gpu_drained", "Whether the GPU's owner has drained it."}, labels, *gpu.device.drained);
+  out.add({"gpu_busy", "Whether programs outside gpl hold more than half of the GPU's memory."},
+          labels, is_busy(gpu.device));
+  out.add_known({"gpu_memory_outside_bytes", "GPU memory that programs outside gpl hold."}, labels,
+                *gpu.device.outside_bytes);
   out.add_known({"gpu_utilization_ratio", "The fraction of time in which the GPU was busy."},
                 labels, gpu.reading.utilization_percent, 100);
   out.add_known({"gpu_memory_bytes", "The size of the GPU's memory."}, labels,

@@ -89,8 +89,27 @@ struct DeviceCount {
   std::size_t all = 0;
   std::size_t held = 0;
   std::size_t shared = 0;  // of them, by parts of their memory
-  std::size_t unusable = 0;
+  std::map<std::string_view, std::size_t> by_obstacle;
 };
+
+/// Why the card takes no new jobs, or is the last choice for them; "" if neither is the case.
+std::string_view obstacle_name(const Accelerator& device) {
+  if (!is_serviceable(device)) return "unusable";
+  if (is_withdrawn(device)) return withdrawal_name(device);
+  return is_busy(device) ? "busy" : "";
+}
+
+/// Why the peer takes no jobs, or else the reason for its first GPU outage.
+std::string peer_note(const PeerView& view) {
+  constexpr std::size_t max_reason_width = 100;
+  if (!view.closed.empty()) return "(" + printable(view.closed) + ")";
+  for (const Accelerator& device : view.accelerators)
+    if (*device.outage != DeviceOutage::none && !device.problems.empty())
+      return "(" +
+             shortened(printable(device.id + ": " + device.problems.front()), max_reason_width) +
+             ")";
+  return "";
+}
 
 void count_holds(const PeerView& view, const Accelerator& device, DeviceCount& count) {
   std::set<std::string> held;  // slices; "" the card
@@ -109,19 +128,22 @@ std::string device_cell(const PeerView& view) {
   for (const Accelerator& device : view.accelerators) {
     DeviceCount& count = kinds[device.kind];
     count.all += std::max<std::size_t>(1, device.partitions.size());
-    if (!device.usable) ++count.unusable;
+    if (const std::string_view name = obstacle_name(device); !name.empty())
+      ++count.by_obstacle[name];
     count_holds(view, device, count);
   }
   std::string cell;
   for (const auto& [kind, count] : kinds) {
     std::vector<std::string> remarks;
     if (count.shared > 0) remarks.push_back(std::to_string(count.shared) + " shared");
-    if (count.unusable > 0) remarks.push_back(std::to_string(count.unusable) + " unusable");
+    for (const auto& [name, cards] : count.by_obstacle)
+      remarks.push_back(std::to_string(cards) + " " + std::string(name));
     if (!cell.empty()) cell += ", ";
     cell += std::to_string(count.held) + "/" + std::to_string(count.all) + " " +
             std::string(name_of(kind));
     if (!remarks.empty()) cell += " (" + joined(remarks, ", ") + ")";
   }
+  if (*view.awaits_gpus) cell += cell.empty() ? "waiting for driver" : ", waiting for driver";
   return cell.empty() ? "-" : cell;
 }
 
@@ -274,9 +296,8 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
     cells.push_back(answers ? device_cell(peer.view) : "-");
     if (with_links) cells.push_back(label_cell(peer.view));
     if (with_versions) cells.push_back(version_cell(peer));
-    const bool is_closed = state_of(peer) == wire::PeerState::up && !peer.view.closed.empty();
     table.rows.push_back(
-        {std::move(cells), is_closed ? "(" + printable(peer.view.closed) + ")" : ""});
+        {std::move(cells), state_of(peer) == wire::PeerState::up ? peer_note(peer.view) : ""});
   }
   if (with_links)
     fit_width(table, {"MEMORY", "CPUS", "GPUS IN USE", "VERSION"}, screen);

@@ -27,7 +27,8 @@ function holderSummary(holder) {
  * @param {import("./types.js").Gpu} gpu
  */
 export const occupancy = (gpu) => [
-  gpu.state !== "held" && badge(gpu.state),
+  gpu.withdrawn && gpu.state !== "unreachable" ? badge(gpu.withdrawn) : gpu.state !== "held" && badge(gpu.state),
+  gpu.busy && h("div.muted", {}, `${bytes(gpu.outside_bytes)} used outside gpl`),
   gpu.state === "free" && Number(gpu.utilization_percent) >= 10 && h("div.muted", {}, "unreserved, but busy"),
   gpu.holders.map(holderSummary),
   gpu.problems.map((problem) => h("div.muted", {}, problem)),

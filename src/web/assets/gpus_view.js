@@ -21,11 +21,12 @@ const labelsOf = (peer) => Object.entries(peer.labels).map((pair) => pair.join("
 
 /** @param {Gpu[]} gpus @param {import("./types.js").Counts?} counts */
 function summary(gpus, counts) {
-  const [free, held] = ["free", "held"].map((state) => gpus.filter((gpu) => gpu.state === state).length);
-  const unavailable = gpus.length - free - held;
+  const [free, held, busy] = ["free", "held", "busy"].map((state) => gpus.filter((gpu) => gpu.state === state).length);
+  const unavailable = gpus.length - free - held - busy;
+  const others = [`${held} held`, busy && `${busy} busy`, unavailable && `${unavailable} unavailable`];
   const loads = gpus.map((gpu) => gpu.utilization_percent).filter((load) => load !== null).map(Number);
   return h("div.tiles", {},
-    tile("Free", `${free} of ${gpus.length}`, `${held} held${unavailable ? `, ${unavailable} unavailable` : ""}`),
+    tile("Free", `${free} of ${gpus.length}`, others.filter(Boolean).join(", ")),
     tile("Utilization", percent(loads.length ? loads.reduce((sum, load) => sum + load) / loads.length : null),
       loads.length ? `mean of ${counted(loads.length, "GPU")}` : "no readings"),
     tile("Held and idle", loads.length ? gpus.filter(isIdle).length : UNKNOWN, "not computing"),
@@ -50,12 +51,13 @@ function gpuRow(gpu) {
 
 /** @param {{peer: Peer, gpus: Gpu[]}} machine */
 function machineCard({peer, gpus}) {
-  const problems = new Set([peer.closed, ...gpus.map((gpu) => gpu.problem)].filter(Boolean));
+  const waiting = peer.awaits_gpus ? "Waiting for the driver to list this machine's GPUs." : null;
+  const problems = new Set([peer.closed, waiting, ...gpus.map((gpu) => gpu.problem)].filter(Boolean));
   const columns = ["GPU", "Held by", "Utilization", "Memory", "Temp.", "Power", `Load, last ${spanName()}`];
   return h("section.card.machine", {key: peer.id},
     h("div.heading", {}, h("h2", {}, peer.peer), peer.state !== "up" && badge(peer.state),
       labelsOf(peer).map((label) => h("code.label", {}, label)),
-      h("span.muted.trailing", {}, gpus.length ? "" : "No GPUs · ",
+      h("span.muted.trailing", {}, gpus.length || peer.awaits_gpus ? "" : "No GPUs · ",
         `${peer.cpus_held} / ${peer.cpus} CPUs and ${bytesOf(peer.memory_held_bytes, peer.memory_bytes)} reserved`)),
     [...problems].map((problem) => warning(problem)),
     gpus.length > 0 && table("gpus", columns, gpus.map(gpuRow)));
@@ -113,7 +115,8 @@ export function gpusView(scope) {
       heading("GPUs", status && h("span.muted.trailing", {}, status.headline)),
       status && status.limited && warning("The connected peer runs gpl 0.1.0, which does not report GPU load."),
       loaded(cluster, ({peers}) => loaded(resource, ({gpus}) => [
-        gpus.length ? summary(gpus, counts) : placeholder("This cluster has no GPUs",
+        gpus.length ? summary(gpus, counts) : placeholder(
+          peers.some((peer) => peer.awaits_gpus) ? "No GPUs have been found yet" : "This cluster has no GPUs",
           note("To see what gpl detects on a machine, run gpl doctor there."), commands(["status"])),
         gpus.length > 0 && h("div.toolbar", {}, searchField("Filter by machine, model, job or user", "q"),
           choice("State", "state", [["", "All"], ["free", "Free"], ["held", "Held"], ["idle", "Idle"]]), spanChoice()),

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {{peer: string, id: string, state: string, part: string?, labels: Record<string, string>, closed: string?,
- *   cpus: number, cpus_held: number, memory_bytes: number?, memory_held_bytes: number}} Peer
+ *   cpus: number, cpus_held: number, memory_bytes: number?, memory_held_bytes: number, awaits_gpus: boolean}} Peer
  * @typedef {{headline: string, leader: string?, limited: boolean, peers_argument: string, peers: Peer[]}} Cluster
  * @typedef {{running: number, queued: number, held: number, blocked: number, ended: number,
  *   longest_wait_ms: number?}} Counts
@@ -14,7 +14,7 @@
  *   since_ms: number?, idle_ms: number?}} Holder
  * @typedef {Record<GpuQuantity, number?> & {peer: string, peer_id: string, device: string, name: string?,
  *   memory_bytes: number?, state: string, problem: string?, problems: string[], holders: Holder[],
- *   history: Record<GpuQuantity, (number | null)[]>}} Gpu
+ *   withdrawn: string?, busy: boolean, outside_bytes: number?, history: Record<GpuQuantity, (number | null)[]>}} Gpu
  * @typedef {{now_ms: number, span_ms: number, gpus: Gpu[]}} Gpus
  */
 
