@@ -5,54 +5,20 @@
 
 #include "gpl/core/text.h"
 #include "gpl/posix/spawn.h"
+#include "gpl/probe/job_environment.h"
 
 namespace gpl::engine {
 namespace {
 
 using posix::value_in;
 
-struct Grant {
-  const Accelerator* card = nullptr;
-  std::string name;  ///< the card's ID, or the UUID of one of its slices
-};
+using Grant = probe::ListedDevice;
 using Grants = std::vector<Grant>;
 
-/// Resolves an index, or a UUID or an unambiguous prefix of one.
-std::optional<Grant> resolve_device(const Grants& cards, std::string_view entry) {
-  if (const auto index = number_in<std::size_t>(entry)) {
-    for (std::size_t position = 0; position < cards.size(); ++position) {
-      // nvidia-smi's indexes have gaps where a card has failed.
-      const Accelerator& card = *cards[position].card;
-      const bool is_nvidia = card.kind == AcceleratorKind::cuda;
-      if (*index == (is_nvidia ? static_cast<std::size_t>(card.index) : position))
-        return cards[position];
-    }
-    return std::nullopt;
-  }
-  if (!entry.starts_with("GPU-") && !entry.starts_with("MIG-")) return std::nullopt;
-  Grants found;
-  for (const Grant& whole : cards) {
-    if (whole.card->uuid.starts_with(entry)) found.push_back(whole);
-    for (const Partition& slice : whole.card->partitions) {
-      const bool is_legacy_name =
-          slice.gpu_instance && entry.starts_with("MIG-" + whole.card->uuid + "/" +
-                                                  std::to_string(*slice.gpu_instance) + "/");
-      if (slice.uuid == entry) return Grant{whole.card, slice.uuid};
-      if (slice.uuid.starts_with(entry) || is_legacy_name)
-        found.push_back({whole.card, slice.uuid});
-    }
-  }
-  return found.size() == 1 ? std::optional(found.front()) : std::nullopt;
-}
-
-/// As in CUDA, the list ends at its first invalid entry, such as "-1" or "NoDevFiles".
 Grants select_devices(const Grants& cards, std::string_view list) {
   Grants selected;
-  for (const std::string_view entry : split(list, ',')) {
-    const std::optional<Grant> grant = resolve_device(cards, trimmed(entry));
-    if (!grant) break;
-    if (std::ranges::count(selected, grant->name, &Grant::name) == 0) selected.push_back(*grant);
-  }
+  for (const Grant& grant : probe::resolve_device_list(list, cards))
+    if (std::ranges::count(selected, grant.name, &Grant::name) == 0) selected.push_back(grant);
   return selected;
 }
 

@@ -22,7 +22,7 @@ bool can_name_device(std::string_view word) {
          (index == "0" || index.front() != '0');
 }
 
-void read_devices(TomlTable& table, Lending& lending) {
+void read_devices(TomlTable& table, Configuration& configuration) {
   const auto words =
       table.strings("devices", "for example, [\"cuda:0\", \"rocm\"], or [] for none");
   if (!words) return;
@@ -31,7 +31,8 @@ void read_devices(TomlTable& table, Lending& lending) {
     table.refuse("devices", devices.error().code, "'devices': " + devices.error().message);
     return;
   }
-  lending.devices = std::move(devices).value();
+  configuration.lending.devices = std::move(devices).value();
+  configuration.has_devices = true;
 }
 
 void read_amounts(TomlTable& table, Lending& lending) {
@@ -197,7 +198,7 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   configuration.isolate_jobs = table.boolean("isolate_jobs");
   read_job_limits(table, configuration);
   read_sampling(table, configuration);
-  read_devices(table, configuration.lending);
+  read_devices(table, configuration);
   read_amounts(table, configuration.lending);
   read_hours(table, configuration.lending);
   read_labels(table, configuration.lending);

@@ -47,7 +47,7 @@ inline constexpr std::uint32_t highest_process_limit = 4'194'304;
 
 /// What gpl.toml(5) sets. A default-made one is that of a machine without the file.
 struct Configuration {
-  /// Globs of the caller's environment variables that every job gets, see `matches`.
+  /// Globs of the variables that jobs get from the submitter and from the worker; see `matches`.
   std::vector<std::string> forward_env;
   std::string notify;  ///< the default of --notify
   /// Roots of Python environments that are looked at besides those found where they usually are.
@@ -68,6 +68,7 @@ struct Configuration {
   bool sample_gpus = true;
   Duration gpu_idle_after = seconds(60);  ///< a held GPU that is unused for this long is flagged
   BusyGpus busy_gpus = BusyGpus::automatic;
+  bool has_devices = false;  ///< the file sets `devices`, even if to all of them
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 
