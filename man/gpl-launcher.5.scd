@@ -46,7 +46,8 @@ GPL_NODES, GPL_HOSTFILE
 GLOO_SOCKET_IFNAME, NCCL_SOCKET_IFNAME, UCX_NET_DEVICES
 	The network interface between the nodes. UCX_NET_DEVICES is set only without
 	InfiniBand. NCCL_SOCKET_IFNAME starts with "=" if the name is a prefix of another
-	interface's.
+	interface's. It is not set if the worker's environment or one of NCCL's configuration
+	files sets it: /etc/nccl.conf, and $NCCL_CONF_FILE or else ~/.nccl.conf.
 
 If a proxy is configured, the nodes are added to no_proxy.
 

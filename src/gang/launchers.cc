@@ -9,6 +9,7 @@
 #include <map>
 #include <set>
 
+#include "gang/nccl_settings.h"
 #include "gang/program_scan.h"
 #include "gang/report_line.h"
 #include "gpl/core/command_line.h"
@@ -101,7 +102,7 @@ std::vector<LauncherRow> launcher_rows() {
 }
 
 /// Of one name the first counts.
-Settings settings_of(const Launcher& launcher, bool uses_jax) {
+Settings settings_of(const Launcher& launcher, const posix::Command& command, bool uses_jax) {
   Settings all = launcher.env;
   all.insert(all.end(), {{"MASTER_ADDR", "{address}"},
                          {"MASTER_PORT", "{port}"},
@@ -110,8 +111,9 @@ Settings settings_of(const Launcher& launcher, bool uses_jax) {
                          {"GPL_NODES", "{hosts}"},
                          {"GPL_HOSTFILE", "{hostfile}"},
                          {"GLOO_SOCKET_IFNAME", "{interface}"},
-                         {"NCCL_SOCKET_IFNAME", "{nccl_interface}"},
                          {rank_name_variable, launcher.rank_variable}});
+  if (!is_set_in_nccl_files(command, "NCCL_SOCKET_IFNAME"))
+    all.push_back({"NCCL_SOCKET_IFNAME", "{nccl_interface}"});
   // UCX would try docker0; but it knows best where there is InfiniBand.
   if (::access("/dev/infiniband", F_OK) != 0) all.push_back({"UCX_NET_DEVICES", "{interface}"});
   if (uses_jax) all.push_back({"JAX_COORDINATOR_ADDRESS", "{endpoint}"});
@@ -489,7 +491,7 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   go_past_proxies(base, values["hosts"]);
   if (posix::value_in(base.environment, "OMP_NUM_THREADS") == std::to_string(plan.cpus))
     set_variable(base, "OMP_NUM_THREADS", std::to_string(std::max(plan.cpus / per_node, 1U)));
-  const Settings settings = settings_of(row.launcher, work.uses_jax);
+  const Settings settings = settings_of(row.launcher, command, work.uses_jax);
   const std::uint32_t count = runs == Runs::each_rank                     ? per_node
                               : runs == Runs::each_node || plan.node == 0 ? 1
                                                                           : 0;
