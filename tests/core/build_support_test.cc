@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "case_table.h"
+#include "gpl/core/build_warning.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/text.h"
 
@@ -200,6 +201,22 @@ TEST_CASE("an interpreter with headers is preferred to the system's without") {
   CHECK(interpreter_for(python, all)->name == "system");
   all[1].lacks_headers = true;
   CHECK(interpreter_for(python, all)->name == "pyenv");
+}
+
+TEST_CASE("machine code for another GPU is doubtful only on a Jetson before CUDA 13.2") {
+  const auto is_doubtful = [](const std::string& card, const std::string& cuda,
+                              const std::vector<std::string>& architectures) {
+    FrameworkBuild build = build_of("2.9.0", cuda);
+    build.architectures = architectures;
+    return may_lack_jetson_code("torch", build, {}, gpu(0, card));
+  };
+  CHECK(is_doubtful("8.7", "12.6", {"sm_80", "sm_90"}));
+  CHECK(is_doubtful("8.7", "13.1", {"sm_80", "compute_90"}));
+  CHECK_FALSE(is_doubtful("8.7", "13.2", {"sm_80"}));
+  CHECK_FALSE(is_doubtful("8.7", "12.6", {"sm_80", "sm_87"}));
+  CHECK_FALSE(is_doubtful("8.7", "12.6", {"sm_80", "compute_80"}));
+  CHECK_FALSE(is_doubtful("8.7", "12.6", {}));
+  CHECK_FALSE(is_doubtful("8.9", "12.6", {"sm_80"}));
 }
 
 }  // namespace build_support_test

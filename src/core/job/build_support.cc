@@ -4,6 +4,7 @@
 #include <array>
 #include <vector>
 
+#include "gpl/core/build_warning.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -186,6 +187,22 @@ std::optional<BuildMismatch> find_mismatch(std::string_view framework, const Fra
   if (!card.compute_capability) return std::nullopt;
   return check_capability(cuda_targets(architectures_of(framework, build, host)), toolkit,
                           *card.compute_capability);
+}
+
+bool may_lack_jetson_code(std::string_view framework, const FrameworkBuild& build,
+                          const HostFacts& host, const Accelerator& card) {
+  constexpr auto jetsons =
+      std::to_array<ComputeCapability>({{5, 3}, {6, 2}, {7, 2}, {8, 7}, {10, 1}});
+  const ComputeCapability capability = card.compute_capability.value_or(ComputeCapability{});
+  const std::vector<int> cuda = release_of(build.backend_version);
+  if (std::ranges::count(jetsons, capability) == 0 ||
+      build.backends != std::vector{AcceleratorKind::cuda} || cuda.empty() ||
+      cuda >= release_of("13.2"))
+    return false;
+  const std::vector<CudaTarget> targets = cuda_targets(architectures_of(framework, build, host));
+  return !targets.empty() && std::ranges::none_of(targets, [&](const CudaTarget& each) {
+    return each.capability == capability || (each.is_ptx && each.runs_on(capability));
+  });
 }
 
 std::string suggest_variant(std::string_view framework, const FrameworkBuild& build,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/core/build_support.h"
+#include "gpl/core/build_warning.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -71,6 +72,20 @@ std::optional<Reason> check_builds(const Requirement& requirement,
         .remedies = {{"you install " + install, "or pass --no-build-check to try anyway", 20}}};
   }
   return std::nullopt;
+}
+
+std::string jetson_build_warning(const Requirement& requirement,
+                                 const PythonEnvironment& environment, const HostFacts& host,
+                                 const Accelerator& card) {
+  if (!*requirement.checks_builds || !card.compute_capability) return "";
+  for (const std::string& name : frameworks_to_check(requirement, environment, card.kind)) {
+    const FrameworkBuild& build = *find_build(environment, name);
+    if (!may_lack_jetson_code(name, build, host, card)) continue;
+    return "warning: " + describe_build(name, build, card.kind) + " has no code for " + card.id +
+           ", a Jetson GPU with compute capability " + to_string(*card.compute_capability) +
+           ". If the job fails with 'no kernel image', install a build for Jetson";
+  }
+  return "";
 }
 
 }  // namespace gpl
