@@ -17,6 +17,7 @@
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/job_limits.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/packet_socket.h"
 #include "gpl/posix/signal_numbers.h"
@@ -102,14 +103,6 @@ std::vector<pid_t> GuardFamily::orphans() const {
   return found;
 }
 
-void GuardFamily::raise_open_files() {
-  if (const auto before = posix::raise_open_files()) open_files_before_ = before;
-}
-
-void GuardFamily::restore_open_files() const {
-  if (open_files_before_) ::setrlimit(RLIMIT_NOFILE, &*open_files_before_);
-}
-
 Status GuardRunner::start(const Launch& launch) {
   constexpr Moment never{std::numeric_limits<std::int64_t>::max()};
   while (std::shared_ptr<GuardLink> idle = can_be_sent(launch) ? family_.take_idle() : nullptr) {
@@ -137,7 +130,7 @@ Status GuardRunner::start(const Launch& launch) {
   const pid_t pid = ::fork();
   if (pid == 0) {
     mine.reset();
-    family_.restore_open_files();
+    posix::apply_job_limits();
     run_guard(launch, std::move(guards), family_.keeps_guards());
   }
   const int fork_errno = errno;

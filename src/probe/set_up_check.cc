@@ -16,6 +16,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/job_limits.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
@@ -55,11 +56,20 @@ std::string obstacle_to_write(const std::string& folder) {
   return "";
 }
 
-std::uint64_t open_file_limit() {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
-    return std::numeric_limits<std::uint64_t>::max();
-  return limit.rlim_cur;
+std::uint64_t limit_as_number(rlim_t limit) {
+  return limit == RLIM_INFINITY ? std::numeric_limits<std::uint64_t>::max() : limit;
+}
+
+Finding judge_locked_memory(rlim_t limit_bytes, const SystemRoot& machine) {
+  if (limit_bytes == RLIM_INFINITY) return {Level::ok, "locked memory", "no limit"};
+  const std::string text = "at most " + format_memory_size(limit_bytes);
+  if (!machine.is_folder("/dev/infiniband")) return {Level::ok, "locked memory", text};
+  return {
+      Level::warn, "locked memory",
+      text +
+          ", but NCCL and MPI need an unlimited amount for InfiniBand. Raise the hard limit with "
+          "memlock in limits.conf(5) or LimitMEMLOCK= in systemd.exec(5), and restart the "
+          "worker"};
 }
 
 std::string date_of(Instant at) {
@@ -233,8 +243,10 @@ std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
 }
 
 std::vector<Finding> check_process(const User& user, Instant now, const std::string& root) {
-  std::vector<Finding> findings = {judge_clock(now), judge_open_files(open_file_limit()),
-                                   judge_user(user)};
+  const posix::JobLimits limits = posix::job_limits();
+  std::vector<Finding> findings = {
+      judge_clock(now), judge_open_files(limit_as_number(limits.open_files)),
+      judge_locked_memory(limits.locked_bytes, SystemRoot(root)), judge_user(user)};
   if (!posix::is_macos()) findings.push_back(check_lingering(user, root));
   if (const Status usable = posix::check_inspection_tools(); !usable.ok())
     findings.push_back({Level::warn, "processes", usable.error().message});

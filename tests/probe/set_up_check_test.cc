@@ -175,11 +175,12 @@ TEST_CASE("a set-up without a peer is fine, and says so") {
 TEST_CASE("the process is looked at with its machine") {
   const TemporaryFolder folder;
   const auto findings = gpl::probe::check_process(ana, Instant{0}, folder.path());
-  REQUIRE(findings.size() == 4);
+  REQUIRE(findings.size() == 5);
   CHECK(findings[0].level == Level::fail);
   CHECK(findings[1].subject == "open files");
-  CHECK(findings[2].text == "ana");
-  CHECK(findings[3].text == "not needed without systemd");
+  CHECK(findings[2].subject == "locked memory");
+  CHECK(findings[3].text == "ana");
+  CHECK(findings[4].text == "not needed without systemd");
 }
 
 }  // TEST_SUITE("set up check")

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <sys/resource.h>
 #include <sys/types.h>
 
 #include <cstdint>
@@ -139,11 +138,6 @@ class GuardFamily {
   /// before.
   std::vector<pid_t> orphans() const;
 
-  /// As many descriptors as the system allows: a guard's attempt is given back what it was.
-  void raise_open_files();
-  /// In a forked child.
-  void restore_open_files() const;
-
  private:
   struct Known {
     std::uint64_t serial = 0;
@@ -151,7 +145,6 @@ class GuardFamily {
   };
   std::map<pid_t, Known> known_;
   std::uint64_t last_serial_ = 0;
-  std::optional<rlimit> open_files_before_;
   bool keeps_guards_ = false;
   struct Idle {
     std::shared_ptr<GuardLink> link;
