@@ -27,6 +27,7 @@
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/configuration.h"
+#include "gpl/probe/job_environment.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
 #include "gpl/python/package.h"
@@ -49,6 +50,21 @@ void inherit(const EnvironmentSource& source, Variables& variables) {
   for (const std::string& entry : source.inherited)
     if (const std::size_t equals = entry.find('='); is_inherited(entry, source.forward))
       variables.try_emplace(entry.substr(0, equals), entry.substr(equals + 1));
+}
+
+void append_directories(std::string_view directories, std::string& path) {
+  for (const std::string_view directory : split(directories, ':'))
+    if (std::ranges::count(split(path, ':'), directory) == 0)
+      path.append(path.empty() ? "" : ":").append(directory);
+}
+
+/// An image brings its own paths and settings, and its runtime provides the driver.
+std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
+                                                      const AttemptSite& site) {
+  std::vector<EnvironmentVariable> variables = site.job_variables;
+  if (*order.description.requirement.image)
+    std::erase_if(variables, [](const auto& each) { return !probe::is_gpu_setting(each.name); });
+  return variables;
 }
 
 void choose_python(const EnvironmentSource& source, Variables& variables) {
@@ -192,8 +208,12 @@ std::string obstacle_of(const DeviceClaim& claim, const AttemptSite& site, Accel
                 [&](const Partition& slice) { return slice.uuid != claim.device.slice; });
   // What processes outside gpl used when it was last looked.
   device.memory_used_bytes.reset();
+  device.outside_bytes->reset();
+  device.when_busy = BusyGpus::automatic;
   // Whoever has it has it, also while it cannot be given to a job, or is known by its number alone.
   device.usable = true;
+  device.outage = DeviceOutage::none;
+  device.drained = false;
   if (device.uuid.empty()) device.uuid = device.id;
   Requirement asked;
   asked.gpus = 1;
@@ -266,6 +286,24 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
 
 }  // namespace
 
+Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const PeerOffer& offer,
+                                           OtherCards other_cards) {
+  const std::vector<DeviceChoice> chosen = choices_of(order.allocation);
+  Result<DeviceEnvironment> variables = device_environment(chosen, offer.accelerators, other_cards);
+  if (variables.ok()) return variables;
+  const auto is_lost = [&](const DeviceChoice& choice) {
+    const Accelerator* card = find_device(offer.accelerators, choice);
+    return card == nullptr || !card->usable;
+  };
+  // Another card's outage can make the index of a card without a UUID ambiguous.
+  const auto has_outage = [](const Accelerator& card) {
+    return *card.outage != DeviceOutage::none;
+  };
+  if (std::ranges::any_of(chosen, is_lost) || std::ranges::any_of(offer.accelerators, has_outage))
+    return Error{Code::busy, variables.error().message};
+  return variables;
+}
+
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
   constexpr std::size_t most_kept = 256;
   const std::pair placing(order.fence.placing(), order.allocation.environment);
@@ -296,8 +334,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
           check_folder(folder, spec.staging == StagingMode::none ? account : std::nullopt);
       !usable.ok())
     return usable.error();
-  Result<DeviceEnvironment> devices =
-      device_environment(choices_of(order.allocation), offer.accelerators, other_cards);
+  Result<DeviceEnvironment> devices = device_variables(order, offer, other_cards);
   if (!devices.ok()) return std::move(devices).error();
   EnvironmentSource source;
   const Groundwork& found = groundwork_of(order, site);
@@ -305,6 +342,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     return std::move(taken).error();
   source.inherited = found.inherited;
   source.forward = site.options.forward_env;
+  source.of_worker = worker_variables_for(order, site);
   if (found.has_travelled)
     source.asked = variables_of_travelled(order.allocation.environment, folder);
   source.asked.insert(source.asked.end(), spec.env.begin(), spec.env.end());
@@ -365,6 +403,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
 std::vector<std::string> job_environment(const EnvironmentSource& source) {
   Variables variables;
   inherit(source, variables);
+  std::string driver_path;
+  for (const auto& [name, value] : source.of_worker)
+    (name == "LD_LIBRARY_PATH" ? driver_path : variables[name]) = value;
   variables.try_emplace("PATH", "/usr/local/bin:/usr/bin:/bin");
   variables["HOME"] = source.user.home;
   variables["USER"] = source.user.name;
@@ -382,6 +423,7 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   if (source.cpus) variables["OMP_NUM_THREADS"] = std::to_string(*source.cpus);
   choose_python(source, variables);
   for (const EnvironmentVariable& asked : source.asked) variables[asked.name] = asked.value;
+  if (!driver_path.empty()) append_directories(driver_path, variables["LD_LIBRARY_PATH"]);
 
   std::vector<std::string> entries;
   entries.reserve(variables.size());

@@ -24,6 +24,10 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   pid_t view, OtherCards other_cards = OtherCards::accessible,
                                   std::uint16_t port = 0,
                                   const std::optional<JobAccount>& account = {});
+/// Returns the variables that select the order's devices. Code::busy if that is impossible only
+/// until a card returns.
+Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const PeerOffer& offer,
+                                           OtherCards other_cards);
 /// Valid until the next call.
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site);
 
@@ -32,6 +36,8 @@ struct EnvironmentSource {
   std::vector<std::string> inherited;  ///< the worker's own (embedded: the caller's), "NAME=VALUE"
   std::vector<std::string> forward;    ///< globs of further names to take from `inherited`
   std::vector<EnvironmentVariable> asked;  ///< --env: set last, so they win
+  /// See probe::worker_variables. Its LD_LIBRARY_PATH is appended to any other.
+  std::vector<EnvironmentVariable> of_worker;
   probe::User user;
   std::string temp_folder;     ///< becomes TMPDIR
   DeviceEnvironment devices;   ///< the variables of what the job got, GPL_GPUS among them

@@ -9,6 +9,7 @@
 #include <csignal>
 #include "attempt/attempt_launch.h"
 #include "attempt/container_launch.h"
+#include "attempt/gpu_warnings.h"
 #include "attempt/isolated_files.h"
 #include "attempt/mount_view.h"
 #include "gpl/attempt/job_port.h"
@@ -63,8 +64,21 @@ std::string AttemptRun::take_temp_folder() {
   return std::move(temp_folder_);
 }
 
+bool AttemptRun::has_nvidia_card() const {
+  const std::vector<DeviceClaim>& claims = order_.allocation.devices;
+  return !claims.empty() && claims.front().device.kind == AcceleratorKind::cuda;
+}
+
+bool AttemptRun::should_hide_others() const {
+  return site_.options.hides_other_gpus && (site_.hiding.problem.empty() || !has_nvidia_card());
+}
+
+bool AttemptRun::awaits_hiding_check() const {
+  return site_.hiding.is_being_checked && has_nvidia_card();
+}
+
 std::optional<probe::DeviceNodes> AttemptRun::nodes_to_hide() const {
-  if (!site_.options.hides_other_gpus) return std::nullopt;
+  if (!should_hide_others()) return std::nullopt;
   std::vector<Accelerator> given;
   for (const DeviceClaim& claim : order_.allocation.devices) {
     const Accelerator* card = find_device(site_.offer.accelerators, claim.device);
@@ -114,8 +128,7 @@ bool AttemptRun::mount(const std::string& lower) {
   if (view_ && hides) other_cards_ = OtherCards::hidden;
   // After a failed overlay, the job gets a plain copy and another attempt to mount.
   const bool stay_visible = !nodes || (hides && !view_ && lower.empty());
-  if (site_.options.hides_other_gpus && stay_visible &&
-      !std::exchange(site_.has_reported_visible_gpus, true))
+  if (should_hide_others() && stay_visible && !std::exchange(site_.has_reported_visible_gpus, true))
     note(std::string("hide_other_gpus has no effect: ") +
          (nodes ? "the worker cannot create a mount namespace"
                 : "the device node of the job's GPU is unknown"));
@@ -184,6 +197,7 @@ std::optional<Moment> AttemptRun::wake_at(Moment now) const {
 /// Whoever holds a device may hold it for long: the attempt waits, and holds nothing meanwhile.
 void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
+  if (awaits_hiding_check()) return;
   if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
   const std::uint16_t fixed_port = fixed_port_of(order_.description);
   awaits_port_ = fixed_port != 0 && is_port_taken(fixed_port);
@@ -208,7 +222,7 @@ void AttemptRun::place(Moment now) {
 bool AttemptRun::make_ready() {
   const bool chooses_devices =
       order_.allocation.devices.empty() && order_.description.requirement.gpus > 0;
-  return phase_ == Phase::placing && !chooses_devices && prepare().ok();
+  return phase_ == Phase::placing && !chooses_devices && !awaits_hiding_check() && prepare().ok();
 }
 
 void AttemptRun::line_up(AttemptRun& before) {
@@ -313,7 +327,11 @@ Status AttemptRun::prepare_command() {
   if (isolation_ && uses_temp_folder)
     if (Status given = hand_over_temp_folder(temp_folder_, isolation_->account); !given.ok())
       return given;
-  secrets_.clear();
+  // With devices, `check_cards` may have the command built again, which needs the secrets.
+  if (order_.allocation.devices.empty())
+    secrets_.clear();
+  else if (auto variables = device_variables(order_, site_.offer, other_cards_); variables.ok())
+    device_variables_ = std::move(variables).value();
   command_ = std::move(command).value();
   has_command_ = true;
   return success();
@@ -333,14 +351,32 @@ Status AttemptRun::choose_port() {
   return success();
 }
 
+/// A queued task is prepared in advance, and the machine's cards may have changed since then.
+Status AttemptRun::check_cards() {
+  if (order_.allocation.devices.empty()) return success();
+  if (other_cards_ == OtherCards::hidden && !should_hide_others())
+    return Error{Code::busy, site_.hiding.problem};
+  if (!has_command_) return success();
+  const Result<DeviceEnvironment> current = device_variables(order_, site_.offer, other_cards_);
+  if (!current.ok()) return current.error();
+  if (current.value() != device_variables_) has_command_ = false;
+  return success();
+}
+
 Status AttemptRun::launch(const std::vector<posix::Fd>& device_locks) {
+  if (Status usable = check_cards(); !usable.ok()) return usable;
   if (Status prepared = prepare(); !prepared.ok()) return prepared;
+  secrets_.clear();
   if (Status begun =
           start_by([&](const Launch& launch) { return runner_->start(launch); }, device_locks);
       !begun.ok())
     return begun;
   take_output(std::move(ready_->out), std::move(ready_->err));
   ready_.reset();
+  warnings_ = gpu_warnings(order_, site_.offer, other_cards_);
+  HidingState& hiding = site_.hiding;
+  if (has_nvidia_card() && !hiding.problem.empty() && !std::exchange(hiding.has_warned_job, true))
+    warnings_.push_back("warning: " + hiding.problem);
   return success();
 }
 

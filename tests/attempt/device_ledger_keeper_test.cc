@@ -177,4 +177,46 @@ TEST_CASE("an attempt whose device somebody else has for long is given back") {
   CHECK(failed->message.find("an embedded run") != std::string::npos);
 }
 
+TEST_CASE("a prepared task follows the withdrawal of a card") {
+  KeeperScene scene;
+  Accelerator second = card();
+  second.id = "cuda:1";
+  second.index = 1;
+  second.uuid = "GPU-2";
+  scene.offer.accelerators = {card(), second};
+  scene.start_keeper();
+  scene.connect();
+  auto order = scene.order_of(1, "echo $CUDA_VISIBLE_DEVICES; while [ ! -e " + scene.state() +
+                                     "/go ]; do sleep 0.02; done");
+  order.allocation.devices = {{{AcceleratorKind::cuda, 1, ""}, std::nullopt}};
+  gpl::Fence next = order.fence;
+  next.task = gpl::TaskId{1};
+  scene.order(order, {next.task});
+  REQUIRE(scene.runs(1));
+
+  bool is_own_card = false;
+  SUBCASE("its own card: it is refused for now") { is_own_card = true; }
+  SUBCASE("the card before its own: it gets a UUID instead of an index") {}
+  Accelerator& lost = scene.offer.accelerators[is_own_card ? 1 : 0];
+  lost.usable = false;
+  lost.outage = gpl::DeviceOutage::faulty;
+  scene.send(gpl::wire::to_keeper::OfferChanged{scene.offer});
+  scene.start(2, "true");  // its end shows that the keeper has the new offer
+  CHECK(scene.outcome(2) == Outcome{Exited{0}});
+  const gpl::posix::Fd go(
+      ::open((scene.state() + "/go").c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  REQUIRE(scene.until([&] { return scene.ended.contains(next); }));
+
+  const Outcome& outcome = scene.ended.at(next).outcome;
+  if (is_own_card) {
+    const auto* failed = std::get_if<gpl::FailedToStart>(&outcome);
+    REQUIRE(failed != nullptr);
+    CHECK(failed->errno_value != 0);
+  } else {
+    CHECK(outcome == Outcome{Exited{0}});
+    CHECK(gpl::posix::read_file_at(AT_FDCWD, scene.state() + "/attempts/1.1.1/stdout", 100)
+              .value_or("") == "GPU-2\n");
+  }
+}
+
 }  // TEST_SUITE("keeper device")

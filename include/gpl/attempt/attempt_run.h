@@ -15,6 +15,7 @@
 #include "gpl/attempt/keeper.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/core/attempt.h"
+#include "gpl/core/device_visibility.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/time.h"
@@ -41,6 +42,13 @@ struct Groundwork {
   bool is_python3_alone = false;       ///< there is no `python` beside it
   bool has_travelled = false;          ///< its environment
   std::string uv_folder;               ///< holds the stand-in for uv; "": the job has none
+};
+
+/// The result of testing hide_other_gpus against NVIDIA's driver.
+struct HidingState {
+  bool is_being_checked = false;  ///< attempts with NVIDIA cards wait for the result
+  std::string problem = {};       ///< if set, attempts with NVIDIA cards run without hiding
+  bool has_warned_job = false;
 };
 
 /// What all attempts of a process have in common; outlives them.
@@ -70,6 +78,8 @@ struct AttemptSite {
   posix::Fd null = {};                     ///< /dev/null, once an attempt has wanted it
   std::multiset<std::uint16_t> ports =
       {};  ///< given to attempts, which may not have bound them yet
+  std::vector<EnvironmentVariable> job_variables = {};  ///< see probe::worker_variables
+  HidingState hiding = {};
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output
@@ -167,6 +177,8 @@ class AttemptRun {
   const ResourceLimits& limits() const { return limits_; }
   /// Returns the messages about exceeded limits since the last call, for the job's user.
   std::vector<std::string> take_limit_notices() { return std::exchange(limit_notices_, {}); }
+  /// Returns the warnings about the job's GPUs, for its user, once after the start.
+  std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
   void note(std::string text) { notes_.push_back(std::move(text)); }
   /// The port that the command gets; 0 if it has none, or none yet.
   std::uint16_t port() const { return port_; }
@@ -182,11 +194,15 @@ class AttemptRun {
   };
 
   void place(Moment now);
+  bool has_nvidia_card() const;
+  bool should_hide_others() const;
+  bool awaits_hiding_check() const;
   /// Nothing if the worker does not hide them, or cannot.
   std::optional<probe::DeviceNodes> nodes_to_hide() const;
   Status isolate(const std::string& lower);
   Status prepare();
   Status prepare_command();
+  Status check_cards();
   Status choose_port();
   Status launch(const std::vector<posix::Fd>& device_locks);
   /// Has `start` begin it, with an input that is open only meanwhile.
@@ -216,6 +232,7 @@ class AttemptRun {
   Phase phase_ = Phase::preparing;
   std::vector<wire::Secret> secrets_;
   posix::Command command_;
+  DeviceEnvironment device_variables_;  ///< those in `command_`
   struct Pipes {
     posix::Pipe out;
     posix::Pipe err;
@@ -238,6 +255,7 @@ class AttemptRun {
   std::optional<Outcome> outcome_;
   FirstProcessEnded usage_;
   std::vector<std::string> notes_;
+  std::vector<std::string> warnings_;
   std::string kill_notice_;
   ResourceLimits limits_;
   Boxed<Isolation> isolation_;

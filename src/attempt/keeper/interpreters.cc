@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstring>
 
+#include "attempt/attempt_launch.h"
 #include "attempt/guard.h"
 #include "attempt/isolated_files.h"
 #include "gpl/core/text.h"
@@ -34,13 +35,19 @@ bool is_of_task(std::string_view variable) {
 }
 
 /// Equal for the calls that one interpreter may serve.
-std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::Start& start) {
+std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::Start& start,
+                            const AttemptSite& site) {
   AttemptOrder same;
   same.allocation = order.allocation;
   same.description.spec.folder = order.description.spec.folder;
   same.description.spec.umask = order.description.spec.umask;
   same.description.requirement.cpus = order.description.requirement.cpus;
   same.description.requirement.python = order.description.requirement.python;
+  same.description.spec.env = site.job_variables;
+  // A card's index can stop being valid when another card fails.
+  if (const auto devices = device_variables(order, site.offer, OtherCards::accessible);
+      devices.ok())
+    std::ranges::copy(devices.value().set, std::back_inserter(same.description.spec.env));
   for (const EnvironmentVariable& variable : order.description.spec.env)
     if (!is_of_task(variable.name)) same.description.spec.env.push_back(variable);
   wire::to_keeper::Start key{std::move(same), {}};
@@ -246,7 +253,7 @@ std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
   const JobSpec& spec = order.description.spec;
   const bool stays = spec.calls && !is_actor(spec) && spec.secrets.empty() &&
                      spec.staging == StagingMode::copy && can_swap();
-  const std::string key = stays ? interpreter_key(order, start) : "";
+  const std::string key = stays ? interpreter_key(order, start, site_) : "";
   // What they hold of memory is nowhere accounted for.
   if (order.allocation.memory_bytes > 0)
     std::erase_if(idle_, [&](const auto& each) { return each->key != key; });

@@ -147,7 +147,7 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
       ends_({beginning_, attempts_, copies_, held_, removal_, sync_,
              [this](const wire::KeeperToPeer& news) { tell(news); },
              [this](const Fence& fence) { input_told_.erase(fence); }}) {
-  family_.raise_open_files();
+  posix::raise_open_files();
   family_.keep_guards();
   if (write_signals_.is_available()) site_.write_signals = &write_signals_;
   site_.wants_last_room = [this] { spare_room_.give_last(); };
@@ -228,6 +228,8 @@ void Keeper::step() {
   family_.reap();
   guards_end_at_ = family_.end_idle(loop_.now());
   step_links();
+  if (std::optional<std::string> message = hiding_check_.step())
+    tell(wire::from_keeper::KeeperNote{std::move(*message)});
   if (!peer_ || retiring_ || ending_) interpreters_.end_idle();
   for (const EndProcesses& over : held_.end_leases(loop_.now()))
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
@@ -455,7 +457,9 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  [&](const to::Current& said) { held_.current(loop_.now(), said.at); },
                  [&](const to::OfferChanged& said) {
                    site_.offer = said.offer;
+                   site_.job_variables = *said.job_variables;
                    site_.groundwork.clear();
+                   hiding_check_.start();
                  },
                  [&](const to::Follow& said) { follow_output(said); },
                  [&](const to::Signal& said) {

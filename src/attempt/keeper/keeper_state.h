@@ -12,6 +12,7 @@
 
 #include "attempt/attempt_folders.h"
 #include "attempt/keeper/background_sync.h"
+#include "attempt/keeper/hiding_check.h"
 #include "attempt/keeper/interpreters.h"
 #include "attempt/keeper/keeper_journal.h"
 #include "attempt/keeper/keeper_link.h"
@@ -111,6 +112,7 @@ class Keeper {
   WriteSignals write_signals_{loop_};
   AttemptSite site_;
   Interpreters interpreters_{site_, beginning_.folders};
+  HidingCheck hiding_check_{site_};
   Queued queued_;  ///< whose turn is far: they have no folder, and the peer orders them anew
   PrivateCopies::Attempts attempts_;
   PrivateCopies copies_;

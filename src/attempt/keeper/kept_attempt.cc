@@ -146,6 +146,7 @@ void KeptAttempt::carry(Moment now) {
                                obstacle()},
              {});
   }
+  for (const std::string& warning : take_warnings()) tell_user(warning);
   if (pid() != 0 && !started_at_) {
     started_at_ = posix::wall_clock();
     news_.push_back(wire::from_keeper::Running{order().fence, order().job, order().fence.task,
