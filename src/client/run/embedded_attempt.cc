@@ -149,6 +149,7 @@ void EmbeddedAttempt::say_news() {
     voice_.say("the time limit of " + format_duration(*order().description.spec.time_limit) +
                " was reached. The job gets SIGKILL in " +
                format_duration(site().options.times.grace) + " unless it exits");
+  for (const std::string& warning : take_warnings()) voice_.say(warning);
   for (const std::string& note : take_notes()) voice_.complain(note);
   if (!ended() || std::exchange(said_failure_, true)) return;
   if (const auto* failed = std::get_if<FailedToStart>(&outcome())) voice_.complain(failed->message);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "client/run/embedded_attempt.h"
+#include "client/run/local_cards.h"
 #include "client/services/local_forward.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/attempt/device_ledger.h"
@@ -29,6 +30,7 @@
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/container_runtimes.h"
 #include "gpl/probe/device_probe.h"
+#include "gpl/probe/job_environment.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -52,11 +54,12 @@ bool asks_about_devices(const Requirement& requirement) {
 
 /// This machine. Looks only at what the requirement asks about: devices take a vendor's tool,
 /// environments a scan of their packages.
-PeerOffer offer_for(const Requirement& requirement, const probe::Configuration& configuration) {
+PeerOffer offer_for(const Requirement& requirement, const probe::Configuration& configuration,
+                    LocalCards& cards) {
   PeerOffer offer;
   offer.name = probe::host_name();
   if (asks_about_devices(requirement)) {
-    probe::DeviceReport report = probe::probe_devices({});
+    probe::DeviceReport report = cards.first_probe();
     offer.host = std::move(report.host);
     offer.accelerators = std::move(report.accelerators);
     offer.problems = std::move(report.problems);
@@ -82,12 +85,14 @@ PeerOffer offer_for(const Requirement& requirement, const probe::Configuration& 
 PeerView view_now(const PeerOffer& offer) {
   PeerView view = view_of(offer);
   view.reported_at = posix::wall_clock();
+  // A local run has not seen such a card work, so it does not wait for the card to return.
+  for (Accelerator& card : view.accelerators) card.outage = DeviceOutage::none;
   return view;
 }
 
 /// Places the job, but for its devices, which are taken once its files are there. Code::unsupported
 /// when it can never run here.
-Status admit(AttemptOrder& order, const PeerOffer& here) {
+Status admit(AttemptOrder& order, const PeerOffer& here, const LocalCards& cards) {
   const Requirement& requirement = order.description.requirement;
   const PeerView view = view_now(here);
   const Explanation explanation = explain(requirement, {view}, *view.reported_at);
@@ -100,6 +105,9 @@ Status admit(AttemptOrder& order, const PeerOffer& here) {
   for (const Reason& reason : explanation.peers.front().fit.reasons)
     lacks_gpu = lacks_gpu || reason.code == ReasonCode::gpu_none;
   if (lacks_gpu) text += ". Run 'gpl devices' to see which GPUs gpl detects";
+  if (requirement.gpus > 0 && !cards.visible().empty())
+    text += ". CUDA_VISIBLE_DEVICES is " + in_quotes(cards.visible()) +
+            ", so gpl uses no other NVIDIA GPU";
   if (!explanation.nearest.empty()) text += "\nclosest match: " + explanation.nearest;
   return Error{Code::unsupported, std::move(text)};
 }
@@ -200,10 +208,19 @@ class OwnKeeper {
     options_.state_folder = state_folder;
     options_.forward_env = configuration.forward_env;
     site_.offer = std::move(here);
+    site_.job_variables = probe::worker_variables(configuration, false);
     site_.owner = " of " + probe::current_user().name + " (pid " + std::to_string(::getpid()) + ")";
   }
 
   attempt::AttemptSite& site() { return site_; }
+
+  /// Has the attempt choose among current readings. Both arguments outlive `run`.
+  void follow(LocalCards& cards, const Voice& voice) {
+    site_.may_begin = [this, &cards, &voice](const Fence&, const Fence*) {
+      return cards.refresh(site_.offer.accelerators, voice) ? std::optional(loop_.now())
+                                                            : std::nullopt;
+    };
+  }
 
   /// Until it is over.
   void run(EmbeddedAttempt& attempt) {
@@ -347,7 +364,8 @@ RunReport interrupted_report(int signal_number) {
 Result<Explanation> explain_here(const Requirement& asked,
                                  const probe::Configuration& configuration) {
   const Requirement requirement = with_real_environment(asked);
-  PeerView view = view_now(offer_for(requirement, configuration));
+  LocalCards cards(configuration);
+  PeerView view = view_now(offer_for(requirement, configuration, cards));
   if (requirement.gpus > 0) {
     Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
     if (!ledger.ok()) return std::move(ledger).error();
@@ -376,8 +394,10 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   order.fence.attempt = AttemptId{1};
   order.description = request.job;
   order.description.requirement = with_real_environment(request.job.requirement);
-  PeerOffer here = offer_for(order.description.requirement, configuration);
-  if (Status admitted = admit(order, here); !admitted.ok()) return std::move(admitted).error();
+  LocalCards cards(configuration);
+  PeerOffer here = offer_for(order.description.requirement, configuration, cards);
+  if (Status admitted = admit(order, here, cards); !admitted.ok())
+    return std::move(admitted).error();
   activate_python(request, order.description.requirement, here, configuration, voice);
   Result<RunFolders> runs = RunFolders::open(state_folder);
   if (!runs.ok()) return std::move(runs).error();
@@ -403,6 +423,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   RunFolders::Run& run = place.run();
 
   OwnKeeper keeper(*loop.value(), place.signals(), configuration, state_folder, std::move(here));
+  if (order.description.requirement.gpus > 0) keeper.follow(cards, voice);
   RunReport report;
   report.job = run.job;
   report.attempt = order.fence.attempt;
@@ -413,6 +434,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
                             targets, voice);
     attempt.begin(std::move(request.secrets));
     keeper.run(attempt);
+    cards.stop();
     report.ended_ms = posix::wall_clock().since_epoch_ms;
     forward.finish();
     report.outcome = attempt.outcome();
