@@ -69,8 +69,9 @@ def main():
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--gpus", type=int, default=0, help="simulate this many cards, and compare only arrays")
     options = parser.parse_args()
-    with worker(options.baseline or options.gpl, options.gpus) as baseline, worker(options.gpl, options.gpus) as current:
-        for name, (runs, arguments) in (ARRAY_CASES if options.gpus else CASES).items():
+    gpus = options.gpus
+    with worker(options.baseline or options.gpl, gpus) as baseline, worker(options.gpl, gpus) as current:
+        for name, (runs, arguments) in (ARRAY_CASES if gpus else CASES).items():
             times = {baseline: [], current: []}
             for turn in range(runs * options.rounds):
                 for side in (baseline, current) if turn % 2 else (current, baseline):
