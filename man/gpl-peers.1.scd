@@ -8,7 +8,7 @@ gpl-peers - list, add, drain, resume or remove peers, or recover a cluster
 
 *gpl peers* [_OPTIONS_]++
 *gpl peers* [_OPTIONS_] *add* ssh://[_USER_@]_HOST_[:_PORT_]++
-*gpl peers* [_OPTIONS_] *drain*|*resume* [_PEER_]++
+*gpl peers* [_OPTIONS_] *drain*|*resume* [_PEER_] [_GPU_]++
 *gpl peers* [_OPTIONS_] *forget* _PEER_++
 *gpl peers* [_OPTIONS_] *recover*
 
@@ -60,8 +60,13 @@ _PEER_ has no default.
 	stays drained across restarts until *resume*. Replicas of services move to machines that
 	have room; see LOST AND DRAINED MACHINES in *gpl-serve*(1).
 
+	With a _GPU_, such as *cuda:1*, drain only that card. The command returns when the card
+	has no tasks and the worker has stopped sampling it, so that it can be reset. Jobs that
+	fit only on that card wait. This needs feature level 4.
+
 *resume*
-	Allow jobs to start on the peer again.
+	Allow jobs to start on the peer and on all of its GPUs again, or only on _GPU_. The
+	worker probes its GPUs at once.
 
 *forget*
 	Remove an unreachable peer from the cluster. Its attempts end as lost, or are retried

@@ -51,6 +51,36 @@ cluster operates while a majority of the voters is reachable, so three peers tol
 loss of any one. A peer that is asked to stop first transfers leadership and gives up its
 vote.
 
+# GPUS
+
+The worker samples its GPUs every 2 seconds. A card that is faulty, or whose driver fails,
+gets no new tasks. It returns by itself when it has been healthy for a few seconds, or for
+longer if it has failed repeatedly. The log and *gpl doctor* give the driver's reason. With
+*sample_gpus = false* in *gpl.toml*(5), the worker probes the cards every 30 seconds, and
+after a task on one of them has failed.
+
+Jobs wait for a card that has worked before, even before a restart of the worker, and for
+one that *--offer* or *devices* names. They are refused if they need any other unusable
+card. To make the worker forget a card that was removed, restart it while the driver
+works, or uninstall *nvidia-smi*. *--offer* can also leave the card out.
+
+If the driver has not listed the GPUs 4 seconds after the start, the worker offers its
+CPUs, and GPU jobs wait. Below feature level 4, the whole worker waits instead.
+
+When a card vanishes, the driver may renumber the others. NVIDIA cards keep their IDs until
+the worker has forgotten the missing card and no job uses a GPU. Other renumbered cards
+get no new tasks until no job uses a GPU, and then take the driver's numbers.
+
+A card is _busy_ when programs outside *gpl* hold more than half of its memory; see
+*busy_gpus* in *gpl.toml*(5). The memory of jobs, warm interpreters and local runs never
+counts, whoever started them. While one of these has the card, further outside use is
+noticed only if *nvidia-smi* lists its processes.
+
+If *CUDA_VISIBLE_DEVICES* is set and not empty, the worker offers only the NVIDIA cards
+that it selects, unless *--offer* or *devices* is given.
+
+To take one card out of service, see *drain* in *gpl-peers*(1).
+
 # EPHEMERAL WORKERS
 
 *gpl worker --ephemeral* serves one batch job, container or spot machine. *gpl-pool*(1)
@@ -63,6 +93,8 @@ It offers only its allocation: the GPUs in *CUDA_VISIBLE_DEVICES* or its equival
 the CPUs and memory that its cpuset, its cgroup and Slurm's variables allow. Jobs do not
 inherit the engine's variables. It ignores the settings of *gpl.toml*(5) for resources,
 hours and networking, because a shared home directory may have those of another machine.
+If *CUDA_VISIBLE_DEVICES* names GPUs and the driver fails, it waits up to 3 minutes for the
+driver before it joins.
 
 Its state is in a new directory, which it deletes at exit. Several can run on one machine.
 It reports the end of a task only after a permanent peer has stored the task's log and
@@ -174,7 +206,9 @@ SIGUSR1
 
 *--offer* _DEVICES_
 	Offer only these devices: a comma-separated list of IDs and kinds such as
-	*cuda:0,rocm*, or *all* or *none*. Default: all.
+	*cuda:0,rocm*, or *all* or *none*. Default: all; see GPUS. A device that does not exist
+	is an error. If NVIDIA's driver fails or takes more than 10 seconds, the worker starts
+	and waits for the named cards.
 
 *--cpus* _N_
 	Offer at most _N_ CPUs. Default: all that the worker may use.
@@ -258,8 +292,8 @@ _peer.sock_
 	one in _/tmp/gpl-UID_ is used.
 
 _peer/_
-	The peer's identity, its write-ahead log (see *gpl-wal*(5)), and the last 256 Python
-	environments that jobs selected by path.
+	The peer's identity, its write-ahead log (see *gpl-wal*(5)), its known and drained
+	GPUs, and the last 256 Python environments that jobs selected by path.
 
 _attempts/_
 	The logs and output files of jobs that ran here.

@@ -237,6 +237,13 @@ void add_peers(Candidates& to) {
   for (const wire::PeerSummary& peer : cluster().peers) to.add(peer.view.name, peer.state);
 }
 
+/// After `gpl peers drain` or `resume`: the GPUs of the peer, if one was named.
+void add_gpus_of(const std::string& name, Candidates& to) {
+  for (const wire::PeerSummary& peer : cluster().peers)
+    if (is_meant(name, peer.view))
+      for (const Accelerator& card : peer.view.accelerators) to.add(card.id, card.name);
+}
+
 void add_environments(Candidates& to) {
   const std::vector<wire::PeerSummary> peers = cluster().peers;
   for (const wire::PeerSummary& peer : peers)
@@ -298,6 +305,8 @@ void add_words(Candidates& to, Takes takes, Words before) {
       return add_jobs(to, false);
     case Takes::peer_word:
       if (!before.empty() && before.back() == "add") return;
+      if (before.size() > 1 && (before.front() == "drain" || before.front() == "resume"))
+        return add_gpus_of(before.back(), to);
       return before.empty() ? to.add_all({"add", "drain", "resume", "forget", "recover"})
                             : add_peers(to);
     case Takes::function:

@@ -22,9 +22,10 @@ constexpr const char* peers_help_head =
   gpl peers
   gpl peers add ssh://lab2          make lab2 a worker of this cluster
   gpl peers drain lab2              prepare lab2 for a reboot
+  gpl peers drain lab2 cuda:1       take one GPU out of service
   gpl peers forget lab3             remove lab3, which is permanently down
 
-Usage: gpl peers [OPTIONS] [drain|resume [PEER]]
+Usage: gpl peers [OPTIONS] [drain|resume [PEER] [GPU]]
        gpl peers [OPTIONS] add ssh://[USER@]HOST[:PORT]
        gpl peers [OPTIONS] forget PEER
        gpl peers [OPTIONS] recover
@@ -39,7 +40,8 @@ Usage: gpl peers [OPTIONS] [drain|resume [PEER]]
             submitted jobs may be lost, and recently started ones may run again
 
 PEER is a name or an ID from 'gpl peers --json'. For drain and resume, the
-default is this machine.
+default is this machine. With a GPU, such as cuda:1, they apply only to that
+GPU. Resuming a machine also resumes its GPUs.
 )";
 
 int list_peers(client::Session& session, const ParsedOptions& options) {
@@ -55,6 +57,15 @@ int list_peers(client::Session& session, const ParsedOptions& options) {
   const client::Screen screen{posix::wall_clock(), terminal_width()};
   const auto& peers = status.value().peers;
   return print(client::peers_text(peers, screen, peers.size() > 1, true));
+}
+
+/// Returns the GPU that follows drain or resume, or "". A peer's name has no colon.
+std::string named_gpu(const std::vector<std::string>& words) {
+  const bool takes_gpu = words.size() > 1 && (words[0] == "drain" || words[0] == "resume");
+  const std::size_t colon = words.back().find(':');
+  return takes_gpu && colon != std::string::npos && accelerator_kind(words.back().substr(0, colon))
+             ? words.back()
+             : "";
 }
 
 /// "" when the words make sense.
@@ -74,7 +85,10 @@ std::string peers_fault(const ParsedOptions& options) {
     return "unknown action '" + words.front() + "'. Expected add, drain, resume, forget or recover";
   if (words.front() == "forget" && words.size() < 2)
     return "forget needs the name of the peer to remove";
-  if (words.size() > 2) return "expected only one peer: " + shell_words(words);
+  if (words.size() > (named_gpu(words).empty() ? 2U : 3U) ||
+      (words.size() == 3 && !named_gpu({words[0], words[1]}).empty()))
+    return "expected only one peer: " + shell_words(words) +
+           (words.front() == "forget" ? "" : ". One GPU, such as cuda:1, may follow it");
   if (options.has("no-wait") && words.front() != "drain")
     return "--no-wait applies only to 'gpl peers drain'";
   return "";
@@ -92,7 +106,8 @@ bool is_only_given_up(client::Session& session, const std::string& peer) {
 int do_peers(Call& call) {
   const ParsedOptions& options = call.options;
   if (options.rest.empty()) return list_peers(*call.session, options);
-  const std::string peer = options.rest.size() > 1 ? options.rest.back() : "";
+  const std::string gpu = named_gpu(options.rest);
+  const std::string peer = options.rest.size() > (gpu.empty() ? 1U : 2U) ? options.rest[1] : "";
   if (options.rest.front() == "add") {
     const Status added =
         add_peer(*call.session, client::SshAddress::parse(peer).value(), call.voice);
@@ -102,7 +117,7 @@ int do_peers(Call& call) {
     return usage_error("peers",
                        "with ssh://, name the peer that you mean ('gpl peers' lists them)");
   posix::Timer word;
-  wire::Question question = wire::ResumePeer{peer};
+  wire::Question question = wire::ResumePeer{peer, gpu};
   std::optional<client::NotTaken> not_taken;
   if (options.rest.front() == "forget") {
     question = wire::ForgetPeer{peer};
@@ -110,10 +125,12 @@ int do_peers(Call& call) {
   }
   if (options.rest.front() == "recover") question = wire::RecoverCluster{};
   if (options.rest.front() == "drain") {
-    question = wire::DrainPeer{peer, !options.has("no-wait")};
+    question = wire::DrainPeer{peer, !options.has("no-wait"), gpu};
     word = say_if_long(
         *call.session, call.voice,
-        "waiting for the peer's jobs to end. Ctrl-C stops waiting; the peer keeps draining");
+        gpu.empty()
+            ? "waiting for the peer's jobs to end. Ctrl-C stops waiting; the peer keeps draining"
+            : "waiting for the GPU's jobs to end. Ctrl-C stops waiting; the GPU keeps draining");
   }
   const Status done = call.session->do_it(question);
   if (!done.ok()) return complain_of_answer(done.error(), *call.session);

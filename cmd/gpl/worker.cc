@@ -1,11 +1,13 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <span>
+#include <thread>
 
 #include "commands.h"
 #include "daemon.h"
@@ -31,7 +33,10 @@
 #include "gpl/posix/process_info.h"
 #include "gpl/posix/signals.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/probe/device_probe.h"
+#include "gpl/probe/job_environment.h"
 #include "gpl/probe/last_crash.h"
+#include "gpl/probe/machine.h"
 #include "gpl/probe/set_up_check.h"
 #include "gpl/probe/system_worker.h"
 #include "input_warnings.h"
@@ -133,7 +138,7 @@ struct Service {
   std::optional<Error> refusal;  ///< of the cluster that was searched for
 };
 
-std::string describe(const peer::Peer& peer, bool has_learnt_key) {
+std::string describe(const peer::Peer& peer, const Service& service) {
   using Begin = peer::Peer::Begin;
   const PeerOffer& offer = *peer.offer();
   std::string line = peer.begin() == Begin::founded  ? "created cluster "
@@ -144,6 +149,11 @@ std::string describe(const peer::Peer& peer, bool has_learnt_key) {
           counted(static_cast<std::uint64_t>(offer.host.cpus), "CPU") + ", " +
           format_memory_size(offer.host.memory_bytes);
   if (!offer.closed.empty()) line += " (not accepting jobs now: " + offer.closed + ")";
+  if (*offer.awaits_gpus)
+    line += "\nthe driver has not listed the GPUs yet. GPU jobs wait until it does";
+  if (const std::string& visible = service.options.visible_cards; !visible.empty())
+    line += "\nonly the NVIDIA GPUs in CUDA_VISIBLE_DEVICES=" + printable(visible) +
+            " are offered. To offer the others too, pass --offer all";
   if (const std::vector<std::string> others = peer.neighbours(); !others.empty())
     line += "\nthis machine also has a worker run by " + in_words(others) +
             ". The workers share its CPUs, memory and devices without overbooking them";
@@ -151,7 +161,7 @@ std::string describe(const peer::Peer& peer, bool has_learnt_key) {
     line += "\nwarning: jobs run as root here, because root started this worker";
   if (const Status usable = posix::check_inspection_tools(); !usable.ok())
     line += "\nwarning: " + usable.error().message;
-  if (!has_learnt_key)
+  if (service.new_key)
     line +=
         "\nto add a machine, run here:  gpl key show | ssh HOST gpl key set"
         "\nthen on that machine:        gpl worker --join --detach";
@@ -162,7 +172,44 @@ std::string describe(const peer::Peer& peer, bool has_learnt_key) {
 Status check_lending(const Service& service) {
   const peer::Lending& lending = service.options.lending;
   if (!lending.devices && !lending.cpus && !lending.memory_bytes) return success();
-  return peer::check_limits(peer::probe_offer(service.options.configuration, lending), lending);
+  PeerOffer machine;
+  machine.name = probe::host_name();
+  machine.host = probe::host_facts(probe::SystemRoot(""));
+  if (lending.devices && !lending.devices->empty()) {
+    probe::DeviceProbeOptions options;
+    // The worker itself waits for a slower driver, and runs CPU jobs meanwhile.
+    options.deadline_ms = 10'000;
+    options.reads_topology = false;
+    probe::DeviceReport report = probe::probe_devices(options);
+    machine.accelerators = std::move(report.accelerators);
+    machine.problems = std::move(report.problems);
+  }
+  return peer::check_limits(machine, lending);
+}
+
+/// An allocation's GPUs are selected only once, so this waits for a driver that fails at first.
+Result<peer::Lending> find_allocation(const peer::Lending& lending) {
+  constexpr Duration driver_timeout = seconds(180);
+  constexpr std::chrono::seconds retry_delay(2);
+  Result<peer::Lending> allocated = engine::restrict_to_allocation(lending);
+  const std::string granted = probe::inherited_visible_cards();
+  const auto is_none = [](const peer::Lending& each) {
+    return each.devices && each.devices->empty();
+  };
+  if (!allocated.ok() || !is_none(allocated.value()) || is_none(lending) || granted.empty() ||
+      granted == "-1" || granted == "NoDevFiles")
+    return allocated;
+  const Instant deadline = posix::awake_clock() + driver_timeout;
+  for (bool is_first = true; posix::awake_clock() < deadline; is_first = false) {
+    const probe::DeviceReport report = probe::probe_devices({});
+    const std::string failure = peer::nvidia_failure(report.accelerators, report.problems);
+    if (failure.empty()) return engine::restrict_to_allocation(lending);
+    if (is_first)
+      complain("waiting up to " + format_duration(driver_timeout) +
+               " for the NVIDIA driver: " + printable(failure));
+    std::this_thread::sleep_for(retry_delay);
+  }
+  return allocated;
 }
 
 constexpr Duration others_answer_within = seconds(2);
@@ -286,7 +333,7 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     return failed(opened.error());
   }
   peer = std::move(opened).value();
-  peer->ready = [&] { announcement.tell(describe(*peer, !service.new_key), 0); };
+  peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
   if (service.told_to_end) peer->stop();
   loop.value()->run();
   const bool left = peer->has_left();
@@ -419,6 +466,8 @@ Result<Service> make_service(const ParsedOptions& options, bool lends) {
         peer::with_options(service.options.configuration.lending, asked);
     if (!lending.ok()) return std::move(lending).error();
     service.options.lending = std::move(lending).value();
+    if (!asked.offer && !service.options.configuration.has_devices && !options.has("ephemeral"))
+      service.options.visible_cards = probe::inherited_visible_cards();
     if (const auto bytes = service.options.lending.memory_bytes)
       warn_if_size_lacks_unit(asked.memory ? "--memory" : "gpl.toml: memory",
                               asked.memory.value_or(std::to_string(*bytes)));
@@ -459,7 +508,7 @@ int start_ephemeral(const ParsedOptions& options) {
   Result<Service> made = make_service(options, true);
   if (!made.ok()) return failed(made.error());
   Service& service = made.value();
-  const Result<peer::Lending> lending = engine::restrict_to_allocation(service.options.lending);
+  const Result<peer::Lending> lending = find_allocation(service.options.lending);
   if (!lending.ok()) return failed(lending.error());
   const Result<auth::JoinTicket> ticket = obtain_worker_ticket(options);
   if (!ticket.ok()) return failed(ticket.error());

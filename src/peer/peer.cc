@@ -110,10 +110,12 @@ Status Peer::State::build() {
   auto opened_storage = Storage::open(local, *cluster, own.value());
   if (!opened_storage.ok()) return std::move(opened_storage).error();
   storage = std::move(opened_storage).value();
-  execution = std::make_unique<Execution>(
-      local, *cluster, *storage,
-      ExecutionOptions{options.program, options.configuration, options.lending},
-      [this] { tell_ready(); });
+  execution = std::make_unique<Execution>(local, *cluster, *storage,
+                                          ExecutionOptions{.program = options.program,
+                                                           .configuration = options.configuration,
+                                                           .lending = options.lending,
+                                                           .visible_cards = options.visible_cards},
+                                          [this] { tell_ready(); });
   if (options.ephemeral) departure.emplace(local, *cluster, *execution, *options.ephemeral);
   client_context = std::make_unique<ClientContext>(
       local, *cluster, *storage, *execution,

@@ -67,6 +67,18 @@ TEST_CASE("each unusable device has a row, with the mend where one is known") {
             {Level::warn, "cuda:2", "unusable: the driver gives no reason"}});
 }
 
+TEST_CASE("each withdrawn card has a row that says how it returns") {
+  PeerOffer offer;
+  offer.accelerators = {card(0, true), card(1, false, {"hot"})};
+  offer.accelerators[0].drained = true;
+  offer.accelerators[1].outage = gpl::DeviceOutage::faulty;
+  CHECK(device_rows(offer) ==
+        std::vector<HealthRow>{
+            {Level::warn, "cuda:0", "drained. To use it again, run 'gpl peers resume cuda:0'"},
+            {Level::warn, "cuda:1",
+             "faulty: hot. It gets jobs again when the driver reports it as healthy"}});
+}
+
 TEST_CASE("a driver that does not match its library is a failure with the mend") {
   PeerOffer offer;
   offer.problems = {

@@ -98,6 +98,16 @@ TEST_CASE("a device that is not there is refused at the start, with those that a
             .message.starts_with("cannot offer cuda: lab1 has no devices"));
 }
 
+TEST_CASE("NVIDIA cards are not checked while their driver fails") {
+  PeerOffer probed = lab();
+  probed.accelerators.clear();
+  probed.problems = {{"nvidia-smi", 9, "NVIDIA-SMI has failed"}};
+  CHECK(check_limits(probed, of_devices({"cuda:1", "cuda"})).ok());
+  CHECK(!check_limits(probed, of_devices({"rocm:0"})).ok());
+  probed.problems = {{"nvidia-smi", 6, "No devices were found"}};
+  CHECK(!check_limits(probed, of_devices({"cuda:1"})).ok());
+}
+
 TEST_CASE("a device that goes away later is passed over") {
   CHECK(lent(of_devices({"cuda:7", "rocm"})) == std::vector<std::string>{"rocm:0"});
 }

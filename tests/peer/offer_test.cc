@@ -15,7 +15,6 @@ using gpl::PythonEnvironment;
 using gpl::peer::encoded_bytes;
 using gpl::peer::fitted;
 using gpl::peer::offer_limit_bytes;
-using gpl::peer::same_for_placing;
 
 namespace {
 
@@ -126,30 +125,6 @@ TEST_CASE("an offer that was cut still fits when it is closed at most hours") {
       gpl::peer::apply_limits(fitted(with_environments(200)), lending, 0, false);
   CHECK(!offer.closed.empty());
   CHECK(encoded_bytes(offer) <= offer_limit_bytes);
-}
-
-TEST_CASE("how much of a device's memory is used is no change") {
-  PeerOffer before = with_environments(2);
-  before.accelerators = {card(0), card(1)};
-  PeerOffer after = before;
-  after.accelerators[1].memory_used_bytes = 77;
-  after.accelerators[0].memory_used_bytes.reset();
-  CHECK(same_for_placing(before, after));
-}
-
-TEST_CASE("all else is a change") {
-  PeerOffer before = with_environments(2);
-  before.accelerators = {card(0), card(1)};
-  const auto changed = [&](auto change) {
-    PeerOffer after = before;
-    change(after);
-    return !same_for_placing(before, after);
-  };
-  CHECK(changed([](PeerOffer& offer) { offer.accelerators[0].usable = true; }));
-  CHECK(changed([](PeerOffer& offer) { offer.accelerators.pop_back(); }));
-  CHECK(changed([](PeerOffer& offer) { offer.environments.pop_back(); }));
-  CHECK(changed([](PeerOffer& offer) { offer.closed = "draining"; }));
-  CHECK(changed([](PeerOffer& offer) { offer.host.cpus = 3; }));
 }
 
 TEST_CASE("this machine is probed") {

@@ -1,11 +1,11 @@
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
@@ -29,8 +29,20 @@ Result<Lending> with_options(Lending lending, const LendingOptions& options);
 
 /// Whether the limits make sense on the machine that was probed, to be asked at the start: a device
 /// that is not there (with those that are), and more processors or memory than there are, are
-/// Code::invalid.
+/// Code::invalid. NVIDIA cards are not checked while their driver fails.
 Status check_limits(const PeerOffer& probed, const Lending& lending);
+
+/// Whether the probe that gave these results found nvidia-smi.
+bool has_nvidia_tool(const std::vector<Accelerator>& cards,
+                     const std::vector<ProbeProblem>& problems);
+/// Returns why that probe could not list NVIDIA's cards. Returns "" if it could, if the driver
+/// reports that there are none, or if nvidia-smi is not installed.
+std::string nvidia_failure(const std::vector<Accelerator>& cards,
+                           const std::vector<ProbeProblem>& problems);
+/// Whether `lending` names an NVIDIA card, a slice or the kind, and `cards` has no match for it.
+bool names_unlisted_nvidia_card(const Lending& lending, const std::vector<Accelerator>& cards);
+/// Removes the cards and slices that `lending` does not offer.
+void keep_lent_cards(const Lending& lending, std::vector<Accelerator>& cards);
 
 /// Nothing of the machine, whatever is there: what a coordinator lends.
 Lending lend_nothing();
@@ -46,20 +58,15 @@ int local_minute_of_day(Instant now);
 /// The most that an offer takes within a log entry, encoded.
 inline constexpr std::size_t offer_limit_bytes = std::size_t{48} * 1024;
 
-/// All of this machine, labelled as `lending` says, not yet limited by it (check_limits,
-/// apply_limits). Blocks for up to some deadlines of vendors' tools: to be called on a thread of
-/// the pool. It fits `offer_limit_bytes`, also limited. `given_up`: see probe::run_probes.
-PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& lending,
-                      const std::atomic<bool>* given_up = nullptr);
+/// This machine without its cards, labelled as `lending` says, but not yet limited by it
+/// (check_limits, apply_limits). It fits `offer_limit_bytes`. Searches the disk for Python
+/// environments, so call it on the pool.
+PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& lending);
 
 /// The offer cut to the limit, and a problem in it that says so: environments without frameworks go
 /// first, then the last ones, then what problems say, then the last devices.
 PeerOffer fitted(PeerOffer offer);
 /// Of the offer within an encoded command::PeerUp.
 std::size_t encoded_bytes(const PeerOffer& offer);
-
-/// Whether they say the same, but for how much of a device's memory everyone uses: that changes all
-/// the time. Only what is not the same is told to the cluster.
-bool same_for_placing(const PeerOffer& a, const PeerOffer& b);
 
 }  // namespace gpl::peer

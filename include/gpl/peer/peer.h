@@ -26,6 +26,7 @@ struct PeerOptions {
   std::string program;           ///< of this gpl: what the keeper is started with
   probe::Configuration configuration;
   Lending lending;
+  std::string visible_cards;  ///< a value of CUDA_VISIBLE_DEVICES that limits the offer, or ""
   std::optional<std::uint64_t> join;       ///< a state folder without a cluster joins this one
   std::optional<net::PeerAddress> listen;  ///< nothing: everywhere, at the default port if free
   std::vector<net::PeerAddress> seeds;

@@ -55,6 +55,15 @@ HealthRow row_of_problem(const ProbeProblem& problem) {
   return {level, problem.source, with_mend(words)};
 }
 
+HealthRow row_of_withdrawn(const Accelerator& device) {
+  std::string text(withdrawal_name(device));
+  if (*device.outage != DeviceOutage::none && !device.problems.empty())
+    text += ": " + with_mend(device.problems.front());
+  text += *device.drained ? ". To use it again, run 'gpl peers resume " + device.id + "'"
+                          : ". It gets jobs again when the driver reports it as healthy";
+  return {Level::warn, device.id, text};
+}
+
 HealthRow row_of_unusable(const Accelerator& device) {
   std::string why;
   for (const std::string& problem : device.problems) why += (why.empty() ? "" : "; ") + problem;
@@ -316,13 +325,17 @@ std::vector<HealthRow> device_rows(const PeerOffer& probed) {
   for (const ProbeProblem& problem : probed.problems) rows.push_back(row_of_problem(problem));
   std::size_t usable = 0;
   for (const Accelerator& device : probed.accelerators) {
-    if (device.usable)
+    if (is_withdrawn(device))
+      rows.push_back(row_of_withdrawn(device));
+    else if (device.usable)
       ++usable;
     else
       rows.push_back(row_of_unusable(device));
   }
   const std::size_t all = probed.accelerators.size();
-  if (all == 0)
+  if (*probed.awaits_gpus)
+    rows.push_back({Level::warn, "devices", "GPU jobs wait until the driver has listed the GPUs"});
+  else if (all == 0)
     rows.push_back({Level::ok, "devices", "none found"});
   else if (usable == all)
     rows.push_back({Level::ok, "devices", std::to_string(all) + " usable"});
@@ -376,6 +389,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.kept_until = notes.kept_until;
   summary.left_out_bytes = notes.left_out_bytes;
   summary.client_gone = notes.client_gone;
+  summary.failing_places = failing_places(*job);
   if (const std::optional<CopyCounts> counts = count_copies(state, *job)) {
     wire::JobCopies& copies = summary.copies->emplace();
     if (counts->left.has_output) copies.output = counts->output;

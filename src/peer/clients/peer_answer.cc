@@ -6,6 +6,7 @@
 
 #include "gpl/core/copies.h"
 #include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
 
@@ -90,22 +91,82 @@ class DrainAnswer : public Answering {
   posix::Timer again_;
 };
 
-/// Until the cluster knows it, so that who looks next sees it; without a leader not for ever.
+bool has_drained_card(const std::vector<Accelerator>& cards, const std::string& device) {
+  return std::ranges::any_of(cards, [&](const Accelerator& card) {
+    return *card.drained && (device.empty() || card.id == device);
+  });
+}
+
+/// Refuses a request about one card in a cluster that cannot record it.
+bool may_name_card(ClientSession& session, const OpenQuestion& question,
+                   const std::string& device) {
+  if (device.empty()) return true;
+  const ClusterState* state = session.state_for(question);
+  if (state == nullptr) return false;
+  const Status level = check_feature_level(*state, decltype(Accelerator::drained)::added_in);
+  if (!level.ok())
+    session.refuse(question, Error{level.error().code, "cannot drain or resume a single GPU: " +
+                                                           level.error().message});
+  return level.ok();
+}
+
+/// Drains one card. If it waits, it ends when the card has no tasks and is no longer sampled.
+class CardDrainAnswer : public Answering {
+ public:
+  CardDrainAnswer(ClientSession& session, const OpenQuestion& question, std::string device,
+                  bool waits)
+      : Answering(session, question), device_(std::move(device)), waits_(waits) {}
+
+  void begin() override {
+    context().execution.cards().set_drained(device_, true, guarded([this](const Status& saved) {
+                                              if (!saved.ok()) return refuse(saved.error());
+                                              waits_ ? look() : answer(wire::Done{});
+                                            }));
+  }
+
+ private:
+  void look() {
+    Execution& execution = context().execution;
+    if (!has_drained_card(execution.cards().all(), device_))
+      return refuse(Error{Code::busy, "the drain was interrupted by 'gpl peers resume'"});
+    if (execution.cards().is_drained_and_free(device_) &&
+        !execution.gpu_monitor().is_sampling(device_))
+      return answer(wire::Done{});
+    again_ = context().local.loop.after(look_again, [this] { look(); });
+  }
+
+  std::string device_;
+  bool waits_;
+  posix::Timer again_;
+};
+
+/// Resumes one card, or the cards of a machine that has been resumed. Waits until the cluster knows
+/// that, but only briefly, because there may be no leader.
 class ResumeAnswer : public Answering {
  public:
-  using Answering::Answering;
+  ResumeAnswer(ClientSession& session, const OpenQuestion& question, std::string device)
+      : Answering(session, question), device_(std::move(device)) {}
+
   void begin() override {
-    limit_ = context().local.loop.after(resumes_within, [this] { answer(wire::Done{}); });
-    look();
+    const LiveCards::Done done = guarded([this](const Status& saved) {
+      if (!saved.ok()) return refuse(saved.error());
+      limit_ = context().local.loop.after(resumes_within, [this] { answer(wire::Done{}); });
+      look();
+    });
+    LiveCards& cards = context().execution.cards();
+    device_.empty() ? cards.resume_all(done) : cards.set_drained(device_, false, done);
   }
 
  private:
   void look() {
     const PeerRecord* self = self_in(context());
-    if (self != nullptr && self->offer.closed != draining_word) return answer(wire::Done{});
+    if (self != nullptr && (!device_.empty() || self->offer.closed != draining_word) &&
+        !has_drained_card(self->offer.accelerators, device_))
+      return answer(wire::Done{});
     again_ = context().local.loop.after(resume_look, [this] { look(); });
   }
 
+  std::string device_;
   posix::Timer again_;
   posix::Timer limit_;
 };
@@ -300,9 +361,11 @@ class GiveUpAnswer : public Answering {
 
 void drain_peer(ClientSession& session, const OpenQuestion& question, wire::DrainPeer& asked) {
   const auto peer = peer_to("drain a peer", session, question, asked.peer);
-  if (!peer) return;
+  if (!peer || !may_name_card(session, question, *asked.device)) return;
   if (*peer != session.context().local.identity.peer)
-    return session.hand_on(question, *peer, wire::DrainPeer{"", asked.wait});
+    return session.hand_on(question, *peer, wire::DrainPeer{"", asked.wait, asked.device});
+  if (!asked.device->empty())
+    return session.work_on<CardDrainAnswer>(question, *asked.device, asked.wait);
   if (Status status = session.context().execution.lender().set_draining(true); !status.ok())
     return session.refuse(question, status.error());
   if (!asked.wait) return session.answer(question, wire::Done{});
@@ -311,12 +374,13 @@ void drain_peer(ClientSession& session, const OpenQuestion& question, wire::Drai
 
 void resume_peer(ClientSession& session, const OpenQuestion& question, wire::ResumePeer& asked) {
   const auto peer = peer_to("resume a peer", session, question, asked.peer);
-  if (!peer) return;
+  if (!peer || !may_name_card(session, question, *asked.device)) return;
   if (*peer != session.context().local.identity.peer)
-    return session.hand_on(question, *peer, wire::ResumePeer{});
-  if (Status status = session.context().execution.lender().set_draining(false); !status.ok())
-    return session.refuse(question, status.error());
-  session.work_on<ResumeAnswer>(question);
+    return session.hand_on(question, *peer, wire::ResumePeer{"", asked.device});
+  if (asked.device->empty())
+    if (Status status = session.context().execution.lender().set_draining(false); !status.ok())
+      return session.refuse(question, status.error());
+  session.work_on<ResumeAnswer>(question, *asked.device);
 }
 
 void forget_peer(ClientSession& session, const OpenQuestion& question, wire::ForgetPeer& asked) {

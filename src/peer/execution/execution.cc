@@ -58,18 +58,28 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
           cluster.events()),
       // Each ephemeral worker on a machine has its own allocation.
       neighbours_(options.lending.cpus != 0 && !local.is_ephemeral),
+      cards_({.local = local,
+              .pool = storage.pool(),
+              .replicated = cluster.replicated(),
+              .lending = options.lending,
+              .visible_cards = options.visible_cards,
+              .when_busy = options.configuration.busy_gpus},
+             cluster.events()),
       lender_({.local = local,
                .pool = storage.pool(),
                .disk = storage.disk(),
                .data = storage.data(),
                .keeper = keeper_,
                .neighbours = neighbours_,
+               .replicated = cluster.replicated(),
+               .cards = cards_,
                .offer_changed =
                    [this](const PeerOffer& offer) { assignments_.tell_worker().offers(offer); }},
               cluster.events(), options.configuration, options.lending, std::move(probed)),
       gpu_monitor_({.local = local,
                     .replicated = cluster.replicated(),
                     .lender = lender_,
+                    .cards = cards_,
                     .is_enabled = options.configuration.sample_gpus},
                    cluster.events()),
       job_monitor_({.local = local,
@@ -194,6 +204,7 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                     .ports = ports_,
                     .mirrors = mirrors_,
                     .lender = lender_,
+                    .cards = cards_,
                     .preparation = preparation_,
                     .ended = ended_,
                     .assignments = assignments_,
@@ -224,6 +235,7 @@ void Execution::restore() {
 void Execution::start() {
   placer_.start();
   keeper_.start();
+  cards_.start();
   lender_.start();
 }
 

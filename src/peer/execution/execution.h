@@ -14,6 +14,7 @@
 #include "peer/execution/checkpoints.h"
 #include "peer/execution/crash_relay.h"
 #include "peer/execution/ended_attempts.h"
+#include "peer/execution/gpus/live_cards.h"
 #include "peer/execution/handover/adoptions.h"
 #include "peer/execution/handover/handover.h"
 #include "peer/execution/housekeeping.h"
@@ -42,6 +43,7 @@ struct ExecutionOptions {
   probe::Configuration configuration = {};
   Lending lending = {};
   std::size_t max_delivered_jobs = 1000;  ///< see EndedAttempts
+  std::string visible_cards = {};         ///< see PeerOptions
 };
 
 /// Owns the components that place tasks, run them through the keeper, and serve their output. Used
@@ -70,6 +72,7 @@ class Execution {
   KeeperCalls& calls() { return calls_; }
   JobPorts& ports() { return ports_; }
   Neighbours& neighbours() { return neighbours_; }
+  LiveCards& cards() { return cards_; }
   Lender& lender() { return lender_; }
   const GpuMonitor& gpu_monitor() const { return gpu_monitor_; }
   JobMonitor& job_monitor() { return job_monitor_; }
@@ -92,6 +95,7 @@ class Execution {
   Mirrors mirrors_;
   OutputReplication output_replication_;
   Neighbours neighbours_;
+  LiveCards cards_;
   Lender lender_;
   GpuMonitor gpu_monitor_;
   JobMonitor job_monitor_;

@@ -30,6 +30,7 @@ class KeeperNews {
     JobPorts& ports;
     Mirrors& mirrors;
     Lender& lender;
+    LiveCards& cards;
     Preparation& preparation;
     EndedAttempts& ended;
     Assignments& assignments;

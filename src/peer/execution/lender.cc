@@ -5,18 +5,22 @@
 
 #include <algorithm>
 #include <climits>
-#include <memory>
 #include <utility>
 
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/job_environment.h"
 #include "gpl/probe/python_env.h"
 
 namespace gpl::peer {
 namespace {
 
 constexpr Duration probe_every = seconds(300);
+/// After this long, the CPUs are offered although the first probe of the cards is still running.
+constexpr Duration first_cards_timeout = seconds(4);
+/// An ephemeral worker's idle timeout starts with its first offer.
+constexpr Duration ephemeral_first_cards_timeout = seconds(45);
 /// In the peer's directory: the roots that `add_environment` was given, each ended by a NUL byte.
 constexpr const char* added_roots_file = "environments";
 constexpr std::size_t max_added_roots = 256;
@@ -34,6 +38,12 @@ std::vector<std::string> read_added_roots(const LocalPeer& local) {
   return roots;
 }
 
+struct ProbedMachine {
+  PeerOffer offer;
+  std::int64_t stamp = 0;  ///< of its environments
+  std::vector<EnvironmentVariable> job_variables;
+};
+
 }  // namespace
 
 Lender::Lender(Dependencies deps, ClusterEvents& events, probe::Configuration configuration,
@@ -45,54 +55,65 @@ Lender::Lender(Dependencies deps, ClusterEvents& events, probe::Configuration co
       looked_(std::move(looked)) {
   events.tick.subscribe(ticket_, [this] { look(); });
   deps_.data.changed.subscribe(ticket_, [this] { look(); });
+  deps_.cards.changed.subscribe(ticket_, [this] { compose(); });
 }
 
 void Lender::start() {
-  again_ = deps_.local.loop.after(probe_every, [this] { start(); });
+  cards_overdue_ = deps_.local.loop.after(
+      deps_.local.is_ephemeral ? ephemeral_first_cards_timeout : first_cards_timeout, [this] {
+        are_cards_overdue_ = true;
+        if (!probed_) compose();
+      });
+  probe_machine();
+}
+
+void Lender::probe_machine() {
+  again_ = deps_.local.loop.after(probe_every, [this] { probe_machine(); });
   if (std::exchange(probing_, true)) return;
   deps_.pool.ask(
       ticket_,
-      [configured = configuration_, added = added_roots_, lending = lending_, ends = ends_] {
+      [configured = configuration_, added = added_roots_, lending = lending_,
+       is_ephemeral = deps_.local.is_ephemeral] {
         probe::Configuration configuration = configured;
         for (const std::string& root : added)
           if (::access(root.c_str(), F_OK) == 0) configuration.environments.push_back(root);
-        PeerOffer offer = probe_offer(configuration, lending, ends.get());
+        PeerOffer offer = probe_offer(configuration, lending);
         const std::int64_t stamp = probe::stamp_of(offer.environments);
-        return std::pair(std::move(offer), stamp);
+        return ProbedMachine{std::move(offer), stamp,
+                             probe::worker_variables(configuration, is_ephemeral)};
       },
-      [this, asked = added_roots_](std::pair<PeerOffer, std::int64_t> found) {
+      [this, asked = added_roots_](ProbedMachine found) {
+        probing_ = false;
         // It lacks one that was added meanwhile, and would take that back.
-        if (asked != added_roots_) {
-          probing_ = false;
-          return start();
-        }
-        stamp_ = found.second;
-        probed_as(std::move(found.first));
+        if (asked != added_roots_) return probe_machine();
+        stamp_ = found.stamp;
+        if (machine_ == found.offer && job_variables_ == found.job_variables) return;
+        machine_ = std::move(found.offer);
+        job_variables_ = std::move(found.job_variables);
+        compose();
       },
       Pool::Length::lengthy);
 }
 
 /// On the pool: they may lie on a server that does not answer.
 void Lender::look_at_environments() {
-  if (!probed_ || probing_ || std::exchange(stamping_, true)) return;
+  if (!machine_ || probing_ || std::exchange(stamping_, true)) return;
   deps_.pool.ask(
-      ticket_, [environments = probed_->environments] { return probe::stamp_of(environments); },
+      ticket_, [environments = machine_->environments] { return probe::stamp_of(environments); },
       [this](std::int64_t stamp) {
         stamping_ = false;
-        if (stamp != stamp_) start();
+        if (stamp != stamp_) probe_machine();
       },
       Pool::Length::lengthy);
 }
 
 void Lender::add_environment(PythonEnvironment environment) {
   const auto is_it = [&](const PythonEnvironment& each) { return each.root == environment.root; };
-  if (probed_ && std::any_of(probed_->environments.begin(), probed_->environments.end(), is_it))
-    return;
+  if (machine_ && std::ranges::any_of(machine_->environments, is_it)) return;
   remember_environment(environment.root);
-  if (!probed_) return;  // the first probe is repeated, and then includes it
-  probed_->environments.push_back(std::move(environment));
-  probed_ = fitted(std::move(*probed_));
-  tell();
+  if (!machine_) return;  // the first probe is repeated, and then includes it
+  machine_->environments.push_back(std::move(environment));
+  compose();
 }
 
 /// Queued jobs depend on these environments, so they must outlive this process.
@@ -110,21 +131,39 @@ void Lender::remember_environment(const std::string& root) {
   if (!written.ok()) deps_.local.note(written.error().message);
 }
 
-void Lender::probed_as(PeerOffer offer) {
-  probing_ = false;
-  if (probed_ && same_for_placing(*probed_, offer)) return;
-  const bool first = !std::exchange(probed_, std::move(offer)).has_value();
-  if (first)
+/// A cluster that cannot record `awaits_gpus` would refuse GPU jobs meanwhile.
+bool Lender::may_offer_without_cards() const {
+  constexpr FeatureLevel needed = decltype(PeerOffer::awaits_gpus)::added_in;
+  const ClusterState* state = deps_.replicated.known_state();
+  if (!are_cards_overdue_ || state == nullptr) return false;
+  if (!deps_.cards.awaits_gpus()) return true;
+  return configuration_.max_feature_level >= needed &&
+         std::ranges::all_of(state->peers(), [&](PeerId peer) {
+           return peer == deps_.local.identity.peer ||
+                  state->find_peer(peer)->offer.feature_level >= needed;
+         });
+}
+
+/// Joins the machine and its cards, and publishes the result.
+void Lender::compose() {
+  const LiveCards& cards = deps_.cards;
+  if (!machine_ || (!probed_ && !cards.is_probed() && !may_offer_without_cards())) return;
+  PeerOffer whole = *machine_;
+  whole.accelerators = cards.all();
+  whole.problems.insert(whole.problems.begin(), cards.problems().begin(), cards.problems().end());
+  whole.awaits_gpus = cards.awaits_gpus();
+  const bool is_first = !std::exchange(probed_, fitted(std::move(whole))).has_value();
+  if (cards.is_probed() && !std::exchange(are_limits_checked_, true))
     if (const Status fine = check_limits(*probed_, lending_); !fine.ok())
       deps_.local.note(fine.error().message);
   tell();
-  if (first) looked_();
+  if (is_first) looked_();
 }
 
 void Lender::tell() {
   if (!probed_) return;
   offered_ = offer_now();
-  deps_.keeper.send(wire::to_keeper::OfferChanged{*offered_});
+  deps_.keeper.send(wire::to_keeper::OfferChanged{*offered_, job_variables_});
   deps_.offer_changed(*offered_);
 }
 
@@ -137,12 +176,14 @@ void Lender::look() {
                           : "disk space is available again in " + deps_.local.state_folder);
   }
   look_at_environments();
+  if (!probed_) compose();
   if (probed_ && offered_ && !(offer_now() == *offered_)) tell();
 }
 
 PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
+  deps_.cards.keep_offered(offer.accelerators);
   offer.feature_level = std::min(offer.feature_level, configuration_.max_feature_level);
   offer.version = GPL_VERSION;
   offer.retiring_keeper = deps_.keeper.outdated();

@@ -1,9 +1,8 @@
 #pragma once
 
-#include <atomic>
 #include <functional>
-#include <memory>
 #include <optional>
+#include <vector>
 
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
@@ -14,6 +13,8 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
+#include "peer/cluster/replicated_state.h"
+#include "peer/execution/gpus/live_cards.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/neighbours.h"
 #include "peer/storage/data_sets.h"
@@ -31,13 +32,14 @@ class Lender {
     DataSets& data;
     KeeperLink& keeper;
     Neighbours& neighbours;
+    const ReplicatedState& replicated;
+    LiveCards& cards;
     std::function<void(const PeerOffer&)> offer_changed;
   };
 
   /// `looked`: told once, when it is known what there is.
   Lender(Dependencies deps, ClusterEvents& events, probe::Configuration configuration,
          Lending lending, std::function<void()> looked);
-  ~Lender() { *ends_ = true; }
   Lender(const Lender&) = delete;
   Lender& operator=(const Lender&) = delete;
 
@@ -66,7 +68,9 @@ class Lender {
   const Lending& lending() const { return lending_; }
 
  private:
-  void probed_as(PeerOffer offer);
+  void probe_machine();
+  bool may_offer_without_cards() const;
+  void compose();
   void look_at_environments();
   void remember_environment(const std::string& root);
   PeerOffer offer_now() const;
@@ -76,6 +80,8 @@ class Lender {
   std::vector<std::string> added_roots_;  ///< of `add_environment`, oldest first
   Lending lending_;
   std::function<void()> looked_;
+  std::optional<PeerOffer> machine_;  ///< without its cards
+  std::vector<EnvironmentVariable> job_variables_;
   std::optional<PeerOffer> probed_;
   std::optional<PeerOffer> offered_;
   Boxed<EphemeralOffer> ephemeral_;
@@ -84,8 +90,9 @@ class Lender {
   std::int64_t stamp_ = 0;  ///< of the environments, when they were read
   std::optional<Moment> disk_full_since_;
   bool leaving_ = false;
-  /// Interrupts a probe that runs on the pool.
-  std::shared_ptr<std::atomic<bool>> ends_ = std::make_shared<std::atomic<bool>>(false);
+  bool are_limits_checked_ = false;
+  bool are_cards_overdue_ = false;
+  posix::Timer cards_overdue_;
   posix::Timer again_;
   Ticket ticket_;
 };

@@ -47,7 +47,7 @@ LoadHold Neighbours::publish() {
   LoadHold sum;
   for (const auto& [placing, share] : claimed_) {
     sum.cpus += share.cpus;
-    sum.memory_bytes += share.memory_bytes;
+    sum.memory_bytes += share.host_bytes();
   }
   if (own_.valid()) DeviceLedger::write_load(own_.get(), sum);
   return sum;
@@ -71,7 +71,7 @@ bool Neighbours::claim(const AttemptOrder& order, const HostFacts& machine, Mome
   const LoadHold own = publish();
   const LoadHold others = theirs(now);
   if (others.cpus == 0 || (own.cpus + others.cpus <= machine.cpus &&
-                           (order.allocation.memory_bytes == 0 ||
+                           (order.allocation.host_bytes() == 0 ||
                             own.memory_bytes + others.memory_bytes <= machine.memory_bytes)))
     return true;
   claimed_.erase(order.fence.attempt);

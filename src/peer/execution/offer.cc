@@ -12,7 +12,6 @@
 
 #include "gpl/core/command.h"
 #include "gpl/core/text.h"
-#include "gpl/probe/device_probe.h"
 #include "gpl/probe/emulators.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -25,6 +24,18 @@ bool names(const std::string& word, const Accelerator& device) {
   return word == device.id || word == name_of(device.kind) ||
          std::ranges::count(device.partitions, word, &Partition::uuid) > 0;
 }
+
+bool is_listed(const std::string& word, const std::vector<Accelerator>& cards) {
+  return std::ranges::any_of(cards, [&](const Accelerator& card) { return names(word, card); });
+}
+
+bool names_nvidia(std::string_view word) {
+  return word.starts_with(name_of(AcceleratorKind::cuda)) || word.starts_with("MIG-");
+}
+
+constexpr std::string_view nvidia_problem_source = "nvidia-smi";
+/// nvidia-smi's exit code for "No devices were found".
+constexpr int nvidia_no_devices_exit = 6;
 
 bool is_lent(const Lending& lending, const Accelerator& device) {
   return !lending.devices || std::any_of(lending.devices->begin(), lending.devices->end(),
@@ -49,10 +60,10 @@ std::string device_ids(const std::vector<Accelerator>& devices) {
 
 Status check_devices(const PeerOffer& probed, const Lending& lending) {
   if (!lending.devices) return success();
+  const std::vector<Accelerator>& there = probed.accelerators;
+  const bool has_driver_failed = !nvidia_failure(there, probed.problems).empty();
   for (const std::string& word : *lending.devices) {
-    const auto& there = probed.accelerators;
-    if (std::any_of(there.begin(), there.end(), [&](const auto& one) { return names(word, one); }))
-      continue;
+    if (is_listed(word, there) || (has_driver_failed && names_nvidia(word))) continue;
     return Error{Code::invalid, "cannot offer " + word + ": " + probed.name + " has " +
                                     device_ids(there) +
                                     ". Change --offer, or 'devices' in gpl.toml"};
@@ -163,11 +174,6 @@ PeerOffer with_fewer_devices(const PeerOffer& offer) {
   });
 }
 
-PeerOffer without_used_memory(PeerOffer offer) {
-  for (Accelerator& device : offer.accelerators) device.memory_used_bytes.reset();
-  return offer;
-}
-
 }  // namespace
 
 Result<Lending> with_options(Lending lending, const LendingOptions& options) {
@@ -205,6 +211,32 @@ Status check_limits(const PeerOffer& probed, const Lending& lending) {
   return success();
 }
 
+bool has_nvidia_tool(const std::vector<Accelerator>& cards,
+                     const std::vector<ProbeProblem>& problems) {
+  return std::ranges::count(cards, AcceleratorKind::cuda, &Accelerator::kind) > 0 ||
+         std::ranges::count(problems, nvidia_problem_source, &ProbeProblem::source) > 0;
+}
+
+std::string nvidia_failure(const std::vector<Accelerator>& cards,
+                           const std::vector<ProbeProblem>& problems) {
+  if (std::ranges::count(cards, AcceleratorKind::cuda, &Accelerator::kind) > 0) return "";
+  const auto problem = std::ranges::find(problems, nvidia_problem_source, &ProbeProblem::source);
+  if (problem == problems.end() || problem->exit == nvidia_no_devices_exit) return "";
+  return problem->source + ": " + problem->message;
+}
+
+bool names_unlisted_nvidia_card(const Lending& lending, const std::vector<Accelerator>& cards) {
+  return lending.devices && std::ranges::any_of(*lending.devices, [&](const std::string& word) {
+           return names_nvidia(word) && !is_listed(word, cards);
+         });
+}
+
+void keep_lent_cards(const Lending& lending, std::vector<Accelerator>& cards) {
+  std::erase_if(cards, [&](const Accelerator& card) { return !is_lent(lending, card); });
+  if (lending.devices)
+    for (Accelerator& card : cards) keep_named_slices(*lending.devices, card);
+}
+
 Lending lend_nothing() {
   Lending lending;
   lending.devices.emplace();
@@ -214,9 +246,7 @@ Lending lend_nothing() {
 
 PeerOffer apply_limits(PeerOffer probed, const Lending& lending, int minute_of_day, bool draining) {
   PeerOffer offer = std::move(probed);
-  std::erase_if(offer.accelerators, [&](const auto& device) { return !is_lent(lending, device); });
-  if (lending.devices)
-    for (Accelerator& device : offer.accelerators) keep_named_slices(*lending.devices, device);
+  keep_lent_cards(lending, offer.accelerators);
   if (lending.cpus) offer.host.cpus = std::min(offer.host.cpus, *lending.cpus);
   if (lending.memory_bytes) {
     // Where the machine does not say what it has, its owner's word is all there is.
@@ -240,29 +270,22 @@ int local_minute_of_day(Instant now) {
   return local.tm_hour * 60 + local.tm_min;
 }
 
-PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& lending,
-                      const std::atomic<bool>* given_up) {
-  probe::DeviceProbeOptions options;
-  options.given_up = given_up;
-  options.loads_nvidia_uvm = true;
-  probe::DeviceReport report = probe::probe_devices(options);
+PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& lending) {
   probe::EnvironmentSearch search = probe::own_environment_search();
   search.configured = configuration.environments;
   probe::FoundEnvironments found = probe::find_environments(search);
 
   PeerOffer offer;
   offer.name = probe::host_name();
-  offer.host = std::move(report.host);
+  offer.host = probe::host_facts(probe::SystemRoot(""));
   offer.host.libc = probe::libc_version();
   offer.host.emulated_architectures = probe::find_emulated_architectures();
   // These settings give every job private mounts, which rootless podman cannot use.
   if (configuration.isolate_jobs == true ||
       (configuration.hide_other_gpus == true && ::geteuid() != 0))
     std::erase(*offer.host.container_runtimes, ContainerRuntime::podman);
-  offer.accelerators = std::move(report.accelerators);
   offer.environments = std::move(found.environments);
-  offer.problems = std::move(report.problems);
-  offer.problems.insert(offer.problems.end(), found.problems.begin(), found.problems.end());
+  offer.problems = std::move(found.problems);
   offer.labels = lending.labels;
   offer.feature_level = newest_feature_level;
   return fitted(std::move(offer));
@@ -277,10 +300,6 @@ PeerOffer fitted(PeerOffer offer) {
 
 std::size_t encoded_bytes(const PeerOffer& offer) {
   return wire::encode(Command(command::PeerUp{PeerId{}, "", "", offer, Instant{}})).size();
-}
-
-bool same_for_placing(const PeerOffer& a, const PeerOffer& b) {
-  return without_used_memory(a) == without_used_memory(b);
 }
 
 }  // namespace gpl::peer

@@ -22,6 +22,12 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
                       action,
                       subject.empty() ? session.context().local.identity.name : subject};
   };
+  const auto on_peer = [&](const std::string& action, const auto& change) {
+    constexpr std::size_t max_device_bytes = 64;
+    Event event = on_cluster(action, change.peer);
+    if (!change.device->empty()) event->subject += " " + change.device->substr(0, max_device_bytes);
+    return event;
+  };
   const auto on_job = [&](const char* action, JobId id) -> Event {
     const JobRecord* job = session.context().cluster.replicated().known_job(id);
     if (job == nullptr || job->submitter.person->empty() || is_own(*job, session.submitter()))
@@ -35,8 +41,8 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
                       name_of_job(id) + " of " + *job->submitter.person};
   };
   return std::visit(
-      Overloaded{[&](const wire::DrainPeer& drain) { return on_cluster("drain", drain.peer); },
-                 [&](const wire::ResumePeer& resume) { return on_cluster("resume", resume.peer); },
+      Overloaded{[&](const wire::DrainPeer& drain) { return on_peer("drain", drain); },
+                 [&](const wire::ResumePeer& resume) { return on_peer("resume", resume); },
                  [&](const wire::ForgetPeer& forget) { return on_cluster("forget", forget.peer); },
                  [&](const wire::SetQuota& quota) {
                    return on_cluster("quota", format_quota_change(quota.change));

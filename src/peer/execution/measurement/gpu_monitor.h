@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -13,13 +14,15 @@
 
 namespace gpl::peer {
 
-/// Samples the cards that this machine offers, and keeps their history in memory.
+/// Samples the cards that this machine offers, passes the readings to LiveCards, and keeps their
+/// history in memory.
 class GpuMonitor {
  public:
   struct Dependencies {
     const LocalPeer& local;
     const ReplicatedState& replicated;
     const Lender& lender;
+    LiveCards& cards;
     bool is_enabled;
   };
   GpuMonitor(const Dependencies& deps, ClusterEvents& events);
@@ -28,18 +31,25 @@ class GpuMonitor {
   GpuReading reading_of(const std::string& device) const;
   /// The time since that reading was taken.
   Duration age_of(const std::string& device) const;
+  bool is_sampling(const std::string& device) const;
   /// Sets `gpus` and `problem`.
   void report(const wire::AskLoad& request, wire::PeerLoad& load) const;
 
  private:
-  void sample();
+  void poll();
+  void choose_cards(const PeerOffer& offer);
+  probe::GpuReadings latest() const;
+  void record();
 
   Dependencies deps_;
-  std::vector<std::string> sampled_cards_;  ///< identifies the cards of `sampler_`
+  std::map<std::string, std::string> sampled_uuids_;  ///< of the cards of `sampler_`, by ID
+  std::uint64_t recoveries_ = 0;                      ///< as of the start of `sampler_`
+  std::string pause_;                                 ///< why some cards are not sampled
   std::optional<probe::GpuSampler> sampler_;
   probe::GpuReadings readings_;
   Moment sampled_at_;
   std::map<std::string, GpuHistory> histories_;
+  posix::Timer next_poll_;
   Ticket ticket_;
 };
 

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "gpl/core/device.h"
+#include "gpl/probe/gpu_sampler.h"
+
+/// Tells gpl's use of a card from that of other programs. These functions read files, so call them
+/// on the pool.
+namespace gpl::peer {
+
+/// The cards that a job, a warm interpreter or a local run of any user has reserved.
+class ReservedCards {
+ public:
+  explicit ReservedCards(const std::vector<Accelerator>& cards);
+
+  bool contains(const Accelerator& card) const;
+  bool empty() const { return names_.empty(); }
+
+ private:
+  std::set<std::string> names_;
+};
+
+/// The memory of those processes that certainly do not belong to a gpl job.
+std::uint64_t foreign_gpu_bytes(const std::vector<probe::GpuProcess>& processes);
+
+}  // namespace gpl::peer
