@@ -20,7 +20,7 @@ def test_an_array_avoids_the_card_that_fails_it_and_names_it(cluster):
     assert b"in a row failed on lab1 cuda:0, while the job succeeded elsewhere" in done.stderr
     [place] = lab1.job(1)["failing_places"]
     assert (place["peer"], place["device"]) == ("lab1", "cuda:0")
-    assert ok(lab1, "run", "--gpus", "1", "--", "printenv", "GPL_GPUS") == "cuda:0\n"
+    assert ok(lab1, "run", "--gpus", "1", "--", "printenv", "GPL_GPUS") == "cuda:0"
 
 
 def test_a_retry_and_an_excluding_job_go_to_the_other_machine(cluster):
