@@ -42,9 +42,13 @@ from its files and shown in parentheses. A CPU-only build has none.
 
 *--probe* _NAME_
 	Import the framework _NAME_ in each environment that has it, and report the devices
-	that it detects. _NAME_ is torch, jax, cupy, tensorflow or mlx. Each probe is limited
-	to two minutes and 8 GiB of memory. The result is saved, and later reports show it
-	with its age and any disagreement with the metadata. May be repeated.
+	that it detects. _NAME_ is torch, jax, cupy, tensorflow, mlx or onnxruntime. Each probe
+	is limited to two minutes and 8 GiB of memory. The result is saved, and later reports
+	show it with its age and any disagreement with the metadata. May be repeated.
+
+	ONNX Runtime cannot list devices, so its probe opens a session on each one, and shows
+	the execution provider as the device's name. *gpl doctor --gpus* runs the same probes
+	inside jobs, and also computes with each framework.
 
 *--timeout* _DUR_
 	Limit each run of a vendor tool to _DUR_. Default: 10s.

@@ -25,8 +25,8 @@ constexpr OptionRow devices_rows[] = {
     {"environment", Kind::list, "DIR",
      "Options:", "also inspect the Python environment in DIR (repeatable)"},
     {"probe", Kind::list, "NAME", "Options:",
-     "import a framework and report the devices it detects. NAME is torch, jax, cupy, tensorflow "
-     "or mlx (repeatable)"},
+     "import a framework and report the devices it detects. NAME is torch, jax, cupy, tensorflow, "
+     "mlx or onnxruntime (repeatable)"},
     {"timeout", Kind::value, "DUR",
      "Options:", "time limit for each run of a vendor tool such as nvidia-smi (default: 10s)"},
     {"json", Kind::flag, "", "Options:", "print the report as JSON"},
@@ -43,7 +43,8 @@ constexpr const char* devices_help_head =
 Usage: gpl devices [OPTIONS]
 
 A value that cannot be detected is shown as unknown, and the reason is listed as
-a problem. The exit code is still 0.
+a problem. The exit code is still 0. To test the GPUs with real jobs, run
+'gpl doctor --gpus'.
 )";
 
 /// What `gpl devices` shows.
@@ -422,6 +423,7 @@ int show_devices(Call& call) {
   if (!timeout.ok()) return usage_error("devices", "--timeout: " + timeout.error().message);
 
   probe::DeviceProbeOptions how;
+  how.reads_topology = false;
   how.deadline_ms = timeout.value().count_ms;
   Inventory inventory;
   inventory.report = probe::probe_devices(how);

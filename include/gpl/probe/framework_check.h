@@ -18,17 +18,26 @@ namespace gpl::probe {
 struct FrameworkProbe {
   std::string_view name;  ///< of the framework, as in the table of frameworks
   /// Python's body of `def look()`, lines indented by four: imports the framework and returns its
-  /// version and a list of (kind, device name, memory in bytes or None).
+  /// version and a list of (kind, device name, memory in bytes or None[, UUID[, PCI address]]).
   std::string_view look;
+  /// The body of `def square(rows, kind, index)`, which returns the product of a matrix with itself
+  /// as nested lists. It computes on that entry of look()'s list, or on the CPU if both are None.
+  std::string_view square = {};
 };
 
 std::span<const FrameworkProbe> framework_probes();
 /// nullptr for a framework that no probe asks.
 const FrameworkProbe* framework_probe(std::string_view name);
+/// Lists the devices that the vendor's runtime library sees. The response has no version if the
+/// library cannot be loaded. Returns nullptr for a kind whose runtime gpl cannot query.
+const FrameworkProbe* runtime_probe(AcceleratorKind kind);
+/// Sums a tensor across the first two devices with torch and NCCL. It reports only an error.
+const FrameworkProbe& all_reduce_probe();
 
 /// The whole program: prints one line, whatever the framework prints besides, and exits 0 also when
-/// the framework cannot be imported.
-std::string framework_probe_program(const FrameworkProbe& probe);
+/// the framework cannot be imported. With `computes`, it also checks a matrix product on each
+/// device, or on the CPU if there is none.
+std::string framework_probe_program(const FrameworkProbe& probe, bool computes = false);
 
 /// The command. Not Python's isolated mode (-I), which would leave the user's packages out though a
 /// job sees them; -E as no job inherits PYTHON* variables, -B to write nothing.
@@ -47,6 +56,8 @@ struct SeenDevice {
   AcceleratorKind kind = AcceleratorKind::cuda;
   std::string name;
   std::optional<std::uint64_t> memory_bytes;
+  std::string uuid = {};  ///< without a prefix such as "GPU-"; "": unknown
+  std::string pci = {};   ///< "": unknown
   friend bool operator==(const SeenDevice&, const SeenDevice&) = default;
 };
 
@@ -55,6 +66,7 @@ struct FrameworkProbeAnswer {
   std::string version;
   std::vector<SeenDevice> devices;
   std::string error;  ///< why it could not be asked: "ImportError: libcudart.so.12: ..."; else ""
+  bool has_computed = false;  ///< the matrix product was computed, and was correct
   friend bool operator==(const FrameworkProbeAnswer&, const FrameworkProbeAnswer&) = default;
 };
 
