@@ -6,10 +6,14 @@
 #include "gpl/client/text_table.h"
 #include "gpl/client/version_findings.h"
 #include "gpl/migrate/format_1.h"
+#include "gpl/peer/device_health.h"
 #include "gpl/posix/clock.h"
+#include "gpl/probe/device_probe.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/set_up_check.h"
+#include "gpu_check.h"
+#include "gpu_check_report.h"
 #include "json.h"
 
 namespace gpl::cmd {
@@ -18,6 +22,13 @@ namespace {
 using Level = Finding::Level;
 
 constexpr OptionRow doctor_rows[] = {
+    {"gpus", Kind::flag, "",
+     "Options:", "test this machine's free GPUs with short jobs, and write a report"},
+    {"environment", Kind::list, "DIR", "Options:",
+     "with --gpus: test only the Python environment in DIR (repeatable; default: those that 'gpl "
+     "devices' lists)"},
+    {"timeout", Kind::value, "DUR",
+     "Options:", "with --gpus: time limit for each step (default: 2m)"},
     {"json", Kind::flag, "", "Options:", "print the results as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only warnings and failures"},
 };
@@ -27,15 +38,21 @@ constexpr const char* doctor_help_head =
 
   gpl doctor
   gpl doctor --quiet && echo no failures
+  gpl doctor --gpus
 
 Usage: gpl doctor [OPTIONS]
 
-Checks the configuration, cluster key, state directory, disk and clock. If a
-worker runs here, also checks its job supervisor (the keeper), write-ahead log
-and devices, and the gpl versions in its cluster. Reports a recent crash of the
-worker or the keeper. Nothing is changed.
+Checks the configuration, cluster key, state directory, disk, clock and GPU
+driver. If a worker runs here, also checks its job supervisor (the keeper) and
+write-ahead log, and the gpl versions in its cluster. Reports a recent crash of
+the worker or the keeper. Nothing is changed.
 
-Exit code: 0 if no check fails, 1 if one does, 2 for a usage error.
+With --gpus, it runs jobs instead. They check that each free GPU is the one that
+its job sees, and compute on it with each installed framework. The results are
+also written to gpl-gpu-report.json, which you can attach to a bug report.
+
+Exit code: 0 if no check fails, 1 if one does or if --gpus could test no GPU,
+2 for a usage error.
 )";
 
 constexpr std::array<const char*, enumerator_count<Level>> colours = {"\x1b[32m", "\x1b[33m",
@@ -48,6 +65,29 @@ std::vector<Finding> check_pools(client::Session& session) {
     if (pool.record.failures > 0 || !pool.record.engine_problem.empty() || !pool.is_driver_up)
       found.push_back({Level::warn, "pool",
                        pool.record.definition.name + " cannot start workers. See 'gpl pool list'"});
+  return found;
+}
+
+std::vector<Finding> check_driver() {
+  constexpr Duration max_wait = seconds(10);
+  constexpr Duration slow_from = seconds(5);
+  probe::DeviceProbeOptions options;
+  options.deadline_ms = max_wait.count_ms;
+  options.reads_topology = false;
+  const Instant started_at = posix::boot_clock();
+  probe::DeviceReport report = probe::probe_devices(options);
+  const Duration elapsed = posix::boot_clock() - started_at;
+  PeerOffer offer;
+  offer.accelerators = std::move(report.accelerators);
+  offer.problems = std::move(report.problems);
+  std::vector<Finding> found = peer::device_rows(offer);
+  if (elapsed < slow_from || probe::find_nvidia_tool(options).path.empty()) return found;
+  // A driver that has not responded may well have cards.
+  if (offer.accelerators.empty())
+    std::erase_if(found, [](const Finding& row) { return row.level == Level::ok; });
+  found.push_back({Level::warn, "nvidia-smi",
+                   "slow: gpl waited " + format_short(elapsed) +
+                       " for it. Run nvidia-persistenced, which keeps the driver initialized"});
   return found;
 }
 
@@ -90,6 +130,7 @@ std::vector<Finding> look(const client::Voice& voice) {
   const bool answers = !found.empty();
   if (!answers) {
     add({probe::check_disk(folders.value().state)});
+    add(check_driver());
     add(probe::check_process(probe::current_user(), posix::wall_clock()));
     if (auto crash = probe::check_last_crash(folders.value().state, posix::wall_clock()))
       add({*crash});
@@ -128,26 +169,59 @@ std::string as_text(const std::vector<Finding>& found) {
   return text;
 }
 
-std::string rows_json(const std::vector<Finding>& found, bool fine) {
+/// Prints the findings and returns the exit code. `extra` has further keys for --json.
+int show_findings(std::vector<Finding> found, const ParsedOptions& options,
+                  const Json& extra = Json::object()) {
+  const bool fine = std::ranges::count(found, Level::fail, &Finding::level) == 0;
+  if (options.has("quiet"))
+    std::erase_if(found, [](const Finding& row) { return row.level == Level::ok; });
   const auto of_row = [](const Finding& row) -> Json {
     return {{"level", enumerator_name(row.level)}, {"subject", row.subject}, {"text", row.text}};
   };
-  return to_text({{"schema", 1}, {"fine", fine}, {"rows", list_of(found, of_row)}});
+  Json json = {{"schema", 1}, {"fine", fine}, {"rows", list_of(found, of_row)}};
+  json.update(extra);
+  const int shown = print(options.has("json") ? to_text(json) : as_text(found));
+  if (shown != 0) return shown;
+  return fine ? 0 : 1;
+}
+
+int examine_gpus(const Call& call) {
+  GpuCheckOptions options;
+  options.environments = call.options.all("environment");
+  if (call.options.has("timeout")) {
+    const Result<Duration> timeout = parse_duration(call.options.last("timeout"));
+    if (!timeout.ok()) return usage_error("doctor", "--timeout: " + timeout.error().message);
+    if (timeout.value() < seconds(1) || timeout.value() > seconds(3600))
+      return usage_error("doctor", "--timeout must be between 1s and 1h");
+    options.step_timeout = timeout.value();
+  }
+  const Result<probe::Folders> folders = own_folders();
+  if (!folders.ok()) return complain_for("doctor", folders.error(), 1);
+  const Result<GpuCheckResults> results = check_gpus(options, folders.value(), call.voice);
+  if (!results.ok()) return complain_for("doctor", results.error(), 1);
+  if (results.value().interrupted_by != 0) return 128 + results.value().interrupted_by;
+
+  std::vector<Finding> found = gpu_findings(results.value());
+  const Json report = gpu_report(results.value(), own_redactor(results.value().private_names));
+  const Result<std::string> path = save_gpu_report(report, folders.value().state);
+  if (path.ok())
+    found.push_back({Level::ok, "report", path.value()});
+  else
+    found.push_back({Level::fail, "report", path.error().message});
+  return show_findings(
+      std::move(found), call.options,
+      {{"checks", report.at("checks")}, {"report", path.ok() ? Json(path.value()) : Json()}});
 }
 
 int examine(Call& call) {
-  const ParsedOptions& options = call.options;
+  if (call.options.has("gpus")) return examine_gpus(call);
+  if (call.options.has("environment") || call.options.has("timeout"))
+    return usage_error("doctor", "--environment and --timeout need --gpus");
   std::vector<Finding> found = look(call.voice);
-  const bool fine = std::none_of(found.begin(), found.end(),
-                                 [](const Finding& row) { return row.level == Level::fail; });
-  if (options.has("quiet"))
-    std::erase_if(found, [](const Finding& row) { return row.level == Level::ok; });
   const auto order = [](const Finding& row) { return std::tie(row.subject, row.level, row.text); };
   std::sort(found.begin(), found.end(),
             [&](const Finding& a, const Finding& b) { return order(a) < order(b); });
-  const int shown = print(options.has("json") ? rows_json(found, fine) : as_text(found));
-  if (shown != 0) return shown;
-  return fine ? 0 : 1;
+  return show_findings(std::move(found), call.options);
 }
 
 }  // namespace
