@@ -13,7 +13,8 @@ RECIPES = ROOT / "scripts" / "recipes"
 
 # The shell examples of these pages install software or need a build tree, so they are not recipes.
 PAGES_WITHOUT_RECIPES = {"benchmarks.md", "installing.md", "upgrading.md"}
-GUIDES = [README, *(page for page in sorted(DOCS.glob("*.md")) if page.name not in PAGES_WITHOUT_RECIPES)]
+EXAMPLES = DOCS / "examples" / "README.md"
+GUIDES = [README, EXAMPLES, *(page for page in sorted(DOCS.glob("*.md")) if page.name not in PAGES_WITHOUT_RECIPES)]
 SETUP_COMMANDS = "scripts/build && build/gpl run -- echo hello\nscripts/test\n"  # .ci/run executes these
 
 # These commands take the flags of another one, and their man pages may refer to its page.
@@ -83,6 +84,17 @@ def test_every_shell_example_is_a_recipe_or_says_why_it_is_not_run(page):
 def test_every_recipe_is_shown():
     comments = {block["comment"] for page in GUIDES for block in CODE_BLOCK.finditer(page.read_text())}
     assert [recipe.name for recipe in RECIPES.iterdir() if f"recipe: {recipe.name}" not in comments] == []
+
+
+def test_every_example_program_is_linked_and_has_a_command_that_the_stacks_stage_runs():
+    blocks = {block["comment"].removeprefix("stack: "): block["code"]
+              for block in CODE_BLOCK.finditer(EXAMPLES.read_text())}
+    tests = (ROOT / "tests" / "stacks" / "test_examples.py").read_text()
+    assert [name for name in blocks if f'"{name}"' not in tests] == []
+    for program in EXAMPLES.parent.glob("*.*"):
+        if program != EXAMPLES:
+            assert program in dict(links(EXAMPLES))
+            assert program.name in "".join(blocks.values())
 
 
 def test_ci_runs_the_setup_commands_of_the_readme():
@@ -228,6 +240,12 @@ JSON_SOURCES = {
     "serve": ["serve.cc"], "forward": ["forward.cc"], "usage": ["usage.cc"], "quota": ["quota.cc"],
     "get": ["get.cc"], "history": ["history.cc"], "match": ["match.cc"], "rerun": ["rerun.cc"],
     "doctor": ["doctor.cc"], "wait": ["wait.cc"], "pool": ["pool_output.cc"]}
+
+
+def test_the_keys_of_the_gpu_report_are_documented():
+    keys = set(re.findall(r'\{"([a-z_]+)",\s', source_of("gpu_check_report.cc")))
+    assert "checks" in keys
+    assert [key for key in keys if f"*{key}*" not in man("gpl-doctor.1")] == []
 
 
 @pytest.mark.parametrize("command", JSON_SOURCES)
