@@ -1,15 +1,17 @@
 """What a job needs to open its GPU: the driver's path, the site's settings, limits, and the right card."""
 import json
 import resource
+import shlex
 
 import pytest
 from capabilities import needs
-from conftest import Peer, eventually
+from conftest import CASES, ROOT, Peer, eventually
 from ephemeral import Ephemeral, coordinate
 from machines import machines
 from members import ok
 from namespaces import needs_namespaces
 from pythons import Venv
+from system_worker import private_system
 from test_ml_stacks import DEVICES, add_cards
 from test_needs import card, machine, release  # noqa: F401
 
@@ -202,3 +204,21 @@ def test_hiding_stops_if_the_driver_cannot_work_with_it(gpl):
         assert "hide_other_gpus" not in second.stderr
         eventually(lambda: "hide_other_gpus does not work" in lab.said())
         assert lab("run", *show).returncode == 1  # A job without GPUs still cannot open them.
+
+
+@needs("device_nodes")
+def test_the_system_worker_tests_hiding_too(gpl, tmp_path):
+    unit = (ROOT / "share/systemd/system/gpl-worker.service.in").read_text().replace("@GPL_PROGRAM@", "/usr/bin/gpl")
+    case = json.dumps({"driver": "550.54", "gpus": [card(0), card(1)]})
+    fake = (CASES / "nvidia/fake_nvidia_smi.py").read_text()
+    with private_system(tmp_path, gpl) as system:
+        system.output("install payload /usr/bin/gpl; mkdir -p /usr/lib/systemd/system\n"
+                      "useradd --system --user-group --home-dir /var/lib/gpl gpl" + DEVICES)
+        for path, text in [("lib/systemd/system/gpl-worker.service", unit), ("bin/case.json", case),
+                           ("bin/nvidia-smi", FAILS_ON_HIDDEN_NODES), ("bin/nvidia-smi.real", fake)]:
+            system.output(f"printf %s {shlex.quote(text)} > /usr/{path}; chmod 755 /usr/{path}")
+        system.configure_worker()
+        system.add_user("ana")
+        system.start_worker()
+        code, _, err = system.run("cd $(mktemp -d -p ~); gpl run --gpus 1 -- nvidia-smi -L", "ana")
+        assert code == 0 and "hide_other_gpus does not work" in err, err

@@ -27,7 +27,10 @@ bool has_listed_cards(const probe::ProbeAnswer& answer) {
 /// Creates the namespace in the way that the worker creates those of its jobs.
 bool enter_test_view(const std::string& state_folder) {
   if (!posix::is_privileged()) return posix::enter_mount_namespace();
+  // The kernel refuses to map root, and nothing runs under this account.
+  constexpr std::uint32_t nobody = 65'534;
   posix::JobMounts mounts;
+  mounts.account = {nobody, nobody};
   mounts.hidden = state_folder;
   return posix::enter_job_mounts(mounts).ok();
 }
@@ -43,10 +46,9 @@ HidingVerdict test_hiding(const Accelerator& card, const std::string& state_fold
         .front();
   };
   const probe::ProbeAnswer outside = list_cards();
-  if (!has_listed_cards(outside) || !enter_test_view(state_folder) ||
-      !posix::hide_device_nodes(nodes->nvidia, nodes->drm))
-    return {};
-  return judge_hiding(outside, list_cards(), card.uuid);
+  if (!enter_test_view(state_folder) || !posix::hide_device_nodes(nodes->nvidia, nodes->drm))
+    return {HidingVerdict::Kind::unknown, "cannot create a mount namespace"};
+  return judge_hiding(outside, has_listed_cards(outside) ? list_cards() : outside, card.uuid);
 }
 
 }  // namespace
@@ -59,7 +61,7 @@ HidingVerdict judge_hiding(const probe::ProbeAnswer& outside, const probe::Probe
   };
   if (!has_listed_cards(outside) || !has(outside.out, uuid) ||
       inside.ending != probe::ProbeAnswer::Ending::exited)
-    return {};
+    return {Kind::unknown, "'nvidia-smi -L' fails or does not respond"};
   const std::string printed = inside.out + "\n" + inside.err;
   bool lists_others = false;
   for (const std::string_view line : split(printed, '\n')) {
@@ -110,6 +112,8 @@ std::optional<std::string> HidingCheck::step() {
   site_.hiding.is_being_checked = false;
   const Kind kind = result.empty() ? Kind::unknown : static_cast<Kind>(result.front());
   if (kind != Kind::unknown) tries_left_ = 0;
+  if (kind == Kind::unknown && result.size() > 1)
+    return "cannot test hide_other_gpus against the NVIDIA driver: " + result.substr(1);
   if (kind == Kind::still_lists_others)
     return "'nvidia-smi -L' still lists the GPUs that hide_other_gpus hides. Run 'gpl doctor "
            "--gpus' to check that each job gets its own GPU";

@@ -13,7 +13,7 @@ namespace gpl::attempt {
 struct HidingVerdict {
   enum class Kind : char { unknown, works, still_lists_others, breaks_driver };
   Kind kind = Kind::unknown;
-  std::string problem = {};  ///< of `breaks_driver`
+  std::string problem = {};  ///< of `breaks_driver`, or why the verdict is unknown
 };
 
 /// Compares the results of `nvidia-smi -L` outside and inside a view that leaves one card. Only a
