@@ -30,6 +30,8 @@ const Accelerator* card_with_id(const std::vector<Accelerator>& cards, const std
   return found != cards.end() ? &*found : nullptr;
 }
 
+bool is_unanswered(const ProbeProblem& problem) { return !problem.exit; }
+
 /// Whether the card has clearly more room than was published.
 bool has_unpublished_room(const Accelerator& card, std::optional<std::uint64_t> used_bytes) {
   if (!used_bytes || !card.memory_bytes || !*card.outside_bytes) return false;
@@ -107,14 +109,14 @@ void LiveCards::take_probe(Probed probed, Moment started_at) {
   const CardInventory::Update update = inventory_.update(
       report.accelerators, report.problems, probed.reserved.empty() && assigned_.empty());
   if (update.has_recovered && is_probed_) ++recoveries_;
+  for (const std::string& device : update.forgotten) {
+    deps_.local.note(device + " is forgotten, because no driver lists it any more");
+    has_forgotten_ = true;
+  }
   if (update.has_renumbered) {
     deps_.local.note("the driver has renumbered the GPUs. 'gpl devices' shows their new IDs");
     watch_ = {};
     evidence_.clear();
-  }
-  for (const std::string& device : update.forgotten) {
-    deps_.local.note(device + " is no longer offered, because it is not installed any more");
-    has_forgotten_ = true;
   }
   const std::string failure = nvidia_failure(report.accelerators, report.problems);
   if (failure_.empty() && !failure.empty() && offers_any_device(deps_.lending))
@@ -132,7 +134,11 @@ void LiveCards::take_probe(Probed probed, Moment started_at) {
   note_reservations(probed.reserved);
   for (const Accelerator& card : watched_) observe_probed(card, started_at);
 
-  const bool awaits = !failure.empty() && names_unlisted_nvidia_card(deps_.lending, watched_);
+  // A pool would conclude from a timeout that its workers have no GPUs.
+  const bool may_be_slow = deps_.local.is_ephemeral && !deps_.lending.devices &&
+                           std::ranges::any_of(report.problems, is_unanswered);
+  const bool awaits =
+      !failure.empty() && (may_be_slow || names_unlisted_nvidia_card(deps_.lending, watched_));
   const bool has_probe_news = !is_probed_ || awaits != awaits_gpus_ || report.problems != problems_;
   awaits_gpus_ = awaits;
   problems_ = std::move(report.problems);
