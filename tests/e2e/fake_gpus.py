@@ -34,14 +34,34 @@ class FakeGpus:
             self.case["gpus"][index][FIELDS[name]] = "[N/A]" if value is None else value
         self.write()
 
+    def lose(self, index, is_lost=True):
+        """Makes the card fall off the bus, or brings it back."""
+        self.case["gpus"][index].pop("bad", None)
+        if is_lost:
+            address = self.case["gpus"][index]["pci.bus_id"]
+            self.case["gpus"][index]["bad"] = f"Unable to determine the device handle for GPU {address}: GPU is lost"
+        self.write()
+
+    def fail(self, does_fail=True):
+        """Makes the driver fail for all cards, or repairs it."""
+        self.case.pop("fail", None)
+        if does_fail:
+            self.case["fail"] = {"stdout": "NVIDIA-SMI has failed\n", "exit": 9}
+        self.write()
+
     def write(self):
         self.path.with_suffix(".new").write_text(json.dumps(self.case))
         self.path.with_suffix(".new").replace(self.path)
 
 
-def add_gpu_node(cluster, count, settings="", **card):
-    """Starts another worker, which has its FakeGpus as `gpus`."""
+def gpu_node(cluster, count, **card):
+    """Returns the next machine, which has its FakeGpus as `gpus`, for `cluster.add(node=...)`."""
     name = f"lab{len(cluster.nodes) + 1}"
     node = Node(cluster.gpl, cluster.base / name, name)
     node.gpus = FakeGpus(node.place, count, **card)
-    return cluster.add(settings, node=node)
+    return node
+
+
+def add_gpu_node(cluster, count, settings="", **card):
+    """Starts another worker, which has its FakeGpus as `gpus`."""
+    return cluster.add(settings, node=gpu_node(cluster, count, **card))
