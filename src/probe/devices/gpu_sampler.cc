@@ -40,15 +40,17 @@ void sample_drm_card(const std::string& root, const Accelerator& card, SamplerTi
   DrmSensors sensors(SystemRoot(root), card);
   // An Intel card may have no values until its counters have been read twice.
   bool skips_reading = card.kind == AcceleratorKind::xpu;
+  // A card that has never worked, such as one without a compute driver, cannot fail.
+  bool has_worked = is_serviceable(card);
   do {
     const Instant now = posix::boot_clock();
-    // A card that was never usable, such as one without a compute driver, cannot fail.
-    if (is_serviceable(card)) {
-      store.set_deadline(card.id, now + times.silence + times.grace);
-      const std::string fault = sensors.find_fault();
-      store.set_fault(card.id, fault.empty()
-                                   ? std::nullopt
-                                   : std::optional(GpuFault{DeviceOutage::faulty, fault}));
+    if (has_worked) store.set_deadline(card.id, now + times.silence + times.grace);
+    const std::string fault = sensors.find_fault();
+    if (fault.empty()) {
+      has_worked = true;
+      store.set_fault(card.id, std::nullopt);
+    } else if (has_worked) {
+      store.set_fault(card.id, GpuFault{DeviceOutage::faulty, fault});
     }
     const GpuReading reading = sensors.read(posix::awake_clock());
     if (!std::exchange(skips_reading, false)) store.record(card.id, reading, now);
