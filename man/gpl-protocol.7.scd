@@ -500,7 +500,7 @@ Final response
 	drained.
 
 *24 resume peer* (peer, device@4)
-	Response: done.
+	Without a _device_, the peer's drained cards are resumed too. Response: done.
 
 *25 leave cluster* (end jobs)
 	Removes the receiving peer from the cluster. It exits after sending done. Without

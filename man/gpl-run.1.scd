@@ -487,6 +487,9 @@ A GPU is _busy_ when programs outside *gpl* hold more than half of its memory. A
 free or held by jobs other than services and actors. Otherwise, and in a local run, it
 starts there with a warning. See *busy_gpus* in *gpl.toml*(5).
 
+A local run uses only the NVIDIA cards in a non-empty *CUDA_VISIBLE_DEVICES*, unless
+*devices* is set in *gpl.toml*(5). Indexes are those of nvidia-smi.
+
 A job waits for a GPU that is faulty or drained, or whose driver does not respond, if the
 worker has seen that GPU work or offers it by name. A task whose GPU becomes unfit before
 it starts is queued again, and uses no retry.
@@ -753,6 +756,13 @@ MASTER_PORT, PET_MASTER_PORT
 GPL_GPUS, CUDA_VISIBLE_DEVICES, ROCR_VISIBLE_DEVICES, HIP_VISIBLE_DEVICES
 	Empty if the job requested no GPU. To use a GPU, request it with *--gpus*. See
 	RESOURCES.
+
+NCCL\_\*, RCCL\_\*, CUDA_MPS_PIPE_DIRECTORY, HSA_OVERRIDE_GFX_VERSION and other driver settings
+	The worker's values, or yours in a local run.
+
+LD_LIBRARY_PATH
+	The directories of the worker's value, or of yours in a local run, that hold a GPU
+	driver. They are appended to a value that the job sets.
 
 The job also receives the variables that match *forward_env* in *gpl.toml*(5), except
 SLURM\_\*, OMPI\_\* and PMI\_\*. *--env* overrides all of the above.

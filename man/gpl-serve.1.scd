@@ -127,7 +127,9 @@ The first restart is immediate. Consecutive failures then wait 1, 2, 4 seconds a
 up to a minute. The count starts over when an attempt lasts 30 seconds after becoming
 ready. The number of restarts is not limited.
 
-For five consecutive failures, the replica keeps its machine and GPUs. After that it
+From its second consecutive failure on, a replica moves to a free machine or GPU on which
+the service has not failed. So does a replica whose GPU is faulty or drained. Otherwise it
+keeps its machine and GPUs for five consecutive failures. After that it
 releases them between attempts and waits in the queue. A service that is held with
 *gpl-hold*(1) keeps its running replicas and starts no others, except in a rollback.
 

@@ -337,6 +337,9 @@ Batch script
 Secrets of a cluster job
 	65,536 bytes for all names and values together.
 
+Excluded machines (*--exclude*)
+	64 per job, with names of up to 253 bytes.
+
 Dependencies (*--after*)
 	1,024 per job.
 

@@ -30,7 +30,8 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	Variables to copy from the submitter's environment to every job. \* matches any
 	characters, ? matches one, and a glob must match the whole name. SLURM\_\*, OMPI\_\*
 	and PMI\_\* are never forwarded, because a launcher in the job would mistake them for
-	its own batch system's. Use *--env* to set those. Default: none.
+	its own batch system's. Use *--env* to set those. A worker also passes its own matching
+	variables to every job that it runs. Default: none.
 
 *environments* = [_DIR_, ...]
 	Python environments to use in addition to those found automatically. Default: none.
@@ -41,7 +42,14 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 
 *sample_gpus* = *true*|*false*
 	Whether the worker measures the load of its GPUs. For NVIDIA cards, this keeps one
-	nvidia-smi running unless the machine is drained. Default: true.
+	nvidia-smi running unless the machine is drained. If false, the worker checks its GPUs
+	every 30 seconds, and after a GPU task has failed. Default: true.
+
+*busy_gpus* = *"auto"*|*"wait"*|*"use"*
+	Whether a job that needs whole GPUs takes one of this worker's on which programs outside
+	*gpl* hold more than half of the memory. With "auto", it does so only if no other GPU
+	will become free; see RESOURCES in *gpl-run*(1). With "wait" it never does, and with
+	"use" it does whenever no other is free. Local runs ignore this key. Default: "auto".
 
 *gpu_idle_after* = "_DUR_"
 	How long a held GPU must stay at 2% utilization or less to be flagged as idle.
@@ -101,10 +109,12 @@ These keys take effect only with a key; see *gpl-key*(1).
 
 These keys restrict what *gpl worker* offers to jobs. If they name missing devices or
 exceed the machine's resources, the worker fails to start and prints what is available.
+While NVIDIA's driver fails, the worker starts and waits for the cards instead.
 
 *devices* = [_DEVICE_, ...]
 	Devices to offer, by ID ("cuda:0") or by kind ("rocm"). An empty list or ["none"]
-	offers none, and ["all"] offers all. *--offer* overrides this key. Default: all.
+	offers none, and ["all"] offers all. *--offer* overrides this key. Default: all, or
+	of the NVIDIA cards those in an inherited, non-empty *CUDA_VISIBLE_DEVICES*.
 
 *cpus* = _N_
 	The number of CPUs to offer, out of those that the worker may use. *--cpus* overrides

@@ -374,6 +374,8 @@ Status AttemptRun::launch(const std::vector<posix::Fd>& device_locks) {
   take_output(std::move(ready_->out), std::move(ready_->err));
   ready_.reset();
   warnings_ = gpu_warnings(order_, site_.offer, other_cards_);
+  if (std::holds_alternative<Array>(order_.description.shape))
+    drop_repeated_warnings(order_.job, warnings_, site_.gpu_warnings);
   HidingState& hiding = site_.hiding;
   if (has_nvidia_card() && !hiding.problem.empty() && !std::exchange(hiding.has_warned_job, true))
     warnings_.push_back("warning: " + hiding.problem);

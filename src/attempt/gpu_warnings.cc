@@ -69,4 +69,12 @@ std::vector<std::string> gpu_warnings(const AttemptOrder& order, const PeerOffer
   return warnings;
 }
 
+void drop_repeated_warnings(JobId job, std::vector<std::string>& warnings,
+                            std::set<std::pair<JobId, std::string>>& printed) {
+  constexpr std::size_t max_remembered = 256;
+  std::erase_if(warnings,
+                [&](const std::string& text) { return !printed.emplace(job, text).second; });
+  while (printed.size() > max_remembered) printed.erase(printed.begin());
+}
+
 }  // namespace gpl::attempt

@@ -49,7 +49,7 @@ def test_a_desktops_only_card_runs_jobs_with_one_warning(cluster):
     lab1 = gpu_node(cluster, 1)
     lab1.gpus.set(0, memory_mib=14740)
     cluster.add(node=lab1)
-    done = lab1("run", "--gpus", "1", "--", "true")
+    done = lab1("run", "--gpus", "1", "--array", "1-3", "--", "true")
     [warning] = [line for line in done.stderr.decode().splitlines() if "busy" in line]
     assert done.returncode == 0 and "cuda:0" in warning and "14.4 GiB" in warning
 

@@ -253,4 +253,12 @@ TEST_CASE("partitions that share a unique ID have no UUID") {
   CHECK(cards.at(2).uuid == "GPU-0000000000000007");
 }
 
+TEST_CASE("the only accessible partition of a card keeps its UUID") {
+  const Machine machine;
+  machine.add_gpu(1, 128);
+  machine.add_gpu(2, 129);
+  std::filesystem::remove(machine.folder.path() + "/dev/dri/renderD128");
+  CHECK_FALSE(machine.cards().at(1).uuid.empty());
+}
+
 }  // TEST_SUITE("amd")

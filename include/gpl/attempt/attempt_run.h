@@ -80,6 +80,8 @@ struct AttemptSite {
       {};  ///< given to attempts, which may not have bound them yet
   std::vector<EnvironmentVariable> job_variables = {};  ///< see probe::worker_variables
   HidingState hiding = {};
+  /// The latest warnings about GPUs that a task of an array has printed.
+  std::set<std::pair<JobId, std::string>> gpu_warnings = {};
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output

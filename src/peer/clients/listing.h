@@ -13,6 +13,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/time.h"
+#include "gpl/peer/device_health.h"
 #include "gpl/peer/offer.h"
 #include "gpl/wire/client_message.h"
 #include "peer/clients/job_filter.h"
@@ -24,9 +25,6 @@ namespace gpl::peer {
 wire::HealthRow keeper_row(const std::string& of_peer, const std::optional<std::string>& of_keeper);
 /// `fault`: why the log in this folder takes no more; "": it does.
 wire::HealthRow log_row(const std::string& folder, const std::string& fault);
-/// One for each probe that failed and each device that is unusable or withdrawn, else one that
-/// counts devices.
-std::vector<wire::HealthRow> device_rows(const PeerOffer& probed);
 /// `probed`: what there is, before the limits.
 wire::HealthRow memory_row(const PeerOffer& probed, const Lending& lending);
 

@@ -236,8 +236,13 @@ DeviceFindings find_amd(const SystemRoot& root) {
   }
   const std::vector<Accelerator> offered = found.accelerators;
   // A UUID names a card's lock and selects the card, so one that is shared is worse than none.
-  for (Accelerator& card : found.accelerators)
-    if (std::ranges::count(offered, card.uuid, &Accelerator::uuid) > 1) card.uuid.clear();
+  // ROCr skips the partitions that this process cannot open, as in a pod that was given one.
+  for (Accelerator& card : found.accelerators) {
+    const auto has_same_uuid = [&](const Accelerator& other) {
+      return other.usable && other.uuid == card.uuid;
+    };
+    if (std::ranges::count_if(offered, has_same_uuid) > 1) card.uuid.clear();
+  }
   for (const DrmCard& drm : drm_cards(root, amd_pci_vendor)) {
     const bool known = std::any_of(offered.begin(), offered.end(),
                                    [&](const Accelerator& card) { return card.pci == drm.pci; });
