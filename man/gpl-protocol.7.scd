@@ -1702,7 +1702,8 @@ feature level@3, keeper version@3, status@3, is ephemeral@3) _(+)_
 	responding peer reaches this one, or "". _Status_ is _state_ as an enumeration:
 	unknown (not reported), up, unreachable, given up, draining, drained.
 
-*failing place* (peer, device, peer name, failures, last at, longest, next assignment)
+*failing place* (peer, device, peer name, failures, last at, longest, next assignment,
+trials)
 	A card, or with an empty _device_ a machine, where _failures_ attempts of a job have
 	failed in a row. _Longest_ is the longest of their run times.
 

@@ -495,8 +495,9 @@ worker has seen that GPU work or offers it by name. A task whose GPU becomes unf
 it starts is queued again, and uses no retry.
 
 If tasks of an array fail on one GPU or machine while others succeed or keep running
-elsewhere, that place gets one task at a time. After the second failure in a row it pauses
-for 1 s, then for 10 s, for 1 minute, and from the fifth on for an hour. More failures are
+elsewhere, that place gets one trial task at a time, from the end of the array. After the
+second failure in a row it pauses for 1 s, then for 10 s and for 1 minute. From the fifth on
+it pauses for 5 minutes to 5 hours, depending on how many trials have failed. More failures are
 tolerated if tasks also fail elsewhere. A retry waits at least 30 s for another place. One
 success ends the pauses. They never apply to other jobs, or when the array has no other
 place, or once it fails in 256 places. Tasks that were assigned before the first failure

@@ -18,8 +18,7 @@ constexpr std::size_t max_worker_variable_bytes = std::size_t{64} << 10U;
 constexpr std::size_t max_library_directories = 256;
 
 constexpr std::string_view driver_libraries =
-    "libcuda.so.1 libnvidia-ml.so.1 libhsa-runtime64.so.1 libdrm_amdgpu.so.1 libze_loader.so.1 "
-    "libze_intel_gpu.so.1 libdxcore.so";
+    "libcuda.so.1 libnvidia-ml.so.1 libhsa-runtime64.so.1 libze_intel_gpu.so.1 libdxcore.so";
 
 constexpr std::string_view gpu_settings =
     "NCCL_* RCCL_* CUDA_MPS_PIPE_DIRECTORY CUDA_MPS_LOG_DIRECTORY HSA_OVERRIDE_GFX_VERSION* "
@@ -38,7 +37,9 @@ constexpr std::string_view worker_only_variables =
 /// Each applies to one word of a name, so TOKENIZERS_PARALLELISM is not a credential.
 constexpr std::string_view credential_words =
     "*token *tokens *secret *secrets *key *keys *password *passwd *passphrase pass pwd pat "
-    "credential* auth jwt ticket cookie";
+    "credential* *auth authorization jwt ticket cookie dsn webhook connection";
+/// These match a whole value in lower case: a URL with a login, and connection strings.
+constexpr std::string_view credential_values = "*://*@* *password=* *key=* *token=* *gpl-ticket-*";
 
 bool matches_listed_glob(std::string_view globs, std::string_view name) {
   return std::ranges::any_of(split(globs, ' '),
@@ -54,7 +55,7 @@ bool looks_like_credential(std::string_view name) {
 
 bool is_site_variable(std::string_view name, std::string_view value) {
   return !matches_listed_glob(worker_only_variables, name) && !looks_like_credential(name) &&
-         value.find("gpl-ticket-") == std::string_view::npos;
+         !matches_listed_glob(credential_values, to_lower(value));
 }
 
 bool holds_gpu_driver(std::string_view directory) {
@@ -63,9 +64,11 @@ bool holds_gpu_driver(std::string_view directory) {
   };
   // The toolkit's stubs only serve for linking. The loader searches the C library's directory
   // anyway, and naming it would put the system's libraries before those of the job's environment.
+  // A conda environment has its own copies of many system libraries.
   return directory.starts_with('/') && !directory.ends_with("/stubs") &&
          !directory.ends_with("/stubs/") &&
-         std::ranges::any_of(split(driver_libraries, ' '), holds) && !holds("libc.so.6");
+         std::ranges::any_of(split(driver_libraries, ' '), holds) && !holds("libc.so.6") &&
+         !holds("../conda-meta");
 }
 
 std::string driver_library_path(std::string_view path) {

@@ -209,6 +209,29 @@ TEST_CASE("an array pauses a card that fails it, which other jobs can still use"
   }
 }
 
+TEST_CASE("a machine on which neighbouring tasks failed together gets a distant one at once") {
+  LiveScene scene({machine(8), machine(8)});
+  const JobId array = scene.queue(array_of(100, for_cpus(1)));
+  for (const AttemptId id : scene.state.placed_on(PeerId{2}))
+    scene.apply(report_of(first_attempt(scene.state, id), Exited{1}, scene.now()));
+  const Scheduler::Pass pass = scene.pass();
+  REQUIRE(pass.places.size() == 1);
+  CHECK(pass.places[0].placing.tasks == test::task(99));
+  scene.start(array);
+  scene.now_ms += 2000;
+  CHECK(scene.pass().places.size() == 7);
+}
+
+TEST_CASE("a replica does not restart on a card that has lost its --gpu-memory") {
+  LiveScene scene({with_outside_use({0, 0})});
+  JobDescription job = test::as_service(for_cards(1), "llm", 1);
+  job.requirement.gpu_memory_bytes = 20 * gib;
+  const JobId service = scene.queue(job);
+  scene.report(PeerId{1}, with_outside_use({8, 0}));
+  scene.fail(service);
+  CHECK(scene.cards(service) == Indexes{1});
+}
+
 TEST_CASE("a replica that keeps failing moves once to each untried place") {
   LiveScene scene({with_outside_use({0}), with_outside_use({0})});
   const JobId service = scene.queue(test::as_service(for_cards(1), "llm", 1));

@@ -141,6 +141,15 @@ def test_a_drained_card_finishes_its_job_and_stays_drained_across_a_restart(clus
     ok(lab1, "wait", both)
 
 
+def test_draining_a_card_ends_the_warm_interpreter_that_holds_it(cluster):
+    lab1 = add_gpu_node(cluster, 1)
+    (lab1.place.work / "own.py").write_text("import os\ndef pid(): return os.getpid()\n")
+    pid = int(ok(lab1, "call", "--gpus", "1", "own.py:pid"))
+    assert os.path.exists(f"/proc/{pid}")
+    ok(lab1, "peers", "drain", "cuda:0")
+    eventually(lambda: not os.path.exists(f"/proc/{pid}"), 30)
+
+
 def test_a_card_cannot_be_drained_below_level_4(cluster):
     lab1 = add_gpu_node(cluster, 1, "max_feature_level = 3\n")
     assert "cannot drain or resume a single GPU" in refused(lab1, "peers", "drain", "cuda:0")

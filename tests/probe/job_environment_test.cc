@@ -63,11 +63,13 @@ TEST_CASE("the library path keeps only the directories that a job needs for its 
   const TemporaryFolder folder;
   for (const char* file :
        {"nvidia/libcuda.so.1", "amd/libhsa-runtime64.so.1", "other/libcudnn.so.9",
-        "stubs/libcuda.so.1", "system/libcuda.so.1", "system/libc.so.6"})
+        "stubs/libcuda.so.1", "system/libcuda.so.1", "system/libc.so.6", "conda/conda-meta/history",
+        "conda/lib/libhsa-runtime64.so.1", "mesa/libdrm_amdgpu.so.1"})
     folder.write(file, "");
-  const std::string path = joined({folder / "other", folder / "amd", "", ".", folder / "stubs",
-                                   folder / "system", folder / "nvidia", folder / "amd"},
-                                  ":");
+  const std::string path =
+      joined({folder / "other", folder / "amd", "", ".", folder / "stubs", folder / "system",
+              folder / "conda/lib", folder / "mesa", folder / "nvidia", folder / "amd"},
+             ":");
   CHECK(passed_on({"LD_LIBRARY_PATH=" + path}) ==
         "LD_LIBRARY_PATH=" + folder / "amd" + ":" + folder / "nvidia");
   CHECK(passed_on({"LD_LIBRARY_PATH=" + folder / "other"}, true).empty());
@@ -78,6 +80,12 @@ TEST_CASE("an ordinary worker passes on GPU settings and the variables that its 
                    "CUDA_MPS_PIPE_DIRECTORY=/mps"},
                   false, {"HF_*", "SLURM_*"}) ==
         "NCCL_DEBUG=INFO CUDA_MPS_PIPE_DIRECTORY=/mps HF_HOME=/hf");
+}
+
+TEST_CASE("an ephemeral worker withholds values that contain a login") {
+  CHECK(passed_on({"PIP_INDEX_URL=https://u:p@host/simple", "DB=Server=a;Password=b",
+                   "GITHUB_OAUTH=x", "HF_ENDPOINT=https://host"},
+                  true) == "HF_ENDPOINT=https://host");
 }
 
 TEST_CASE("an ephemeral worker passes on the site's variables, but no unlisted credentials") {

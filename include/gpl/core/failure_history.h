@@ -19,6 +19,7 @@ struct FailingPlace {
   Instant last_at = {};
   Duration longest = {};           ///< of the failed attempts
   AttemptId next_assignment = {};  ///< the first one that was made after the last failure
+  std::uint32_t trials = 0;        ///< failed assignments that were made after an earlier failure
   friend bool operator==(const FailingPlace&, const FailingPlace&) = default;
 };
 

@@ -48,7 +48,12 @@ HidingVerdict test_hiding(const Accelerator& card, const std::string& state_fold
   const probe::ProbeAnswer outside = list_cards();
   if (!enter_test_view(state_folder) || !posix::hide_device_nodes(nodes->nvidia, nodes->drm))
     return {HidingVerdict::Kind::unknown, "cannot create a mount namespace"};
-  return judge_hiding(outside, has_listed_cards(outside) ? list_cards() : outside, card.uuid);
+  HidingVerdict verdict =
+      judge_hiding(outside, has_listed_cards(outside) ? list_cards() : outside, card.uuid);
+  if (verdict.kind != HidingVerdict::Kind::breaks_driver) return verdict;
+  // One passing error of the driver must not turn isolation off.
+  ::sleep(1);
+  return judge_hiding(outside, list_cards(), card.uuid);
 }
 
 }  // namespace

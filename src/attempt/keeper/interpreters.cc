@@ -140,6 +140,7 @@ struct Interpreters::Interpreter {
   posix::Fd mount_namespace;
   std::vector<posix::JobMounts::Directory> mounted;
   bool has_devices = false;
+  std::vector<DeviceClaim> devices;
   posix::Timer end;
 };
 
@@ -147,8 +148,13 @@ struct Interpreters::Interpreter {
 /// and is told by its guard.
 class Interpreters::CallRunner : public Runner {
  public:
-  CallRunner(Interpreters& all, std::string key, ContentId tree, std::optional<Isolation> isolation)
-      : all_(all), key_(std::move(key)), tree_(std::move(tree)), isolation_(std::move(isolation)) {}
+  CallRunner(Interpreters& all, std::string key, ContentId tree, std::optional<Isolation> isolation,
+             std::vector<DeviceClaim> devices)
+      : all_(all),
+        key_(std::move(key)),
+        tree_(std::move(tree)),
+        isolation_(std::move(isolation)),
+        devices_(std::move(devices)) {}
 
   bool has_temp_folder() const override { return true; }
   bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
@@ -161,6 +167,7 @@ class Interpreters::CallRunner : public Runner {
       interpreter_ =
           std::make_unique<Interpreter>(all_.site_, all_.folders_.descriptor(), std::move(*folder));
       interpreter_->key = key_;
+      interpreter_->devices = devices_;
     }
     if (Status marked = posix::write_all(launch.mark_to, launch.mark); !marked.ok()) return marked;
     work_ = launch.command.working_folder;
@@ -239,6 +246,7 @@ class Interpreters::CallRunner : public Runner {
   std::string key_;
   ContentId tree_;
   std::optional<Isolation> isolation_;
+  std::vector<DeviceClaim> devices_;
   std::unique_ptr<Interpreter> interpreter_;
   std::string work_;   ///< the attempt's
   bool ends_ = false;  ///< the interpreter
@@ -262,7 +270,8 @@ std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
   if (*start.isolation) isolation = **start.isolation;
   // The environment is the same for all calls, and stays mounted.
   if (isolation) std::erase(isolation->readable, order.allocation.environment);
-  return std::make_unique<CallRunner>(*this, key, order.description.tree, std::move(isolation));
+  return std::make_unique<CallRunner>(*this, key, order.description.tree, std::move(isolation),
+                                      order.allocation.devices);
 }
 
 /// NFS cannot.
@@ -298,6 +307,16 @@ void Interpreters::keep(std::unique_ptr<Interpreter> interpreter) {
       });
   if (std::ssize(idle_) > std::max(site_.offer.host.cpus, 1)) idle_.erase(idle_.begin());
   idle_.push_back(std::move(interpreter));
+  free_withdrawn_devices();
+}
+
+void Interpreters::free_withdrawn_devices() {
+  const auto must_be_closed = [&](const DeviceClaim& claim) {
+    const Accelerator* card = find_device(site_.offer.accelerators, claim.device);
+    return site_.offer.closed == draining_word || (card != nullptr && is_withdrawn(*card));
+  };
+  std::erase_if(
+      idle_, [&](const auto& each) { return std::ranges::any_of(each->devices, must_be_closed); });
 }
 
 void Interpreters::free_devices() {

@@ -25,6 +25,8 @@ class Interpreters {
                                      const wire::to_keeper::Start& start);
   /// Those that have nothing to do, and hold some, end.
   void free_devices();
+  /// Ends the idle ones that would keep a drained or faulty card from being reset.
+  void free_withdrawn_devices();
   void end_idle();
 
  private:

@@ -460,6 +460,7 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                    site_.job_variables = *said.job_variables;
                    site_.groundwork.clear();
                    hiding_check_.start();
+                   interpreters_.free_withdrawn_devices();
                  },
                  [&](const to::Follow& said) { follow_output(said); },
                  [&](const to::Signal& said) {

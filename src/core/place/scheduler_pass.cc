@@ -451,24 +451,28 @@ Wish& PassAtWork::wish_of(const JobRecord& job, std::vector<AvoidedPlace> places
                       [&](std::size_t room) { return !refuses(job, room, true); });
 }
 
-/// Gives one task to a suspect place. If possible, that is a task which has all its retries left.
+/// Gives one task to a suspect place. If possible, that is a task which has all its retries left,
+/// from the end of the queue: those at the front may be as bad as their neighbours.
 bool PassAtWork::place_on_trial(const JobRecord& job, const Steering& steering,
                                 Remaining& remaining) {
   if (remaining.has_trial || !steering.allows_trial(Steering::Task::first_attempt_on_trial))
     return false;
-  auto tasks = std::ranges::find_if(remaining.ready, [&](const TaskRange& range) {
-    return state_->try_of(job.id, range.first) == 1;
+  std::vector<TaskRange>& ready = remaining.ready;
+  const auto fresh = std::find_if(ready.rbegin(), ready.rend(), [&](const TaskRange& range) {
+    return state_->try_of(job.id, range.last) == 1;
   });
-  const Steering::Task kind = tasks != remaining.ready.end()
-                                  ? Steering::Task::first_attempt_on_trial
-                                  : Steering::Task::retry_on_trial;
+  const Steering::Task kind = fresh != ready.rend() ? Steering::Task::first_attempt_on_trial
+                                                    : Steering::Task::retry_on_trial;
   if (!steering.allows_trial(kind)) return false;
-  if (tasks == remaining.ready.end()) tasks = remaining.ready.begin();
   Wish& wish = wish_of(job, steering.places_for(kind));
   const std::optional<std::size_t> room = find_room(wish, job);
   if (!room) return false;
-  const TaskRange task{tasks->first, tasks->first};
-  if (++tasks->first.value > tasks->last.value) remaining.ready.erase(tasks);
+  const auto tasks = fresh != ready.rend() ? std::next(fresh).base() : ready.begin();
+  const TaskRange task{tasks->last, tasks->last};
+  if (tasks->count() == 1)
+    ready.erase(tasks);
+  else
+    --tasks->last.value;
   --remaining.assignments;
   remaining.has_trial = true;
   const Allocation& allocation = *wish.seen[*room].allocation;

@@ -12,12 +12,19 @@
 namespace gpl {
 namespace {
 
-/// The pause before a suspect's next trial, by its degree of suspicion from 1. The last one stops
-/// it for all but long arrays, which thus find out when a machine has been repaired.
-constexpr std::array trial_pauses = {seconds(0), seconds(1), seconds(10), seconds(60),
-                                     seconds(3600)};
 /// A retry uses up one of the task's attempts, so it waits this long for a better place.
 constexpr Duration retry_trial_pause = seconds(30);
+
+/// The pause before a suspect's next trial. The long ones stop it for all but long arrays, which
+/// thus find out when a machine has been repaired.
+Duration pause_before_trial(std::uint32_t suspicion, std::uint32_t trials) {
+  constexpr std::array short_pauses = {seconds(0), seconds(1), seconds(10), seconds(60)};
+  constexpr std::array long_pauses = {seconds(300), seconds(1200), seconds(4800), seconds(19'200)};
+  if (suspicion <= short_pauses.size()) return short_pauses[suspicion - 1];
+  // Neighbouring tasks that started together may just have had the same bad parameter.
+  if (trials == 0) return {};
+  return long_pauses[std::min<std::size_t>(trials, long_pauses.size()) - 1];
+}
 
 bool is_at(const PlacedTasks& placed, const FailingPlace& place) {
   return placed.peer == place.peer &&
@@ -52,10 +59,12 @@ Steering::Steering(const ClusterState& state, const JobRecord& job, Instant now)
   }
   if (working.empty()) return;
   const std::uint32_t by_chance = failures_by_chance(job);
+  // The more often tasks fail by themselves, the less each further failure proves.
+  const std::uint32_t per_degree = 1 + by_chance / 4;
   for (Verdict& verdict : verdicts_) {
     const FailingPlace& place = *verdict.place;
     if (place.failures > by_chance && !(place.device.empty() && working.contains(place.peer)))
-      judge_place(verdict, place.failures - by_chance, assignments);
+      judge_place(verdict, 1 + (place.failures - by_chance - 1) / per_degree, assignments);
   }
 }
 
@@ -72,7 +81,7 @@ void Steering::judge_place(Verdict& verdict, std::uint32_t suspicion,
   }
   verdict.is_suspect = true;
   if (has_trial) return;
-  const Duration pause = trial_pauses[std::min<std::size_t>(suspicion, trial_pauses.size()) - 1];
+  const Duration pause = pause_before_trial(suspicion, place.trials);
   // A failure that lies far in the future was reported by a machine whose clock is ahead.
   const bool is_undated = now_ + longest_pause < place.last_at;
   verdict.takes_first_attempt = is_undated || has_come(place.last_at + pause);

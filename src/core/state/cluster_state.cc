@@ -538,7 +538,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.ended_at, job.overlaps, job.ran_on, job.started_at, job.batch,
                     job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged,
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
-                    job.service, job.awaited_services);
+                    job.service, job.awaited_services, job.failure_history);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -57,6 +57,7 @@ void record_failures(const State& state, FailureHistory& history, const PlacedTa
           history.places.insert(position_of_place(history.places, placed.peer, device),
                                 {placed.peer, device, state.peers.find(placed.peer)->offer.name});
     }
+    if (place->failures > 0 && placed.name.attempt >= place->next_assignment) ++place->trials;
     place->failures = static_cast<std::uint32_t>(std::min(place->failures + count, most_tasks));
     place->last_at = at;
     const Duration took = at - (placed.begun ? placed.begun->at : placed.placed_at);

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/place/card_fitness.h"
 #include "core/state/outcome_text.h"
 #include "gpl/core/text.h"
 
@@ -281,6 +282,9 @@ bool ServiceChange::try_reservation(JobId id, const ReplicaReservation& reservat
   const PeerRecord* peer = state_.peers.find(placing.peer);
   if (peer == nullptr || peer->down_at || !peer->offer.closed.empty()) return false;
   wait_until(id, task, {});
+  // Below level 4, offers have no outside use.
+  if (lacks_gpu_room(peer->offer, placing.allocation, job(id).description->requirement, false))
+    return false;
   // A hold does not prevent a rollback.
   JobRecord candidate = job(id);
   candidate.held = candidate.held && reservation.lent_to == JobId{};

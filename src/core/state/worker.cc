@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/place/card_fitness.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
 #include "gpl/core/upgrade.h"
@@ -77,29 +78,6 @@ bool are_different_boots(std::string_view one, std::string_view other) {
   one = one.substr(0, one.find(' '));
   other = other.substr(0, other.find(' '));
   return one != other && !one.empty() && one != "unknown" && other != "unknown";
-}
-
-/// Whether a card of the allocation is missing from the offer, or takes no new jobs.
-bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation) {
-  return std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
-    const Accelerator* card = find_device(offer.accelerators, claim.device);
-    return card == nullptr || !card->usable || is_withdrawn(*card);
-  });
-}
-
-/// Whether programs outside gpl have taken what the job needs of one of its cards.
-bool lacks_gpu_room(const PeerOffer& offer, const Allocation& allocation,
-                    const Requirement& asked) {
-  return std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
-    const Accelerator* card = find_device(offer.accelerators, claim.device);
-    if (card == nullptr || !card->memory_bytes || !*card->outside_bytes ||
-        !claim.device.slice.empty())
-      return false;
-    const std::uint64_t left =
-        *card->memory_bytes - std::min(*card->memory_bytes, **card->outside_bytes);
-    return left < asked.gpu_memory_bytes.value_or(0) ||
-           (!asked.gpu_share && *card->when_busy != BusyGpus::use && is_busy(*card));
-  });
 }
 
 /// At most.
@@ -383,13 +361,15 @@ void Worker::check_cards(const WorkerView& view, const PlacedTasks& placed, Row&
   if (placed.allocation.devices.empty() || (job.gang && !may_return_nodes(job))) return;
   const Requirement& asked = job.description->requirement;
   const PeerOffer& recorded = view.state.find_peer(self_)->offer;
-  // The scheduler may have chosen a busy card for want of others. Below level 4, it cannot tell.
-  if (is_new && view.state.feature_level() >= decltype(Accelerator::outside_bytes)::added_in)
-    row.had_room =
-        placed.name.attempt < *first_own_ || !lacks_gpu_room(recorded, placed.allocation, asked);
+  // The scheduler may have chosen a busy card for want of others.
+  if (is_new)
+    row.had_room = placed.name.attempt < *first_own_ ||
+                   !lacks_gpu_room(recorded, placed.allocation, asked, true);
+  const bool records_use =
+      view.state.feature_level() >= decltype(Accelerator::outside_bytes)::added_in;
   const auto is_unfit = [&](const PeerOffer& offer) {
     return lacks_a_card(offer, placed.allocation) ||
-           (row.had_room && lacks_gpu_room(offer, placed.allocation, asked));
+           (records_use && lacks_gpu_room(offer, placed.allocation, asked, row.had_room));
   };
   row.is_returned = row.is_returned || is_unfit(recorded);
   row.is_paused = row.is_returned || (offer_ && is_unfit(*offer_));

@@ -1,0 +1,19 @@
+#pragma once
+
+#include "gpl/core/attempt.h"
+#include "gpl/core/peer_view.h"
+#include "gpl/core/requirement.h"
+
+/// Checks whether the cards of an existing allocation still suit its job.
+namespace gpl {
+
+/// Whether one of them is missing from the offer, or takes no new jobs.
+bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation);
+
+/// Whether programs outside gpl leave too little of one of them: less than the job's --gpu-memory,
+/// or less than half where the job must wait for that. With `avoids_busy`, it must also wait for
+/// cards whose worker leaves the choice to gpl.
+bool lacks_gpu_room(const PeerOffer& offer, const Allocation& allocation, const Requirement& asked,
+                    bool avoids_busy);
+
+}  // namespace gpl
