@@ -23,7 +23,8 @@ An accelerator is usable if its driver works. Accelerators are detected as follo
 - For Intel's discrete GPUs, only presence and name are detected.
 
 The STATE column shows *free*, the jobs that hold the device, or *unusable* with the
-reason. "used outside gpl" is the memory that the driver reports as used beyond what jobs
+reason. "busy" means that more than half of its memory is in use.
+"used outside gpl" is the memory that the driver reports as used beyond what jobs
 have reserved. A value that cannot be detected is shown as *unknown*, never as 0. A tool
 that hangs is killed at the timeout and reported as a problem.
 

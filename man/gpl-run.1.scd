@@ -488,7 +488,8 @@ free or held by jobs other than services and actors. Otherwise, and in a local r
 starts there with a warning. See *busy_gpus* in *gpl.toml*(5).
 
 A local run uses only the NVIDIA cards in a non-empty *CUDA_VISIBLE_DEVICES*, unless
-*devices* is set in *gpl.toml*(5). Indexes are those of nvidia-smi.
+*devices* is set in *gpl.toml*(5). Indexes are those of nvidia-smi. It ignores a worker's
+drains.
 
 A job waits for a GPU that is faulty or drained, or whose driver does not respond, if the
 worker has seen that GPU work or offers it by name. A task whose GPU becomes unfit before

@@ -74,7 +74,10 @@ get no new tasks until no job uses a GPU, and then take the driver's numbers.
 A card is _busy_ when programs outside *gpl* hold more than half of its memory; see
 *busy_gpus* in *gpl.toml*(5). The memory of jobs, warm interpreters and local runs never
 counts, whoever started them. While one of these has the card, further outside use is
-noticed only if *nvidia-smi* lists its processes.
+noticed only if the driver lists its processes, which it may not do in a container or in
+WSL. There, a card that stays full for two samples while commands of under a second follow
+each other on it counts as busy until it has been seen without a job. If that turns out to
+be wrong, the rule is off for an hour.
 
 If *CUDA_VISIBLE_DEVICES* is set and not empty, the worker offers only the NVIDIA cards
 that it selects, unless *--offer* or *devices* is given.

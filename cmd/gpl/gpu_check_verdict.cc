@@ -58,7 +58,9 @@ GpuCheck judge_identity(const std::vector<CheckedCard>& assigned,
                         const probe::FrameworkProbeAnswer& answer) {
   if (!answer.error.empty()) return {CheckStatus::failed, "the runtime fails", answer.error};
   if (answer.version.empty())
-    return {CheckStatus::not_checked, "the job cannot load the vendor's runtime library"};
+    return {CheckStatus::not_checked,
+            "the job cannot load the vendor's runtime library (libcuda or libamdhip64). Add its "
+            "directory to the worker's LD_LIBRARY_PATH"};
   if (answer.devices.size() != assigned.size())
     return {CheckStatus::failed, "the job was assigned " + counted(assigned.size(), "GPU") +
                                      ", but the runtime sees " +

@@ -10,7 +10,8 @@ namespace {
 
 using GivenCards = std::vector<const Accelerator*>;
 
-std::string busy_card_warning(const AttemptOrder& order, const GivenCards& cards) {
+std::string busy_card_warning(const AttemptOrder& order, const PeerOffer& offer,
+                              const GivenCards& cards) {
   // Placement has checked that the requested memory is free.
   if (order.description.requirement.gpu_memory_bytes) return "";
   std::vector<std::string> uses;
@@ -20,7 +21,7 @@ std::string busy_card_warning(const AttemptOrder& order, const GivenCards& cards
                      format_memory_size(card->memory_bytes.value_or(0)) + " on " + card->id);
   if (uses.empty()) return "";
   return "warning: the job starts on a busy GPU: programs outside gpl hold " + in_words(uses) +
-         ". Pass --gpu-memory to wait for free memory";
+         " of " + offer.name + ". Pass --gpu-memory to wait for free memory";
 }
 
 /// NCCL opens every card that NVML counts, whatever CUDA_VISIBLE_DEVICES selects.
@@ -61,7 +62,7 @@ std::vector<std::string> gpu_warnings(const AttemptOrder& order, const PeerOffer
       cards.push_back(card);
   if (cards.empty()) return {};
   std::vector<std::string> warnings = {
-      busy_card_warning(order, cards),
+      busy_card_warning(order, offer, cards),
       other_cards == OtherCards::hidden ? "" : faulty_neighbour_warning(order, offer, cards),
       framework_warning(order, offer, *cards.front())};
   std::erase(warnings, "");

@@ -65,6 +65,29 @@ TEST_CASE_FIXTURE(WatchedCard, "a foreign process counts while a job holds the c
   CHECK(*published().outside_bytes == std::uint64_t{600});
 }
 
+TEST_CASE_FIXTURE(WatchedCard, "a card that stays full under very short jobs is presumed busy") {
+  const auto churn = [&](int jobs) {
+    for (int job = 0; job < jobs; ++job) watch.note_turnover(card.id);
+    watch.note_use(card.id, now + seconds(2));
+    sample(900);
+    return is_busy(published());
+  };
+  SUBCASE("until it turns out to be empty without them") {
+    CHECK_FALSE(churn(5));
+    CHECK(churn(5));
+    sample(0);
+    sample(0);
+    for (int round = 0; round < 5; ++round) CHECK_FALSE(churn(5));
+  }
+  SUBCASE("but not under longer jobs") {
+    for (int round = 0; round < 5; ++round) CHECK_FALSE(churn(1));
+  }
+  SUBCASE("and not if the driver names processes") {
+    watch.observe(card, {now, DeviceOutage::none, "", 0, 0, true});
+    for (int round = 0; round < 5; ++round) CHECK_FALSE(churn(5));
+  }
+}
+
 TEST_CASE_FIXTURE(WatchedCard, "a fault is published once, and the card returns by itself") {
   CHECK(fail("GPU is lost"));
   CHECK_FALSE(fail("another message"));

@@ -263,7 +263,7 @@ TEST_CASE("--exclude keeps a job off the named peers") {
   LiveScene scene({machine(1), machine(1)});
   JobDescription job = for_cpus(1);
   RequirementText text;
-  text.exclude = {"lab1,other"};
+  text.exclude = {"other, lab1"};
   job.requirement = parse_requirement(text).value();
   CHECK(scene.where(scene.queue(job)) == Names{"lab2"});
   CHECK(scene.waits(scene.queue(job)));

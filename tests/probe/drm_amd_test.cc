@@ -9,6 +9,7 @@
 #include "../forked.h"
 #include "../temporary_folder.h"
 #include "gpl/probe/device_nodes.h"
+#include "probe/devices/drm_sensors.h"
 
 TEST_SUITE("amd") {
 
@@ -251,6 +252,21 @@ TEST_CASE("partitions that share a unique ID have no UUID") {
   CHECK(cards.at(0).uuid.empty());
   CHECK(cards.at(1).uuid.empty());
   CHECK(cards.at(2).uuid == "GPU-0000000000000007");
+}
+
+TEST_CASE("the processes on a card are read from KFD") {
+  const Machine machine;
+  machine.add_gpu(1, 128);
+  machine.folder.write(nodes + "1/gpu_id", "51545\n");
+  machine.folder.write("sys/class/kfd/kfd/proc/700/vram_51545", "4096\n");
+  machine.folder.write("sys/class/kfd/kfd/proc/701/vram_51545", "0\n");
+  machine.folder.write("sys/class/kfd/kfd/proc/701/vram_9", "8192\n");
+  DrmSensors sensors(SystemRoot(machine.folder.path()), machine.cards().at(0));
+  REQUIRE(sensors.find_fault().empty());
+  const std::vector<GpuProcess> processes = sensors.processes();
+  REQUIRE(processes.size() == 1);
+  CHECK(processes[0].pid == 700);
+  CHECK(processes[0].memory_bytes == 4096);
 }
 
 TEST_CASE("the only accessible partition of a card keeps its UUID") {

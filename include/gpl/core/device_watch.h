@@ -17,6 +17,7 @@ struct CardSample {
   std::string reason = {};                       ///< of the outage
   std::optional<std::uint64_t> used_bytes = {};  ///< by all processes
   std::uint64_t foreign_bytes = 0;               ///< by processes that are known not to be gpl's
+  bool lists_processes = false;                  ///< the driver has named some
 };
 
 /// Derives the state of a worker's cards that the cluster sees from a stream of samples. Bad news
@@ -28,6 +29,11 @@ class DeviceWatch {
   /// of each use, and before each sample in between. Until shortly after the last call, only
   /// `foreign_bytes` can raise the card's outside use.
   void note_use(const std::string& device, Moment now);
+
+  /// Records the end of an attempt that had the whole card and leaves no process on it. Where the
+  /// driver names no processes, a card that stays full while such attempts come and go within a
+  /// second is presumed to be filled by others. The first sample without a job settles that.
+  void note_turnover(const std::string& device);
 
   /// Takes a sample of the card, and returns whether its published state has changed. Samples must
   /// arrive in the order in which they were taken; one may be repeated.
@@ -57,7 +63,12 @@ class DeviceWatch {
     std::string reason;
     std::optional<Moment> healthy_since;
     Delay recovery;
-    std::uint64_t idle_bytes = 0;                ///< the outside use when gpl last had no part
+    std::uint64_t idle_bytes = 0;      ///< the outside use when gpl last had no part
+    std::uint32_t turnovers = 0;       ///< since the last sample
+    std::uint64_t turnover_bytes = 0;  ///< of the last sample if it followed several, and else 0
+    bool lists_processes = false;
+    bool is_presumed = false;  ///< `idle_bytes` comes from turnovers
+    Moment presumes_from;
     std::optional<std::uint64_t> outside_bytes;  ///< as published
     std::optional<Moment> lower_since;
     std::uint64_t lower_peak_bytes = 0;  ///< since `lower_since`
@@ -66,6 +77,7 @@ class DeviceWatch {
   };
 
   static bool observe_health(Card& state, const CardSample& sample);
+  static void estimate_idle_use(Card& state, std::uint64_t total_bytes, const CardSample& sample);
   static bool observe_memory(Card& state, std::uint64_t total_bytes, const CardSample& sample);
 
   std::map<std::string, Card> cards_;

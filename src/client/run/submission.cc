@@ -154,7 +154,7 @@ static void warn_of_unknown_exclusions(Session& session, const Requirement& requ
     if (std::ranges::none_of(cluster.value().peers, [&](const wire::PeerSummary& peer) {
           return is_meant(name, peer.view);
         }))
-      voice.say("--exclude: no peer is named " + in_quotes(name) + ". See 'gpl peers'");
+      voice.say("warning: --exclude: no peer is named " + in_quotes(name) + ". See 'gpl peers'");
 }
 
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,

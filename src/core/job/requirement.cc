@@ -233,7 +233,8 @@ Status read_platform(const RequirementText& text, Requirement& requirement) {
 void read_exclusions(const RequirementText& text, Requirement& requirement) {
   for (const std::string& list : text.exclude) {
     if (list.empty()) continue;  // as from an unset variable in a script
-    for (const std::string_view name : split(list, ',')) requirement.exclude->emplace_back(name);
+    for (const std::string_view name : split(list, ','))
+      requirement.exclude->emplace_back(trimmed(name));
   }
 }
 

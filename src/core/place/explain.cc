@@ -335,7 +335,8 @@ std::optional<Instant> held_since(const PeerAnswer& answer, const std::vector<Pe
 std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& views,
                          Instant now) {
   std::vector<std::string> parts;
-  if (const auto since = held_since(answer, views))
+  const auto since = held_since(answer, views);
+  if (since && !has(answer, ReasonCode::gpu_unusable))
     parts.push_back("running " + format_short(now - *since));
   if (answer.fit.free_by && *answer.fit.free_by > now)
     parts.push_back("at most " + format_short(*answer.fit.free_by - now) + " more");
@@ -494,7 +495,6 @@ Wait wait_for_room(const ClusterState& state, const Requirement& asked, Instant 
             asked.on.empty() ? waiting_for_any_peer : "waiting for " + asked.on};
   std::string words = "waiting for " + joined(parts, ", ");
   if (!asked.on.empty()) words += " on " + asked.on;
-  if (asked.gpus > 0) words += format_withdrawn_cards(state, asked);
   return {JobReason::resources, std::move(words)};
 }
 
@@ -726,6 +726,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
       nodes > 1 && wait.reason == JobReason::resources)
     wait.text = wait.text == waiting_for_any_peer ? "waiting for " + counted(nodes, "node")
                                                   : wait.text + " on " + counted(nodes, "node");
+  if (wait.reason == JobReason::resources && job.description->requirement.gpus > 0)
+    wait.text += format_withdrawn_cards(state, job.description->requirement);
   if (wait.reason == JobReason::resources)
     if (const std::string share = format_share_wait(state, job, now); !share.empty())
       return {JobReason::fair_share, wait.text + "; " + share};

@@ -206,10 +206,12 @@ Reason busy_reason(const Requirement& requirement, const KindFit& fit, Instant n
   const bool held = std::any_of(fit.able.begin(), fit.able.end(),
                                 [](const DeviceCandidate* each) { return !each->holds.empty(); });
   Reason reason;
-  const DeviceCandidate* aside = first_set_aside(fit);
-  reason.code = held               ? ReasonCode::gpu_held
-                : aside != nullptr ? *aside->set_aside
-                                   : ReasonCode::gpu_memory_used;
+  reason.code = held ? ReasonCode::gpu_held : ReasonCode::gpu_memory_used;
+  // The ends of jobs are not enough.
+  const auto available =
+      std::ranges::count_if(fit.able, [](const DeviceCandidate* each) { return !each->set_aside; });
+  if (static_cast<std::size_t>(available) < fit.asked)
+    reason.code = *first_set_aside(fit)->set_aside;
   reason.subject = name_of(fit.kind);
   reason.asked = std::to_string(requirement.gpus);
   reason.has = std::to_string(fit.able.size());

@@ -14,6 +14,8 @@ constexpr Duration calm_per_halving = seconds(120);
 /// Rises that do not make a card busy are published at this rate, after a burst.
 constexpr Duration rise_interval = seconds(60);
 constexpr std::int64_t rise_burst = 4;
+/// After the memory of short jobs has been mistaken for outside use, nothing is presumed this long.
+constexpr Duration presumption_pause = seconds(3600);
 /// A rise counts from this fraction of the card's memory, and a fall from the other.
 constexpr std::uint64_t rise_parts = 32;
 constexpr std::uint64_t fall_parts = 256;
@@ -30,6 +32,8 @@ bool DeviceWatch::Delay::has_passed(Moment since, Moment now) {
 }
 
 void DeviceWatch::note_use(const std::string& device, Moment now) { cards_[device].used_at = now; }
+
+void DeviceWatch::note_turnover(const std::string& device) { ++cards_[device].turnovers; }
 
 bool DeviceWatch::observe(const Accelerator& card, const CardSample& sample) {
   Card& state = cards_[card.id];
@@ -58,11 +62,30 @@ bool DeviceWatch::observe_health(Card& state, const CardSample& sample) {
   return true;
 }
 
+void DeviceWatch::estimate_idle_use(Card& state, std::uint64_t total_bytes,
+                                    const CardSample& sample) {
+  const Moment now = sample.taken_at;
+  const std::uint64_t used = std::min(*sample.used_bytes, total_bytes);
+  const std::uint64_t half = total_bytes / 2;
+  const bool is_idle = !state.used_at || *state.used_at + memory_release_time <= now;
+  if (state.is_presumed && used <= half) state.presumes_from = now + presumption_pause;
+  if (is_idle || used <= half) state.is_presumed = false;
+  state.idle_bytes = is_idle ? used : std::min(state.idle_bytes, used);
+
+  state.lists_processes = state.lists_processes || sample.lists_processes;
+  const std::uint64_t latest = std::exchange(state.turnovers, 0) >= 2 ? used : 0;
+  const std::uint64_t lasting = std::min(std::exchange(state.turnover_bytes, latest), latest);
+  if (state.lists_processes || now < state.presumes_from || lasting <= half ||
+      state.idle_bytes > half)
+    return;
+  state.idle_bytes = lasting;
+  state.is_presumed = true;
+}
+
 bool DeviceWatch::observe_memory(Card& state, std::uint64_t total_bytes, const CardSample& sample) {
   const Moment now = sample.taken_at;
   const std::uint64_t used = std::min(*sample.used_bytes, total_bytes);
-  const bool is_idle = !state.used_at || *state.used_at + memory_release_time <= now;
-  state.idle_bytes = is_idle ? used : std::min(state.idle_bytes, used);
+  estimate_idle_use(state, total_bytes, sample);
   const std::uint64_t outside = std::max(state.idle_bytes, std::min(sample.foreign_bytes, used));
   if (!state.outside_bytes) {
     state.outside_bytes = outside;

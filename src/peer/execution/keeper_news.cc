@@ -43,9 +43,7 @@ void KeeperNews::has_ended(const wire::from_keeper::Ended& ended) {
   const Fence& fence = ended.attempt.fence;
   deps_.ports.attempt_ended(fence);
   deps_.monitor.take(ended);
-  if (const Outcome& outcome = ended.attempt.outcome;
-      outcome != Outcome(Exited{0}) && !std::holds_alternative<Cancelled>(outcome))
-    deps_.cards.attempt_failed(fence);
+  deps_.cards.attempt_ended(ended.attempt);
   if (ended.left_nothing && !ended.forgotten && deps_.attempts.is_unheard_of(fence))
     return deps_.assignments.tell_worker().ended(ended.attempt);
   deps_.attempts.take(ended);  // who waits for it is told before the leader is

@@ -55,6 +55,21 @@ std::string DrmSensors::find_fault() {
   return missing == compute_paths_.end() ? "" : *missing + " no longer exists";
 }
 
+// KFD has a directory for each process, with a file of bytes for each card.
+std::vector<GpuProcess> DrmSensors::processes() const {
+  if (card_.kind != AcceleratorKind::rocm || compute_paths_.empty()) return {};
+  const std::string parent = "/sys/class/kfd/kfd/proc/";
+  const std::string file = "/vram_" + sysfs_word(root_, compute_paths_.front() + "/gpu_id");
+  std::vector<GpuProcess> found;
+  for (const std::string& name : sysfs_names(root_, parent)) {
+    std::string path = parent + name;
+    const auto pid = number_in<std::int64_t>(name);
+    const auto bytes = number_in<std::uint64_t>(sysfs_word(root_, path.append(file)));
+    if (pid && bytes.value_or(0) > 0) found.push_back({*pid, *bytes});
+  }
+  return found;
+}
+
 // The kernel counts this itself, so reading it neither wakes the card nor keeps it awake.
 std::optional<std::uint64_t> DrmSensors::memory_used_bytes() const {
   if (card_.kind != AcceleratorKind::rocm) return std::nullopt;

@@ -8,6 +8,7 @@
 #include "gpl/core/device.h"
 #include "gpl/core/gpu_reading.h"
 #include "gpl/core/time.h"
+#include "gpl/probe/gpu_sampler.h"
 #include "probe/devices/system_root.h"
 
 namespace gpl::probe {
@@ -25,6 +26,9 @@ class DrmSensors {
 
   /// Returns why the card is gone, or "" if it is still there. Does not wake the card.
   std::string find_fault();
+
+  /// The ROCm processes that hold memory on an AMD card. Call it after `find_fault`.
+  std::vector<GpuProcess> processes() const;
 
  private:
   /// A cumulative counter.

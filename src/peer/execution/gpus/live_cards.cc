@@ -226,8 +226,10 @@ void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
   deps_.pool.ask(
       ticket_,
       [cards = watched_, samples = std::move(samples), processes = readings.processes]() mutable {
-        for (auto& [device, sample] : samples)
+        for (auto& [device, sample] : samples) {
           sample.foreign_bytes = foreign_gpu_bytes(processes[device]);
+          sample.lists_processes = !processes[device].empty();
+        }
         return std::pair(std::move(samples), ReservedCards(cards));
       },
       [this](const std::pair<Samples, ReservedCards>& found) {
@@ -262,14 +264,23 @@ void LiveCards::note_reservations(const ReservedCards& reserved) {
     if (reserved.contains(card)) watch_.note_use(card.id, deps_.local.loop.now());
 }
 
-void LiveCards::attempt_failed(const Fence& attempt) {
+void LiveCards::attempt_ended(const EndedAttempt& ended) {
+  if (assigned_.empty()) return;
   const ClusterState* state = deps_.replicated.known_state();
-  const PlacedTasks* placed = state != nullptr ? state->find_under_way(attempt) : nullptr;
+  const PlacedTasks* placed = state != nullptr ? state->find_under_way(ended.fence) : nullptr;
   if (placed == nullptr) return;
+  const bool has_failed =
+      ended.outcome != Outcome(Exited{0}) && !std::holds_alternative<Cancelled>(ended.outcome);
+  // A function's interpreter stays on the card.
+  const bool leaves_card =
+      ended.started_at && !state->find_job(placed->job)->description->spec.calls;
   for (const DeviceClaim& claim : placed->allocation.devices) {
     const auto found = evidence_.find(device_id(claim.device.kind, claim.device.index));
-    if (found != evidence_.end() && !found->second.is_measured &&
-        claim.device.kind != AcceleratorKind::mps)
+    if (found == evidence_.end()) continue;
+    if (leaves_card && found->second.is_measured && !claim.shared_memory_bytes &&
+        claim.device.slice.empty())
+      watch_.note_turnover(found->first);
+    if (has_failed && !found->second.is_measured && claim.device.kind != AcceleratorKind::mps)
       schedule_.request();
   }
 }

@@ -51,7 +51,7 @@ class LiveCards {
   /// Takes the sampler's latest readings. While the machine offers cards, call it at least once a
   /// second, even if nothing is being sampled.
   void take(const probe::GpuReadings& readings);
-  void attempt_failed(const Fence& attempt);
+  void attempt_ended(const EndedAttempt& ended);
 
   /// Drains or resumes an offered card. `done` is called, possibly at once, when that is on disk.
   /// Code::not_found lists the offered cards.
