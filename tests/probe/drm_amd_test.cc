@@ -261,9 +261,9 @@ TEST_CASE("the processes on a card are read from KFD") {
   machine.folder.write("sys/class/kfd/kfd/proc/700/vram_51545", "4096\n");
   machine.folder.write("sys/class/kfd/kfd/proc/701/vram_51545", "0\n");
   machine.folder.write("sys/class/kfd/kfd/proc/701/vram_9", "8192\n");
-  DrmSensors sensors(SystemRoot(machine.folder.path()), machine.cards().at(0));
+  gpl::probe::DrmSensors sensors(SystemRoot(machine.folder.path()), machine.cards().at(0));
   REQUIRE(sensors.find_fault().empty());
-  const std::vector<GpuProcess> processes = sensors.processes();
+  const auto processes = sensors.processes();
   REQUIRE(processes.size() == 1);
   CHECK(processes[0].pid == 700);
   CHECK(processes[0].memory_bytes == 4096);
