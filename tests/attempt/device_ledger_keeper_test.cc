@@ -188,6 +188,7 @@ TEST_CASE("a prepared task follows the withdrawal of a card") {
   scene.connect();
   auto order = scene.order_of(1, "echo $CUDA_VISIBLE_DEVICES; while [ ! -e " + scene.state() +
                                      "/go ]; do sleep 0.02; done");
+  order.description.requirement.gpus = 1;
   order.allocation.devices = {{{AcceleratorKind::cuda, 1, ""}, std::nullopt}};
   gpl::Fence next = order.fence;
   next.task = gpl::TaskId{1};

@@ -28,7 +28,6 @@ class GpuLab {
                 setup.workers = workers;
                 setup.checks_per_pass = 2000;
                 setup.commands_run = true;
-                setup.upgrades = true;
                 setup.samples_cards = true;
                 setup.prepares_slowly = false;
               }),
