@@ -28,8 +28,9 @@ class GpuLab {
                 setup.workers = workers;
                 setup.checks_per_pass = 2000;
                 setup.commands_run = true;
+                setup.upgrades = true;  // workers then report their results
                 setup.samples_cards = true;
-                setup.prepares_slowly = false;
+                setup.has_slow_files = false;
               }),
         operator_(stage.cluster()) {
     for (std::size_t number = 0; number < workers; ++number)

@@ -392,7 +392,8 @@ void SimWorker::take_end(const EndedAttempt& ended) {
       setup_.upgrades && ended.started_at ? results_of(ended.fence) : TaskResults{};
   own_->worker.ended(ended, results != TaskResults{});
   if (results == TaskResults{}) return;
-  const Micros takes = draw(results_dice_, 100, results_dice_.one_in(30) ? secs(15) : millis(20));
+  const bool is_slow = setup_.has_slow_files && results_dice_.one_in(30);
+  const Micros takes = draw(results_dice_, 100, is_slow ? secs(15) : millis(20));
   world_.after(takes, [this, number = connection_, fence = ended.fence, results] {
     if (number != connection_) return;
     from_keeper([fence, results](Worker& worker) { worker.saved(fence, results); });
@@ -451,7 +452,7 @@ void SimWorker::prepare(AttemptOrder order) {
   own_->preparing.insert(order.fence);
   if (setup_.planted_bug == PlantedBug::other_placing) jobs_[order.fence] = order.job;
   const Micros takes =
-      setup_.prepares_slowly && dice_.one_in(10) ? draw(dice_, millis(1), secs(15)) : 0;
+      setup_.has_slow_files && dice_.one_in(10) ? draw(dice_, millis(1), secs(15)) : 0;
   world_.after(takes, [this, number = connection_, order = std::move(order)] {
     if (number != connection_ || own_->preparing.erase(order.fence) == 0) return;
     to_keeper([order](SimKeeper& keeper) { keeper.begin(order); });
