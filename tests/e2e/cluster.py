@@ -60,6 +60,7 @@ class Node:
 
     def address(self):
         """At which it listens, as its log says."""
+        eventually(lambda: "listening on " in self.log.read_text(), 20, f"that {self.name} listens")
         words = self.log.read_text().rsplit("listening on ", 1)[1]
         return words.split(",")[0].split()[0]
 

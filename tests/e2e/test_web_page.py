@@ -32,6 +32,9 @@ def base():
 def submit_jobs(node):
     jobs = types.SimpleNamespace()
     jobs.train = node.submit("--name", "train", "--on", "lab1", "--gpus", "1", "--memory", "1Gi", "--", "sleep", "1h")
+    # Memory that is in use before the job starts would make its card busy.
+    eventually(lambda: node.runs(jobs.train))
+    node.gpus.set(0, utilization=83, memory_mib=21914, temperature=71, watts=310)
     jobs.idle = node.submit("--name", "notebook", "--on", "lab2", "--gpus", "1", "--", "sleep", "1h")
     jobs.array = node.submit("--name", "sweep", "--array", "1-4", "--", "sh", "-c",
                              'echo "output of $GPL_TASK_ID"; [ $GPL_TASK_ID != 3 ]')
@@ -51,7 +54,6 @@ def lab(gpl, base):
     with Cluster(gpl, base, 0) as cluster:
         settings = 'gpu_idle_after = "1s"\n'
         lab1 = add_worker(cluster, 2, settings + f"labels = {{room = {json.dumps(HOSTILE)}}}\n")
-        lab1.gpus.set(0, utilization=83, memory_mib=21914, temperature=71, watts=310)
         lab1.gpus.set(1, utilization=None, temperature=None, watts=None)
         add_worker(cluster, 1, settings)
         cluster.settle()

@@ -57,8 +57,8 @@ enum class BusyGpus : std::uint8_t {
 };
 
 /// One accelerator as its driver reports it. Unknown is nothing, never 0.
-struct Accelerator {
-  std::string id;  ///< "cuda:0": kind and index
+struct Accelerator {  // NOLINT(clang-analyzer-optin.performance.Padding): the order is stored
+  std::string id;     ///< "cuda:0": kind and index
   AcceleratorKind kind = AcceleratorKind::cuda;
   std::string vendor;  ///< "nvidia", "amd", "apple", "intel"
   std::string name;
