@@ -70,6 +70,7 @@ GpuCheck judge_identity(const std::vector<CheckedCard>& assigned,
   };
   std::vector<std::string> expected;
   std::vector<std::string> seen;
+  expected.reserve(assigned.size());
   for (const CheckedCard& card : assigned) expected.push_back(comparable_uuid(card.uuid));
   for (const probe::SeenDevice& device : answer.devices)
     seen.push_back(comparable_uuid(device.uuid));
