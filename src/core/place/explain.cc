@@ -1,23 +1,17 @@
 #include "gpl/core/explain.h"
 
 #include <algorithm>
-#include <cassert>
-#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
+#include "core/place/explanation_parts.h"
 #include "core/place/steering.h"
 #include "core/pool/pool_explanation.h"
-#include "gpl/core/fair_share.h"
-#include "gpl/core/one_of.h"
 #include "gpl/core/scheduler.h"
-#include "gpl/core/service.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -92,11 +86,6 @@ PeerAnswer answer_of(const Requirement& requirement, const PeerView& peer, Insta
                   format_short(*answer.report_age) + " ago";
   }
   return answer;
-}
-
-bool has(const PeerAnswer& answer, ReasonCode code) {
-  return std::any_of(answer.fit.reasons.begin(), answer.fit.reasons.end(),
-                     [&](const Reason& reason) { return reason.code == code; });
 }
 
 bool waits_for_device(const Reason& reason) {
@@ -216,11 +205,15 @@ std::string nearest_miss(const std::vector<PeerAnswer>& peers) {
   return nearest == nullptr ? "" : describe_miss(*nearest);
 }
 
-constexpr std::size_t most_peers_named = 4;
-constexpr const char* waiting_for_any_peer = "waiting for a free peer";
+}  // namespace
 
-// The first few, and how many there are beside them.
+bool has(const PeerAnswer& answer, ReasonCode code) {
+  return std::any_of(answer.fit.reasons.begin(), answer.fit.reasons.end(),
+                     [&](const Reason& reason) { return reason.code == code; });
+}
+
 std::string some_of(std::vector<std::string> names) {
+  constexpr std::size_t most_peers_named = 4;
   if (names.size() <= most_peers_named) return in_words(names);
   const std::size_t more = names.size() - most_peers_named;
   names.resize(most_peers_named);
@@ -233,272 +226,6 @@ std::vector<PeerView> all_views(const ClusterState& state) {
   for (const PeerId peer : state.peers()) views.push_back(state.view_of(peer));
   return views;
 }
-
-std::string outcome_words(const Outcome& outcome) {
-  return std::visit(
-      Overloaded{[](const Exited& o) { return "exit code " + std::to_string(o.code); },
-                 [](const Signalled& o) { return "signal " + std::to_string(o.signal); },
-                 [](const TimedOut&) { return std::string("time limit reached"); },
-                 [](const Cancelled&) { return std::string("cancelled"); },
-                 [](const FailedToStart& o) { return "failed to start: " + o.message; },
-                 [](const Lost& o) { return "lost: " + o.why; }},
-      outcome);
-}
-
-std::string ended_headline(const ClusterState& state, const JobRecord& job, Instant now) {
-  const std::vector<EndedTasks> ended = state.ended(job.id);
-  std::string text = "ended " + format_short(now - *job.ended_at) + " ago: ";
-  if (ended.size() != 1)
-    return text + std::to_string(job.failed_count) + " of " + counted(job.ended_count, "task") +
-           " failed";
-  if (job.ended_count > 1 && !job.gang)
-    text += "all " + std::to_string(job.ended_count) + " tasks: ";
-  return text + outcome_words(ended.front().outcome);
-}
-
-// ". Its current state is unknown, because lab2 has been unreachable for 20s".
-std::string doubt_about(const PeerRecord& peer, Instant now) {
-  if (!peer.down_at) return "";
-  return ". Its current state is unknown, because " + peer.offer.name +
-         " has been unreachable for " + format_short(now - *peer.down_at);
-}
-
-std::string running_headline(const ClusterState& state, const JobRecord& job, Instant now) {
-  const std::vector<AttemptId> all = state.placed_of(job.id);
-  if (job.under_way_count == 1) {
-    const PlacedTasks& placed = *state.find_placed(all.front());
-    const PeerRecord& peer = *state.find_peer(placed.peer);
-    std::string text = !placed.begun ? "starting on " + peer.offer.name
-                                     : "running on " + peer.offer.name + " for " +
-                                           format_short(now - placed.begun->at);
-    if (!placed.cancelled.empty())
-      text += ", being cancelled";
-    else if (*placed.is_preempted)
-      text += ", being preempted";
-    return text + doubt_about(peer, now);
-  }
-  std::set<PeerId> peers;
-  for (const AttemptId id : all) peers.insert(state.find_placed(id)->peer);
-  std::vector<std::string> names;
-  names.reserve(peers.size());
-  for (const PeerId peer : peers) names.push_back(state.find_peer(peer)->offer.name);
-  return counted(all.size(), job.gang ? "node" : "task") + " running on " +
-         some_of(std::move(names));
-}
-
-std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
-  std::vector<std::string> parts;
-  for (const Dependency& dependency : state.blocked_by(job.id)) {
-    const std::string name = name_of_job(dependency.job);
-    switch (dependency.after) {
-      case After::ok:
-        parts.push_back(name + " succeeds");
-        break;
-      case After::any:
-        parts.push_back(name + " ends");
-        break;
-      case After::fail:
-        parts.push_back(name + " fails");
-        break;
-      case After::each:
-        parts.push_back("the matching tasks of " + name + " succeed");
-        break;
-    }
-  }
-  return "blocked: waiting until " + some_of(std::move(parts));
-}
-
-std::string words_in_front(std::size_t count) {
-  if (count == 0) return "";
-  return "; " + std::string(count == most_places_counted ? "at least " : "") +
-         counted(count, "job") + (count == 1 ? " is" : " are") + " ahead in the queue";
-}
-
-// Since when the only job that has what is asked for has it.
-std::optional<Instant> held_since(const PeerAnswer& answer, const std::vector<PeerView>& views) {
-  std::set<std::string> holders;
-  for (const Reason& reason : answer.fit.reasons) holders.insert(reason.holder);
-  if (holders.size() != 1) return std::nullopt;
-  std::optional<Instant> since;
-  const auto look_at = [&](const auto& hold) {
-    if (hold.holder != *holders.begin() || !hold.since) return;
-    since = since ? std::min(*since, *hold.since) : *hold.since;
-  };
-  for (const PeerView& view : views) {
-    if (view.name != answer.peer) continue;
-    std::for_each(view.holds.begin(), view.holds.end(), look_at);
-    std::for_each(view.loads.begin(), view.loads.end(), look_at);
-  }
-  return since;
-}
-
-std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& views,
-                         Instant now) {
-  std::vector<std::string> parts;
-  const auto since = held_since(answer, views);
-  if (since && !has(answer, ReasonCode::gpu_unusable))
-    parts.push_back("running " + format_short(now - *since));
-  if (answer.fit.free_by && *answer.fit.free_by > now)
-    parts.push_back("at most " + format_short(*answer.fit.free_by - now) + " more");
-  const std::string times = joined(parts, ", ");
-  return waiting_words(answer) + (times.empty() ? "" : " (" + times + ")");
-}
-
-// It fits, and has not been placed.
-std::string turn_headline(const Explanation& explanation, std::size_t in_front) {
-  const auto fitting =
-      std::find_if(explanation.peers.begin(), explanation.peers.end(),
-                   [](const PeerAnswer& peer) { return peer.fits == PeerAnswer::Fits::yes; });
-  assert(fitting != explanation.peers.end());
-  if (in_front == 0) return "waiting: about to start on " + fitting->peer + " or another peer";
-  return "waiting: " + fitting->peer + " can run it, but other jobs go first";
-}
-
-/// Names the peers that recently declined the job; "" if there are none.
-std::string refusal_headline(const ClusterState& state, const JobRecord& job, Instant now) {
-  std::vector<std::string> names;
-  Duration soonest = longest_duration;
-  std::string cause = "full disk, busy GPU or no free processes";
-  for (const RefusedBy& each : job.refused_by) {
-    const PeerRecord* peer = state.find_peer(each.peer);
-    if (peer == nullptr || !each.until || is_due(*each.until, now)) continue;
-    names.push_back(peer->offer.name);
-    soonest = std::min(soonest, *each.until - now);
-    if (!each.cause->empty()) cause = *each.cause;
-  }
-  if (names.empty()) return "";
-  return "waiting: " + in_words(names) + " could not start it (" + cause + "). Retrying in " +
-         format_short(milliseconds(soonest.count_ms + 999));
-}
-
-/// Without retries, a pause between attempts cannot come from a failure.
-bool pauses_after_preemption(const JobRecord& job) {
-  return *job.description->preemptible && job.description->retries == 0;
-}
-
-/// Whether an ephemeral worker handed the job back.
-bool pauses_after_interruption(const JobRecord& job) {
-  return job.description->retries == 0 && !is_service(*job.description) && !job.gang;
-}
-
-std::string format_last_attempt(const JobRecord& job) {
-  if (pauses_after_preemption(job)) return "was preempted";
-  if (pauses_after_interruption(job)) return "was interrupted";
-  return *job.description->preemptible ? "failed or was preempted" : "failed";
-}
-
-void explain_waiting(const ClusterState& state, const JobRecord& job,
-                     const std::vector<PeerView>& views, Instant now, JobExplanation& result) {
-  Explanation& explanation = result.explanation;
-  const std::size_t in_front = count_jobs_ahead(state, job, now, most_places_counted);
-  result.position = in_front + 1;
-  if (state.placings_left(job.id) == 0) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = "waiting: the array has reached its limit of concurrent tasks";
-  } else if (const auto at = state.ready_at(job.id); at && !is_due(*at, now)) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = "waiting: the last attempt " + format_last_attempt(job) +
-                           ". Retrying in " + format_short(*at - now);
-  } else if (const std::string quota = format_quota_wait(state, job);
-             !quota.empty() && explanation.verdict != Verdict::never) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = "waiting: " + quota + ". See 'gpl quota'";
-  } else if (std::string refused = refusal_headline(state, job, now); !refused.empty()) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = std::move(refused);
-  } else if (const std::string keeper = format_keeper_wait(state, *job.description);
-             !keeper.empty() && explanation.verdict == Verdict::fits) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = keeper;
-  } else if (explanation.verdict == Verdict::fits) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = turn_headline(explanation, in_front) + words_in_front(in_front);
-  } else if (is_gang(*job.description)) {
-    explanation.headline += words_in_front(in_front);
-  } else if (explanation.verdict == Verdict::waiting) {
-    explanation.headline =
-        job_headline(*soonest(explanation.peers), views, now) + words_in_front(in_front);
-  }
-}
-
-std::string with_more(const std::string& first, std::size_t more) {
-  return more == 0 ? first : first + " and " + std::to_string(more) + " more";
-}
-
-std::string wait_for_jobs(const std::vector<Dependency>& jobs) {
-  return with_more("waiting for job " + std::to_string(jobs.front().job.value), jobs.size() - 1);
-}
-
-/// Why no peer takes anything; "" when one does.
-std::string closed_words(const ClusterState& state, Instant now) {
-  std::vector<const PeerRecord*> peers;
-  for (const PeerId id : state.peers()) {
-    peers.push_back(state.find_peer(id));
-    if (!peers.back()->down_at && peers.back()->offer.closed.empty()) return "";
-  }
-  if (peers.empty()) return "waiting for a peer";
-  if (peers.size() > 1) return "waiting for a peer that accepts jobs";
-  const PeerRecord& only = *peers.front();
-  if (only.down_at)
-    return "waiting for " + only.offer.name + ", unreachable for " +
-           format_short(now - *only.down_at);
-  return "waiting for " + only.offer.name + ": " + only.offer.closed;
-}
-
-std::string asked_devices(const Requirement& asked) {
-  const std::string count = std::to_string(asked.gpus) + " ";
-  return count + (asked.kind ? std::string(name_of(*asked.kind)) + " " : "") +
-         (asked.gpus == 1 ? "GPU" : "GPUs");
-}
-
-/// Returns "; 1 is faulty, 2 are busy", or "" if all cards are in order.
-std::string format_withdrawn_cards(const ClusterState& state, const Requirement& asked) {
-  std::map<std::string_view, std::size_t> counts;
-  for (const PeerId id : state.peers()) {
-    const PeerRecord& peer = *state.find_peer(id);
-    if (peer.down_at || (!asked.on.empty() && asked.on != peer.offer.name)) continue;
-    if (*peer.offer.awaits_gpus) counts.try_emplace("", 0);
-    for (const Accelerator& card : peer.offer.accelerators)
-      if (is_withdrawn(card) || is_busy(card))
-        ++counts[is_withdrawn(card) ? withdrawal_name(card) : "busy"];
-  }
-  std::vector<std::string> parts;
-  parts.reserve(counts.size());
-  for (const auto& [name, count] : counts)
-    parts.push_back(count == 0 ? "a driver is not ready"
-                               : std::to_string(count) + (count == 1 ? " is " : " are ") +
-                                     std::string(name));
-  return parts.empty() ? "" : "; " + joined(parts, ", ");
-}
-
-/// What it asks for, in a few words: what of that is missing takes the scheduler to say.
-Wait wait_for_room(const ClusterState& state, const Requirement& asked, Instant now) {
-  if (std::string closed = closed_words(state, now); !closed.empty())
-    return {JobReason::peer_unavailable, std::move(closed)};
-  for (const PeerId id : state.peers()) {
-    const PeerRecord& peer = *state.find_peer(id);
-    if (!asked.on.empty() && peer.offer.name == asked.on && peer.down_at)
-      return {JobReason::peer_unavailable,
-              "waiting for " + asked.on + ", unreachable for " + format_short(now - *peer.down_at)};
-  }
-  std::vector<std::string> parts;
-  if (asked.gpus > 0) parts.push_back(asked_devices(asked));
-  if (asked.cpus)
-    parts.push_back(std::to_string(*asked.cpus) + (*asked.cpus == 1 ? " CPU" : " CPUs"));
-  if (asked.memory_bytes) parts.push_back(format_memory_size(*asked.memory_bytes));
-  for (const FrameworkWish& wish : asked.frameworks) parts.push_back(wish.shown_name());
-  for (const Label& label : asked.labels) parts.push_back(label.key + "=" + label.value);
-  if (*asked.platform) parts.push_back("platform " + to_string(**asked.platform));
-  if (*asked.image) parts.emplace_back("a machine with a container runtime");
-  if (parts.empty())
-    return {JobReason::resources,
-            asked.on.empty() ? waiting_for_any_peer : "waiting for " + asked.on};
-  std::string words = "waiting for " + joined(parts, ", ");
-  if (!asked.on.empty()) words += " on " + asked.on;
-  return {JobReason::resources, std::move(words)};
-}
-
-}  // namespace
 
 std::string awaited(const std::vector<Reason>& reasons) {
   std::vector<std::string> devices;  // of kinds of which any will do
@@ -532,11 +259,9 @@ std::string waiting_words(const PeerAnswer& peer) {
   return "waiting: " + peer.peer + " can run it when " + awaited(peer.fit.reasons);
 }
 
-/// With `state`, whose peers must be `peers`, it also considers pools and the time limit.
-static Explanation explain_over(const Requirement& requirement, const std::vector<PeerView>& peers,
-                                Instant now, const ClusterState* state,
-                                const std::optional<Duration>& time_limit,
-                                const JobRecord* job = nullptr) {
+Explanation explain_over(const Requirement& requirement, const std::vector<PeerView>& peers,
+                         Instant now, const ClusterState* state,
+                         const std::optional<Duration>& time_limit, const JobRecord* job) {
   Explanation explanation;
   for (const PeerView& peer : peers) {
     explanation.peers.push_back(answer_of(requirement, peer, now));
@@ -607,84 +332,6 @@ Explanation for_nodes(Explanation explanation, std::uint32_t nodes) {
   return explanation;
 }
 
-/// Returns the reasons for waiting that concern services, if the job has one.
-static std::optional<Wait> service_wait(const ClusterState& state, const JobRecord& job) {
-  if (!job.awaited_services->empty())
-    return Wait{JobReason::service,
-                "waiting for service " + job.awaited_services->front() + " to become ready"};
-  if (!is_active_service(&job)) return std::nullopt;
-  const ServiceState& service = job.service_state();
-  if (service.is_idle) return Wait{JobReason::idle, "starts at the next connection"};
-  if (state.ready_at(job.id) || service.reservations.empty()) return std::nullopt;
-  const JobId borrower = service.reservations.front().lent_to;
-  return Wait{JobReason::update, is_active_service(state.find_job(borrower))
-                                     ? "stopped to make room for " + name_of_job(borrower)
-                                     : "waiting for the previous replica to stop"};
-}
-
-/// Returns "" unless the service's --port is all that keeps it from starting.
-static std::string format_port_wait(const ClusterState& state, const JobRecord& job, Instant now) {
-  const std::uint16_t port = fixed_port_of(*job.description);
-  if (port == 0) return "";
-  std::string text;
-  for (const PeerId peer : state.peers()) {
-    const PeerView view = state.view_of(peer);
-    if (!judge(asked_in_cluster(job.description->requirement), view, now).fits()) continue;
-    text.clear();
-    for (const AttemptId id : state.placed_on(peer))
-      if (const JobId other = state.find_placed(id)->job;
-          fixed_port_of(*state.find_job(other)->description) == port)
-        text = "waiting for port " + std::to_string(port) + ", which " + name_of_job(other) +
-               " uses on " + view.name;
-    if (text.empty()) break;
-  }
-  return text;
-}
-
-JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
-  const JobRecord* job = state.find_job(id);
-  assert(job != nullptr);
-  JobExplanation result;
-  Explanation& explanation = result.explanation;
-  const bool has_all_it_needs = job->gang || (is_service(*job->description) && !state.ready_at(id));
-  if (job->waiting_count == 0 || (has_all_it_needs && job->under_way_count > 0)) {
-    explanation.verdict = Verdict::fits;
-    explanation.headline =
-        job->has_ended() ? ended_headline(state, *job, now) : running_headline(state, *job, now);
-    return result;
-  }
-  const std::vector<PeerView> views = all_views(state);
-  explanation = for_nodes(explain_over(steered_requirement(state, *job, now), views, now, &state,
-                                       job->description->spec.time_limit, job),
-                          least_peers(job->description->shape));
-  if (job->held) {
-    explanation.verdict = Verdict::held;
-    explanation.headline = "held: release it with 'gpl release " + std::to_string(id.value) + "'";
-  } else if (!state.blocked_by(id).empty()) {
-    explanation.verdict = Verdict::blocked;
-    explanation.headline = blocked_headline(state, *job);
-  } else if (const std::optional<Wait> wait = service_wait(state, *job)) {
-    explanation.verdict = Verdict::blocked;
-    explanation.headline = (wait->reason == JobReason::idle ? "idle: " : "blocked: ") + wait->text;
-  } else if (std::string port = format_port_wait(state, *job, now); !port.empty()) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = std::move(port);
-  } else {
-    explain_waiting(state, *job, views, now, result);
-    for (const ServiceUse& use : *job->description->services)
-      for (const JobRecord* service : active_versions(state, use.name))
-        explanation.headline +=
-            "; it must fit beside service " + use.name + " (" + name_of_job(service->id) + ")";
-  }
-  explanation.reason = why_it_waits(state, id, now).reason;
-  if (*explanation.reason == JobReason::fair_share && explanation.verdict == Verdict::waiting)
-    explanation.headline += "; " + format_share_wait(state, *job, now) + " (see 'gpl usage')";
-  explanation.started_tasks = job->under_way_count;
-  if (job->under_way_count > 0)
-    explanation.headline += "; " + counted(job->under_way_count, "task") + " in progress";
-  return result;
-}
-
 Explanation explain_new(const ClusterState& state, const Requirement& requirement,
                         bool all_reported, Instant now, std::uint32_t nodes,
                         std::optional<Duration> time_limit) {
@@ -701,37 +348,6 @@ Explanation explain_new(const ClusterState& state, const Requirement& requiremen
 std::string headline_without_verdict(const Explanation& explanation) {
   const std::string prefix = std::string(name_of(explanation.verdict)) + ": ";
   return explanation.headline.substr(explanation.headline.starts_with(prefix) ? prefix.size() : 0);
-}
-
-Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
-  const JobRecord& job = *state.find_job(id);
-  if (job.held) return {JobReason::held, "held"};
-  const std::vector<Dependency> blocking = state.blocked_by(id);
-  if (!blocking.empty()) return {JobReason::dependency, wait_for_jobs(blocking)};
-  if (std::optional<Wait> wait = service_wait(state, job)) return std::move(*wait);
-  if (const auto at = state.ready_at(id); at && !is_due(*at, now))
-    return {pauses_after_preemption(job) ? JobReason::preempted : JobReason::retry_delay,
-            format_last_attempt(job) + ", retrying in " + format_short(*at - now)};
-  if (std::string quota = format_quota_wait(state, job); !quota.empty())
-    return {JobReason::quota, std::move(quota)};
-  if (std::string keeper = format_keeper_wait(state, *job.description); !keeper.empty())
-    return {JobReason::keeper_upgrade, std::move(keeper)};
-  if (is_notification(*job.description))
-    return {JobReason::peer_unavailable, "waiting for a worker to run this notification"};
-  if (std::string port = format_port_wait(state, job, now); !port.empty())
-    return {JobReason::resources, std::move(port)};
-  if (std::optional<Wait> wait = wait_for_pool(state, job, now)) return std::move(*wait);
-  Wait wait = wait_for_room(state, job.description->requirement, now);
-  if (const std::uint32_t nodes = least_peers(job.description->shape);
-      nodes > 1 && wait.reason == JobReason::resources)
-    wait.text = wait.text == waiting_for_any_peer ? "waiting for " + counted(nodes, "node")
-                                                  : wait.text + " on " + counted(nodes, "node");
-  if (wait.reason == JobReason::resources && job.description->requirement.gpus > 0)
-    wait.text += format_withdrawn_cards(state, job.description->requirement);
-  if (wait.reason == JobReason::resources)
-    if (const std::string share = format_share_wait(state, job, now); !share.empty())
-      return {JobReason::fair_share, wait.text + "; " + share};
-  return wait;
 }
 
 }  // namespace gpl

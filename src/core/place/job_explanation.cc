@@ -1,0 +1,238 @@
+// What `gpl explain JOB` says about a submitted job.
+
+#include <algorithm>
+#include <cassert>
+#include <set>
+#include <utility>
+
+#include "core/place/explanation_parts.h"
+#include "core/place/steering.h"
+#include "gpl/core/explain.h"
+#include "gpl/core/fair_share.h"
+#include "gpl/core/one_of.h"
+#include "gpl/core/scheduler.h"
+#include "gpl/core/service.h"
+#include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
+
+namespace gpl {
+namespace {
+
+std::string outcome_words(const Outcome& outcome) {
+  return std::visit(
+      Overloaded{[](const Exited& o) { return "exit code " + std::to_string(o.code); },
+                 [](const Signalled& o) { return "signal " + std::to_string(o.signal); },
+                 [](const TimedOut&) { return std::string("time limit reached"); },
+                 [](const Cancelled&) { return std::string("cancelled"); },
+                 [](const FailedToStart& o) { return "failed to start: " + o.message; },
+                 [](const Lost& o) { return "lost: " + o.why; }},
+      outcome);
+}
+
+std::string ended_headline(const ClusterState& state, const JobRecord& job, Instant now) {
+  const std::vector<EndedTasks> ended = state.ended(job.id);
+  std::string text = "ended " + format_short(now - *job.ended_at) + " ago: ";
+  if (ended.size() != 1)
+    return text + std::to_string(job.failed_count) + " of " + counted(job.ended_count, "task") +
+           " failed";
+  if (job.ended_count > 1 && !job.gang)
+    text += "all " + std::to_string(job.ended_count) + " tasks: ";
+  return text + outcome_words(ended.front().outcome);
+}
+
+// ". Its current state is unknown, because lab2 has been unreachable for 20s".
+std::string doubt_about(const PeerRecord& peer, Instant now) {
+  if (!peer.down_at) return "";
+  return ". Its current state is unknown, because " + peer.offer.name +
+         " has been unreachable for " + format_short(now - *peer.down_at);
+}
+
+std::string running_headline(const ClusterState& state, const JobRecord& job, Instant now) {
+  const std::vector<AttemptId> all = state.placed_of(job.id);
+  if (job.under_way_count == 1) {
+    const PlacedTasks& placed = *state.find_placed(all.front());
+    const PeerRecord& peer = *state.find_peer(placed.peer);
+    std::string text = !placed.begun ? "starting on " + peer.offer.name
+                                     : "running on " + peer.offer.name + " for " +
+                                           format_short(now - placed.begun->at);
+    if (!placed.cancelled.empty())
+      text += ", being cancelled";
+    else if (*placed.is_preempted)
+      text += ", being preempted";
+    return text + doubt_about(peer, now);
+  }
+  std::set<PeerId> peers;
+  for (const AttemptId id : all) peers.insert(state.find_placed(id)->peer);
+  std::vector<std::string> names;
+  names.reserve(peers.size());
+  for (const PeerId peer : peers) names.push_back(state.find_peer(peer)->offer.name);
+  return counted(all.size(), job.gang ? "node" : "task") + " running on " +
+         some_of(std::move(names));
+}
+
+std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
+  std::vector<std::string> parts;
+  for (const Dependency& dependency : state.blocked_by(job.id)) {
+    const std::string name = name_of_job(dependency.job);
+    switch (dependency.after) {
+      case After::ok:
+        parts.push_back(name + " succeeds");
+        break;
+      case After::any:
+        parts.push_back(name + " ends");
+        break;
+      case After::fail:
+        parts.push_back(name + " fails");
+        break;
+      case After::each:
+        parts.push_back("the matching tasks of " + name + " succeed");
+        break;
+    }
+  }
+  return "blocked: waiting until " + some_of(std::move(parts));
+}
+
+std::string words_in_front(std::size_t count) {
+  if (count == 0) return "";
+  return "; " + std::string(count == most_places_counted ? "at least " : "") +
+         counted(count, "job") + (count == 1 ? " is" : " are") + " ahead in the queue";
+}
+
+// Since when the only job that has what is asked for has it.
+std::optional<Instant> held_since(const PeerAnswer& answer, const std::vector<PeerView>& views) {
+  std::set<std::string> holders;
+  for (const Reason& reason : answer.fit.reasons) holders.insert(reason.holder);
+  if (holders.size() != 1) return std::nullopt;
+  std::optional<Instant> since;
+  const auto look_at = [&](const auto& hold) {
+    if (hold.holder != *holders.begin() || !hold.since) return;
+    since = since ? std::min(*since, *hold.since) : *hold.since;
+  };
+  for (const PeerView& view : views) {
+    if (view.name != answer.peer) continue;
+    std::for_each(view.holds.begin(), view.holds.end(), look_at);
+    std::for_each(view.loads.begin(), view.loads.end(), look_at);
+  }
+  return since;
+}
+
+std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& views,
+                         Instant now) {
+  std::vector<std::string> parts;
+  const auto since = held_since(answer, views);
+  if (since && !has(answer, ReasonCode::gpu_unusable))
+    parts.push_back("running " + format_short(now - *since));
+  if (answer.fit.free_by && *answer.fit.free_by > now)
+    parts.push_back("at most " + format_short(*answer.fit.free_by - now) + " more");
+  const std::string times = joined(parts, ", ");
+  return waiting_words(answer) + (times.empty() ? "" : " (" + times + ")");
+}
+
+// It fits, and has not been placed.
+std::string turn_headline(const Explanation& explanation, std::size_t in_front) {
+  const auto fitting =
+      std::find_if(explanation.peers.begin(), explanation.peers.end(),
+                   [](const PeerAnswer& peer) { return peer.fits == PeerAnswer::Fits::yes; });
+  assert(fitting != explanation.peers.end());
+  if (in_front == 0) return "waiting: about to start on " + fitting->peer + " or another peer";
+  return "waiting: " + fitting->peer + " can run it, but other jobs go first";
+}
+
+/// Names the peers that recently declined the job; "" if there are none.
+std::string refusal_headline(const ClusterState& state, const JobRecord& job, Instant now) {
+  std::vector<std::string> names;
+  Duration soonest = longest_duration;
+  std::string cause = "full disk, busy GPU or no free processes";
+  for (const RefusedBy& each : job.refused_by) {
+    const PeerRecord* peer = state.find_peer(each.peer);
+    if (peer == nullptr || !each.until || is_due(*each.until, now)) continue;
+    names.push_back(peer->offer.name);
+    soonest = std::min(soonest, *each.until - now);
+    if (!each.cause->empty()) cause = *each.cause;
+  }
+  if (names.empty()) return "";
+  return "waiting: " + in_words(names) + " could not start it (" + cause + "). Retrying in " +
+         format_short(milliseconds(soonest.count_ms + 999));
+}
+
+void explain_waiting(const ClusterState& state, const JobRecord& job,
+                     const std::vector<PeerView>& views, Instant now, JobExplanation& result) {
+  Explanation& explanation = result.explanation;
+  const std::size_t in_front = count_jobs_ahead(state, job, now, most_places_counted);
+  result.position = in_front + 1;
+  if (state.placings_left(job.id) == 0) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: the array has reached its limit of concurrent tasks";
+  } else if (const auto at = state.ready_at(job.id); at && !is_due(*at, now)) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: the last attempt " + format_last_attempt(job) +
+                           ". Retrying in " + format_short(*at - now);
+  } else if (const std::string quota = format_quota_wait(state, job);
+             !quota.empty() && explanation.verdict != Verdict::never) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + quota + ". See 'gpl quota'";
+  } else if (std::string refused = refusal_headline(state, job, now); !refused.empty()) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = std::move(refused);
+  } else if (const std::string keeper = format_keeper_wait(state, *job.description);
+             !keeper.empty() && explanation.verdict == Verdict::fits) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = keeper;
+  } else if (explanation.verdict == Verdict::fits) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = turn_headline(explanation, in_front) + words_in_front(in_front);
+  } else if (is_gang(*job.description)) {
+    explanation.headline += words_in_front(in_front);
+  } else if (explanation.verdict == Verdict::waiting) {
+    explanation.headline =
+        job_headline(*soonest(explanation.peers), views, now) + words_in_front(in_front);
+  }
+}
+
+}  // namespace
+
+JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
+  const JobRecord* job = state.find_job(id);
+  assert(job != nullptr);
+  JobExplanation result;
+  Explanation& explanation = result.explanation;
+  const bool has_all_it_needs = job->gang || (is_service(*job->description) && !state.ready_at(id));
+  if (job->waiting_count == 0 || (has_all_it_needs && job->under_way_count > 0)) {
+    explanation.verdict = Verdict::fits;
+    explanation.headline =
+        job->has_ended() ? ended_headline(state, *job, now) : running_headline(state, *job, now);
+    return result;
+  }
+  const std::vector<PeerView> views = all_views(state);
+  explanation = for_nodes(explain_over(steered_requirement(state, *job, now), views, now, &state,
+                                       job->description->spec.time_limit, job),
+                          least_peers(job->description->shape));
+  if (job->held) {
+    explanation.verdict = Verdict::held;
+    explanation.headline = "held: release it with 'gpl release " + std::to_string(id.value) + "'";
+  } else if (!state.blocked_by(id).empty()) {
+    explanation.verdict = Verdict::blocked;
+    explanation.headline = blocked_headline(state, *job);
+  } else if (const std::optional<Wait> wait = service_wait(state, *job)) {
+    explanation.verdict = Verdict::blocked;
+    explanation.headline = (wait->reason == JobReason::idle ? "idle: " : "blocked: ") + wait->text;
+  } else if (std::string port = format_port_wait(state, *job, now); !port.empty()) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = std::move(port);
+  } else {
+    explain_waiting(state, *job, views, now, result);
+    for (const ServiceUse& use : *job->description->services)
+      for (const JobRecord* service : active_versions(state, use.name))
+        explanation.headline +=
+            "; it must fit beside service " + use.name + " (" + name_of_job(service->id) + ")";
+  }
+  explanation.reason = why_it_waits(state, id, now).reason;
+  if (*explanation.reason == JobReason::fair_share && explanation.verdict == Verdict::waiting)
+    explanation.headline += "; " + format_share_wait(state, *job, now) + " (see 'gpl usage')";
+  explanation.started_tasks = job->under_way_count;
+  if (job->under_way_count > 0)
+    explanation.headline += "; " + counted(job->under_way_count, "task") + " in progress";
+  return result;
+}
+
+}  // namespace gpl

@@ -1,0 +1,155 @@
+#include "core/place/search.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "core/place/card_choice.h"
+#include "core/state/state_change.h"
+#include "gpl/core/scheduler.h"
+
+namespace gpl {
+namespace {
+
+bool is_claimed(const Allocation& allocation, const Accelerator& device) {
+  return std::any_of(
+      allocation.devices.begin(), allocation.devices.end(), [&](const DeviceClaim& claim) {
+        return claim.device.kind == device.kind && claim.device.index == device.index;
+      });
+}
+
+Drawbacks drawbacks_in(const PeerView& view, const Requirement& asked,
+                       const Allocation& allocation) {
+  const auto failures_at = [&](std::string_view device) {
+    const AvoidedPlace* place = find_avoided(asked, view, device);
+    return place != nullptr ? place->failures : 0;
+  };
+  Drawbacks drawbacks{failures_at("")};
+  if (allocation.devices.empty()) return drawbacks;
+  for (const Accelerator& device : view.accelerators) {
+    if (device.kind == AcceleratorKind::cuda && *device.outage == DeviceOutage::faulty)
+      drawbacks.has_lost_card = true;
+    if (!is_claimed(allocation, device)) continue;
+    drawbacks.card_failures += failures_at(device.id);
+    drawbacks.is_busy = drawbacks.is_busy || is_busy(device);
+    drawbacks.outside_eighths = std::max(drawbacks.outside_eighths, outside_eighths(device));
+  }
+  return drawbacks;
+}
+
+}  // namespace
+
+bool lacks_free_gpus(const Requirement& asked, const PeerView& view) {
+  int missing = asked.gpus;
+  for (const Accelerator& device : view.accelerators) {
+    if (missing == 0 || !device.partitions.empty()) return false;
+    const auto takes_it_all = [&](const DeviceHold& hold) {
+      return hold.kind == device.kind && hold.index == device.index && hold.slice.empty() &&
+             !hold.shared_memory_bytes;
+    };
+    if (std::ranges::none_of(view.holds, takes_it_all)) --missing;
+  }
+  return missing > 0 && !view.holds.empty();
+}
+
+Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocation) {
+  std::uint64_t device_memory = 0;
+  ComputeCapability capability;
+  std::size_t usable = 0;
+  std::size_t left = 0;
+  for (const Accelerator& device : view.accelerators) {
+    const bool claimed = is_claimed(allocation, device);
+    if (claimed) {
+      device_memory = std::max(device_memory, device.memory_bytes.value_or(0));
+      capability = std::max(capability, device.compute_capability.value_or(ComputeCapability{}));
+    }
+    if (!device.usable || *device.drained) continue;
+    ++usable;
+    if (!claimed && !is_held(view, device)) ++left;
+  }
+  const std::uint64_t held = view.memory_held_bytes + allocation.host_bytes();
+  const std::uint64_t memory_left = view.host.memory_bytes - std::min(view.host.memory_bytes, held);
+  return {device_memory,
+          capability,
+          allocation.devices.empty() && usable > 0,
+          room.free_cpus() - allocation.cpus,
+          memory_left,
+          left,
+          room.peer()};
+}
+
+Fit Search::judge_in(const Requirement& asked, Room& room) {
+  ++checks_;
+  return judge(asked, room.view(), now_);
+}
+
+bool Search::fits_in_the_end(const ClusterState& state, const Requirement& asked, Room& room) {
+  ++checks_;
+  return judge(asked, with_services_only(state, room, true), now_).fits();
+}
+
+bool Search::finds_busy_gpu(const ClusterState& state) const {
+  for (const Room& room : rooms_)
+    for (const Accelerator& device : state.find_peer(room.peer())->offer.accelerators)
+      if (*device.when_busy == BusyGpus::automatic && is_busy(device)) return true;
+  return false;
+}
+
+Wish& Search::wish_for(const Requirement& requirement) {
+  std::vector<Wish>& alike = wishes_[digest_of(requirement)];
+  for (Wish& wish : alike) {
+    if (wish.requirement == requirement) return wish;
+  }
+  Wish wish;
+  wish.requirement = requirement;
+  wish.asked = asked_in_cluster(requirement);
+  wish.seen.resize(rooms_.size());
+  alike.push_back(std::move(wish));
+  return alike.back();
+}
+
+void Search::look(Wish& wish, std::size_t number) {
+  Room& room = rooms_[number];
+  Wish::Seen& seen = wish.seen[number];
+  if (seen.changes == room.changes()) return;
+  seen = {};
+  seen.changes = room.changes();
+  // What `judge` would say too.
+  if (*wish.asked.cpus > room.free_cpus() || lacks_free_gpus(wish.asked, room.view())) return;
+  const Fit fit = judge_in(wish.asked, room);
+  seen.could_fit = fit.fits() || fit.will_fit();
+  if (!fit.fits()) return;
+  seen.allocation = allocation_of(wish.asked, *fit.placement, room.view());
+  seen.rank = rank_of(room, room.view(), *seen.allocation);
+  seen.drawbacks = drawbacks_in(room.view(), wish.asked, *seen.allocation);
+  seen.lacking_bytes = lacking_bytes(room.view(), wish.asked);
+}
+
+std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
+                                        const std::function<bool(std::size_t)>& lets,
+                                        bool is_gang) {
+  std::vector<std::size_t> fitting;
+  if (!wish.fits_nowhere) {
+    for (std::size_t room = 0; room < rooms_.size(); ++room) {
+      look(wish, room);
+      if (wish.seen[room].allocation) fitting.push_back(room);
+    }
+  }
+  wish.fits_nowhere = fitting.empty();  // rooms only become smaller
+  const auto order = [&](std::size_t room) {
+    const auto& [memory, capability, unwanted, cpus, memory_left, devices, peer] =
+        wish.seen[room].rank;
+    const std::uint64_t lacking = peer == home ? 0 : wish.seen[room].lacking_bytes;
+    Drawbacks drawbacks = wish.seen[room].drawbacks;
+    if (!is_gang && wish.asked.gpus < 2) drawbacks.has_lost_card = false;
+    return std::tuple(drawbacks, memory, capability, unwanted, lacking, cpus, peer != home,
+                      memory_left, devices, peer);
+  };
+  std::sort(fitting.begin(), fitting.end(),
+            [&](std::size_t a, std::size_t b) { return order(a) < order(b); });
+  const auto found = std::find_if(fitting.begin(), fitting.end(), lets);
+  if (found == fitting.end()) return std::nullopt;
+  return *found;
+}
+
+}  // namespace gpl
