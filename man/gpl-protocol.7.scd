@@ -447,9 +447,9 @@ Final response
 *14 release job* (job)
 	Response: done.
 
-*15 rerun job* (request, job, again, tasks..., after...@3)
-	Submits a new job with the same description and tree, but with the dependencies in
-	_after_ instead of its own. _Tasks_ limits an array to those ranges. A job that had
+*15 rerun job* (request, job, again, tasks..., after...@3, parent@4)
+	Submits a new job with the same description and tree, but with _after_ and _parent_
+	instead of its own. _Tasks_ limits an array to those ranges. A job that had
 	secrets is refused. _Again_ is as in submit job. Response: submitted.
 
 *16 signal task* (job, task, signal)
@@ -1479,14 +1479,15 @@ carry no known answers.
 
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
-submitted by@3, services...@3, notify@3, notifies@3, preemptible@3)
+submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, parent@4)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
 	*gpl-job*(5) and *gpl-run*(1). _Submitted by_ is the submitter's name for
 	listings, at most 128 bytes. The peer that admits the job overwrites it with the
 	name of the local account, or with the _user_ from a remote client's hello. It is
-	"" if the cluster is below level 3 or the name would make the job too large.
+	"" if the cluster is below level 3 or the name would make the job too large. _Parent_
+	is the client's *GPL_JOB_ID*, or 0. It is ignored unless it is an earlier job.
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,

@@ -144,8 +144,9 @@ Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen,
                               const client::Voice& voice) {
   const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
-  const auto made = id.ok() ? session.ask_for<wire::Submitted>(wire::RerunJob{
-                                  id.value(), chosen.job.id, false, chosen.tasks, chosen.after})
+  const auto made = id.ok() ? session.ask_for<wire::Submitted>(
+                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.tasks,
+                                                 chosen.after, client::enclosing_job()})
                             : id.error();
   if (!made.ok()) return made.error();
   return made.value().job;

@@ -98,6 +98,59 @@ TEST_CASE("a job takes a busy card if no other will become free") {
   }
 }
 
+TEST_CASE("a job that waits for the queue does not count as one that will end") {
+  LiveScene scene({with_outside_use({23, 0, 0})});
+  const auto child_of = [](JobId parent, JobDescription job) {
+    job.parent = parent;
+    return job;
+  };
+  const JobId first = scene.queue(for_cards(1));
+  const JobId second = scene.queue(for_cards(1));
+  const JobId child = scene.queue(child_of(first, for_cards(1)));
+  REQUIRE(scene.waits(child));
+  SUBCASE("it has a queued child") { scene.queue(child_of(second, for_cards(1))); }
+  SUBCASE("it has a queued grandchild") {
+    scene.queue(child_of(scene.queue(child_of(second, for_cpus(1))), for_cards(1)));
+  }
+  SUBCASE("a successor is queued only once it is released") {
+    JobDescription successor = child_of(second, for_cards(1));
+    successor.held = true;
+    const JobId held = scene.queue(successor);
+    CHECK(scene.waits(child));
+    scene.apply(command::Release{held, scene.now()});
+    scene.pass();
+  }
+  CHECK(scene.cards(child) == Indexes{0});
+  test::check_all(scene.state);
+}
+
+TEST_CASE("a job that names itself as its parent has none") {
+  LiveScene scene({with_outside_use({23, 0})});
+  JobDescription job = for_cards(1);
+  job.parent = scene.state.next_job();
+  scene.queue(job);
+  CHECK(scene.waits(scene.queue(for_cards(1))));
+}
+
+TEST_CASE("a service takes a busy card if its own user holds the other") {
+  LiveScene scene({with_outside_use({23, 0})});
+  const JobId service = scene.queue(test::as_service(for_cards(1), "llm", 1));
+  const Fence replica = first_attempt(scene.state, scene.state.placed_of(service).at(0));
+  scene.apply(command::SetReadiness{replica, Readiness::ready, scene.now()});
+  JobDescription user = for_cards(1);
+  user.services->push_back({"llm"});
+  user.held = true;
+  const JobId user_id = scene.queue(user);
+  scene.apply(command::SetReadiness{replica, Readiness::unused, scene.now()});
+  scene.apply(report_of(replica, Cancelled{}, scene.now()));
+  scene.apply(command::Release{user_id, scene.now()});
+  scene.pass();
+  REQUIRE(scene.cards(user_id) == Indexes{1});
+  scene.apply(command::Wake{service, scene.now()});
+  scene.pass();
+  CHECK(scene.cards(service) == Indexes{0});
+}
+
 TEST_CASE("busy_gpus makes a job always wait, or never") {
   LiveScene waiting({with_outside_use({23}, BusyGpus::wait)});
   CHECK(waiting.waits(waiting.queue(for_cards(1))));

@@ -54,6 +54,14 @@ def test_a_desktops_only_card_runs_jobs_with_one_warning(cluster):
     assert done.returncode == 0 and "cuda:0" in warning and "14.4 GiB" in warning
 
 
+def test_a_job_gets_a_busy_card_if_its_parent_holds_the_other(cluster):
+    lab1 = gpu_node(cluster, 2)
+    lab1.gpus.set(0, memory_mib=23000)
+    cluster.add(node=lab1)
+    nested = ("env", *(f"{name}={value}" for name, value in lab1.place.env.items()), lab1.place.gpl, "run", "--gpus", "1")
+    assert ok(lab1, "run", "--gpus", "1", "--", *nested, *PRINT_GPUS) == "cuda:0"
+
+
 def test_a_jobs_memory_is_not_outside_use_but_that_of_a_foreign_process_is(cluster, run):
     lab1 = add_gpu_node(cluster, 1)
     gate, pid = Gate(run), run.base / "pid"

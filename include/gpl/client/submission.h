@@ -106,6 +106,9 @@ class Submission {
   std::optional<attempt::TempFolder> temp_;  ///< files of earlier jobs, and attachments
 };
 
+/// The job in which this process runs, by its variables; JobId{} if there is none.
+JobId enclosing_job();
+
 /// Shows how far a job's data sets are on their way from its peer to others.
 class TransferWatch {
  public:

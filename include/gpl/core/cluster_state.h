@@ -389,6 +389,9 @@ class ClusterState {
   std::vector<Dependency> blocked_by(JobId id) const;
   /// Whether a job that has not ended depends on this one.
   bool has_dependents(JobId id) const;
+  /// Whether the job may be unable to end until a placeable job starts: one that it submitted or a
+  /// service that it uses, directly or through its unfinished children.
+  bool waits_for_queue(JobId id) const;
   /// How many more placings the limit of its array leaves the job.
   std::uint64_t placings_left(JobId id) const;
   /// When the first of its tasks that wait may be placed: in the past, mostly.

@@ -283,6 +283,8 @@ struct JobDescription {
   Since<3, JobId> notifies = {};      ///< set in the job that runs that command; never by a client
   /// It uses only idle capacity, ignores caps, and is requeued when a regular job needs the room.
   Since<3, bool> preemptible = {};
+  /// The job that submitted this one, and may be waiting for it. It affects only placement.
+  Hint<4, JobId> parent = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

@@ -150,6 +150,7 @@ struct RerunJob {
   std::vector<TaskRange> tasks = {};  ///< of an array: only these, by the same numbers; none: all
   /// Its dependencies on the jobs that are rerun together with it.
   Hint<3, std::vector<Dependency>> after = {};
+  Hint<4, JobId> parent = {};  ///< as in JobDescription
 };
 /// To the process group of a task that runs.
 struct SignalTask {

@@ -455,7 +455,14 @@ void TransferWatch::stop() {
 }
 
 wire::SubmitJob Submission::question(bool attached) const {
-  return {id_, request_.job, request_.secrets, attached};
+  wire::SubmitJob question{id_, request_.job, request_.secrets, attached};
+  question.job.parent = enclosing_job();
+  return question;
+}
+
+JobId enclosing_job() {
+  const char* number = std::getenv("GPL_JOB_ID");
+  return JobId{number_in<std::uint64_t>(number != nullptr ? number : "").value_or(0)};
 }
 
 NotTaken::NotTaken(Session& session, const TransferWatch* transfers, const Voice& voice)

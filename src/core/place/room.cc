@@ -47,13 +47,14 @@ bool is_held(const PeerView& view, const Accelerator& device) {
   });
 }
 
-PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_actors) {
+PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_waiting_jobs) {
   PeerView view = emptied(room.view());
-  if (state.services().empty() && !keeps_actors) return view;
+  if (state.services().empty() && !keeps_waiting_jobs) return view;
   for (const AttemptId id : state.placed_on(room.peer())) {
     const PlacedTasks& placed = *state.find_placed(id);
     const JobRecord* job = state.find_job(placed.job);
-    if ((is_active_service(job) || (keeps_actors && is_actor(job->description->spec))) &&
+    if ((is_active_service(job) || (keeps_waiting_jobs && (is_actor(job->description->spec) ||
+                                                           state.waits_for_queue(placed.job)))) &&
         !is_leaving(placed))
       hold(view, placed.job, placed.allocation);
   }

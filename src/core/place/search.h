@@ -52,7 +52,7 @@ struct Wish {
     std::uint64_t lacking_bytes = 0;  ///< of its data sets
     bool not_beside = false;          ///< a reservation does not let it in beside
     std::optional<bool> could_fit;    ///< if the peer were idle; nothing: not judged
-    /// The same once only services and actors are left there.
+    /// The same once all jobs that will end have ended.
     std::optional<bool> fits_in_the_end;
     Drawbacks drawbacks;
   };
@@ -78,7 +78,7 @@ class Search {
   std::size_t checks() const { return checks_; }
   void count_check() { ++checks_; }
   Fit judge_in(const Requirement& asked, Room& room);
-  /// Whether it fits once only services and actors are left in the room.
+  /// Whether it fits once all jobs in the room that will end have ended.
   bool fits_in_the_end(const ClusterState& state, const Requirement& asked, Room& room);
   /// Whether some room has a busy card that jobs take only for want of others.
   bool has_busy_gpu() const { return has_busy_gpu_; }

@@ -19,6 +19,7 @@
 #include "core/state/state.h"
 #include "core/state/state_change.h"
 #include "core/state/stored_tasks.h"
+#include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -226,6 +227,23 @@ std::vector<Dependency> ClusterState::blocked_by(JobId id) const {
 }
 
 bool ClusterState::has_dependents(JobId id) const { return state_->index.has_dependents(id); }
+
+bool ClusterState::waits_for_queue(JobId id) const {
+  const auto is_queued = [&](const JobRecord* job) { return is_placeable(place_of(*job)); };
+  const auto& children = state_->index.children;
+  for (std::vector<JobId> family = {id}; !family.empty();) {
+    const JobRecord& job = *find_job(family.back());
+    family.pop_back();
+    for (const ServiceUse& use : *job.description->services)
+      if (std::ranges::any_of(active_versions(*this, use.name), is_queued)) return true;
+    for (auto child = children.lower_bound({job.id, JobId{}});
+         child != children.end() && child->first == job.id; ++child) {
+      if (is_queued(find_job(child->second))) return true;
+      family.push_back(child->second);
+    }
+  }
+  return false;
+}
 
 std::uint64_t ClusterState::placings_left(JobId id) const {
   const JobRecord* job = find_job(id);

@@ -70,6 +70,9 @@ void StateIndex::add_live(const JobRecord& job) {
     dependents.emplace(dependency.job, job.id);
     if (dependency.after == After::each) task_dependents.emplace(dependency.job, job.id);
   }
+  // The client names the parent, so only this order rules out a cycle.
+  if (const JobId parent = *job.description->parent; parent != JobId{} && parent < job.id)
+    children.emplace(parent, job.id);
 }
 
 void StateIndex::end(const JobRecord& job) {
@@ -79,6 +82,7 @@ void StateIndex::end(const JobRecord& job) {
     dependents.erase({dependency.job, job.id});
     task_dependents.erase({dependency.job, job.id});
   }
+  children.erase({*job.description->parent, job.id});
   take_from_queue(job);
   ends.emplace(job.end_number, job.id);
 }

@@ -149,6 +149,8 @@ struct StateIndex {
   ClusterState::Ends ends;
   std::set<std::pair<JobId, JobId>> dependents;       ///< (job, one that depends on it and lives)
   std::set<std::pair<JobId, JobId>> task_dependents;  ///< those among them with After::each
+  std::set<std::pair<JobId, JobId>>
+      children;  ///< (job, a later one that it submitted and that lives)
   // Of placings.
   std::set<AttemptId> preemptible;
   std::set<std::pair<JobId, AttemptId>> by_job;

@@ -302,6 +302,7 @@ class RerunAnswer : public SubmitAnswer {
       if (!is_own_) job.spec.data = job.spec.stage = {};
       // The old conditions applied to the first run. Inputs only need their jobs to have ended.
       job.after = *rerun_.after;
+      job.parent = rerun_.parent;
       for (const JobInput& input : *job.spec.inputs)
         if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
           job.after.push_back({input.job, After::any});
