@@ -486,7 +486,7 @@ A GPU is _busy_ when programs outside *gpl* hold more than half of its memory. A
 *--gpu-share* does not take a busy GPU while the cluster has enough suitable ones that are
 free or held by jobs that will end. Otherwise, and in a local run, it starts there with a
 warning. Services and actors are not expected to end. Neither is a job while a job that it
-submitted, or a service that it uses, waits for resources. See *busy_gpus* in *gpl.toml*(5).
+submitted, or a service that it uses, waits for a GPU. See *busy_gpus* in *gpl.toml*(5).
 
 A local run uses only the NVIDIA cards in a non-empty *CUDA_VISIBLE_DEVICES*, unless
 *devices* is set in *gpl.toml*(5). Indexes are those of nvidia-smi. It ignores a worker's

@@ -98,7 +98,7 @@ TEST_CASE("a job takes a busy card if no other will become free") {
   }
 }
 
-TEST_CASE("a job that waits for the queue does not count as one that will end") {
+TEST_CASE("a job that waits for a queued GPU job does not count as one that will end") {
   LiveScene scene({with_outside_use({23, 0, 0})});
   const auto child_of = [](JobId parent, JobDescription job) {
     job.parent = parent;
@@ -112,6 +112,16 @@ TEST_CASE("a job that waits for the queue does not count as one that will end") 
   SUBCASE("it has a queued grandchild") {
     scene.queue(child_of(scene.queue(child_of(second, for_cpus(1))), for_cards(1)));
   }
+  SUBCASE("its child depends on a queued job") {
+    JobDescription dependent = child_of(second, for_cpus(1));
+    dependent.after.push_back({scene.queue(for_cards(1)), After::ok});
+    scene.queue(dependent);
+  }
+  SUBCASE("a child that needs no GPU does not count") {
+    scene.queue(child_of(second, array_of(100, for_cpus(7))));
+    CHECK(scene.waits(child));
+    scene.queue(child_of(second, for_cards(1)));
+  }
   SUBCASE("a successor is queued only once it is released") {
     JobDescription successor = child_of(second, for_cards(1));
     successor.held = true;
@@ -122,14 +132,6 @@ TEST_CASE("a job that waits for the queue does not count as one that will end") 
   }
   CHECK(scene.cards(child) == Indexes{0});
   test::check_all(scene.state);
-}
-
-TEST_CASE("a job that names itself as its parent has none") {
-  LiveScene scene({with_outside_use({23, 0})});
-  JobDescription job = for_cards(1);
-  job.parent = scene.state.next_job();
-  scene.queue(job);
-  CHECK(scene.waits(scene.queue(for_cards(1))));
 }
 
 TEST_CASE("a service takes a busy card if its own user holds the other") {

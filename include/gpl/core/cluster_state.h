@@ -389,9 +389,9 @@ class ClusterState {
   std::vector<Dependency> blocked_by(JobId id) const;
   /// Whether a job that has not ended depends on this one.
   bool has_dependents(JobId id) const;
-  /// Whether the job may be unable to end until a placeable job starts: one that it submitted or a
-  /// service that it uses, directly or through its unfinished children.
-  bool waits_for_queue(JobId id) const;
+  /// Whether the job may be unable to end until another job gets a GPU: one that it submitted, a
+  /// service that it uses, or anything that those wait for. Requires a known job.
+  bool waits_for_gpu_job(JobId id) const;
   /// How many more placings the limit of its array leaves the job.
   std::uint64_t placings_left(JobId id) const;
   /// When the first of its tasks that wait may be placed: in the past, mostly.

@@ -175,6 +175,7 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   files_ = Files::possible;
   streams_.clear();
   first_ = {id.value(), std::move(job).value(), request_.secrets, true};
+  first_.job.parent = enclosing_job();
   question_ = session.ask(
       first_, [this](wire::Answer&& answer) { heard(std::move(answer)); },
       [this] { return anew(); });

@@ -54,7 +54,7 @@ PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_wa
     const PlacedTasks& placed = *state.find_placed(id);
     const JobRecord* job = state.find_job(placed.job);
     if ((is_active_service(job) || (keeps_waiting_jobs && (is_actor(job->description->spec) ||
-                                                           state.waits_for_queue(placed.job)))) &&
+                                                           state.waits_for_gpu_job(placed.job)))) &&
         !is_leaving(placed))
       hold(view, placed.job, placed.allocation);
   }

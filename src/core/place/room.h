@@ -56,7 +56,7 @@ bool is_held(const PeerView& view, const Accelerator& device);
 /// as used of devices that were held says nothing of that.
 PeerView emptied(PeerView view);
 /// The peer as it will be when all jobs except services have ended. With `keeps_waiting_jobs`,
-/// actors stay too, and so do the jobs that wait for the queue.
+/// actors stay too, and so do the jobs that wait for a queued GPU job.
 PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_waiting_jobs = false);
 
 }  // namespace gpl

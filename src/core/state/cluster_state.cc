@@ -4,6 +4,7 @@
 #include <array>
 #include <cassert>
 #include <limits>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -228,19 +229,31 @@ std::vector<Dependency> ClusterState::blocked_by(JobId id) const {
 
 bool ClusterState::has_dependents(JobId id) const { return state_->index.has_dependents(id); }
 
-bool ClusterState::waits_for_queue(JobId id) const {
-  const auto is_queued = [&](const JobRecord* job) { return is_placeable(place_of(*job)); };
+bool ClusterState::waits_for_gpu_job(JobId id) const {
+  std::set<JobId> seen;
+  std::vector<const JobRecord*> awaited = {find_job(id)};
+  // Returns whether that job lacks a GPU. Otherwise, what it waits for is examined later.
+  const auto awaits = [&](JobId other) {
+    const JobRecord* job = find_job(other);
+    if (other == id || job == nullptr || job->has_ended() || !seen.insert(other).second)
+      return false;
+    awaited.push_back(job);
+    return job->description->requirement.gpus > 0 && is_placeable(place_of(*job)) &&
+           placings_left(other) > 0;
+  };
   const auto& children = state_->index.children;
-  for (std::vector<JobId> family = {id}; !family.empty();) {
-    const JobRecord& job = *find_job(family.back());
-    family.pop_back();
+  while (!awaited.empty()) {
+    const JobRecord& job = *awaited.back();
+    awaited.pop_back();
     for (const ServiceUse& use : *job.description->services)
-      if (std::ranges::any_of(active_versions(*this, use.name), is_queued)) return true;
+      for (const JobRecord* service : active_versions(*this, use.name))
+        if (awaits(service->id)) return true;
+    if (job.id != id)
+      for (const Dependency& dependency : job.description->after)
+        if (awaits(dependency.job)) return true;
     for (auto child = children.lower_bound({job.id, JobId{}});
-         child != children.end() && child->first == job.id; ++child) {
-      if (is_queued(find_job(child->second))) return true;
-      family.push_back(child->second);
-    }
+         child != children.end() && child->first == job.id; ++child)
+      if (awaits(child->second)) return true;
   }
   return false;
 }

@@ -70,7 +70,7 @@ void StateIndex::add_live(const JobRecord& job) {
     dependents.emplace(dependency.job, job.id);
     if (dependency.after == After::each) task_dependents.emplace(dependency.job, job.id);
   }
-  // The client names the parent, so only this order rules out a cycle.
+  // The number may come from another cluster, and name a job that does not exist yet.
   if (const JobId parent = *job.description->parent; parent != JobId{} && parent < job.id)
     children.emplace(parent, job.id);
 }
