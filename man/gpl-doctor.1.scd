@@ -45,8 +45,9 @@ subject, and each problem includes a suggested fix. The levels are:
 
 *gpl doctor --gpus* runs short jobs on this machine's free GPUs, instead of the checks
 above. The jobs are named gpl-doctor. They go through this machine's worker, or are local
-runs if it has none. Each free card or MIG slice gets a job in each Python environment
-that has a framework, up to eight environments. The checks are:
+runs if it has none, and then keep to *CUDA_VISIBLE_DEVICES*. Each free card or MIG slice
+gets a job in each Python environment that has a framework, up to eight environments. The
+checks are:
 
 *job*
 	The job starts. This check is listed only if it fails or is skipped.

@@ -239,9 +239,7 @@ std::string state_cell(const Inventory& inventory, const Accelerator& device) {
   const std::string problems = printable(joined(device.problems, "; "));
   if (!device.usable) return "unusable" + (problems.empty() ? "" : ": " + problems);
   std::string state = device.partitions.empty() ? "free" : "partitioned into MIG slices";
-  if (device.partitions.empty() && device.memory_bytes && !device.unified_memory &&
-      device.memory_used_bytes.value_or(0) > *device.memory_bytes / 2)
-    state = "busy";
+  if (is_half_full(device)) state = "busy";
   if (!holds.empty()) state = holders(holds, inventory.now);
   state += outside_use(device, holds);
   if (*device.integrated) state += "; integrated";

@@ -10,6 +10,7 @@
 #include "gpl/core/text.h"
 #include "gpl/peer/identity.h"
 #include "gpl/probe/device_probe.h"
+#include "gpl/probe/job_environment.h"
 #include "gpl/probe/python_env.h"
 #include "gpu_check_round.h"
 #include "session.h"
@@ -43,10 +44,13 @@ Result<std::vector<PythonEnvironment>> environments_to_check(const GpuCheckOptio
   return environments;
 }
 
-Result<PeerView> survey_without_worker() {
+Result<PeerView> survey_without_worker(const probe::Folders& folders) {
   probe::DeviceProbeOptions options;
   options.reads_topology = false;
   probe::DeviceReport report = probe::probe_devices(options);
+  // The checks are local runs, which get only these cards.
+  if (!own_configuration(folders).value_or({}).has_devices)
+    probe::keep_visible_cards(probe::inherited_visible_cards(), report.accelerators);
   PeerView machine;
   machine.host = std::move(report.host);
   machine.accelerators = std::move(report.accelerators);
@@ -65,7 +69,7 @@ Result<PeerView> survey_machine(const probe::Folders& folders, const client::Voi
   choice.only_here = true;
   const auto session = client::find_cluster(choice, folders, voice);
   if (!session.ok()) return session.error();
-  if (session.value() == nullptr) return survey_without_worker();
+  if (session.value() == nullptr) return survey_without_worker(folders);
   const auto cluster = session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!cluster.ok()) return cluster.error();
   // Users cannot read the identity of the system worker, so it is recognized by its host.

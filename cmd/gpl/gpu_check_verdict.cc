@@ -22,9 +22,8 @@ std::optional<GpuCheck> find_obstacle(const PeerView& machine, const Accelerator
     if (hold.kind == device.kind && hold.index == device.index &&
         (hold.slice.empty() || hold.slice == slice))
       return skip("held by a job");
-  const bool is_half_full = slice.empty() && device.memory_bytes &&
-                            device.memory_used_bytes.value_or(0) > *device.memory_bytes / 2;
-  if (is_busy(device) || is_half_full) return skip("busy: more than half of its memory is in use");
+  if (is_busy(device) || is_half_full(device))
+    return skip("busy: more than half of its memory is in use");
   return std::nullopt;
 }
 

@@ -3,6 +3,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <vector>
 
 __global__ void saxpy(int n, float a, const float* x, float* y) {
@@ -36,6 +37,9 @@ int main() {
   std::vector<float> x(n, 1.0f), y(n, 2.0f);
   int gpus = 0;
   const cudaError_t status = cudaGetDeviceCount(&gpus);
+  // A job that was given a GPU must not fall back to the CPU.
+  const char* assigned = std::getenv("GPL_GPUS");
+  if (assigned != nullptr && std::strncmp(assigned, "cuda", 4) == 0) check(status);
   if (status == cudaSuccess) {
     saxpy_on_gpu(n, 3.0f, x.data(), y.data());
   } else {

@@ -136,6 +136,11 @@ def test_every_free_card_is_tested_and_the_others_are_left_alone(lab):
     assert set(lab.log.read_text().replace(",", " ").split()) == {"cuda:2", "cuda:3"}
 
 
+def test_without_a_worker_only_the_visible_cards_are_tested(lab):
+    lab.have(card(0), card(1))
+    assert check(lab, CUDA_VISIBLE_DEVICES="1") == (0, {**passed("identity", "cuda:1"), **passed("torch", "cuda:1")})
+
+
 def test_a_worker_with_fewer_cpus_than_cards_tests_them_all(lab, start_worker):
     lab.have(card(0), card(1), card(2))
     start_worker("--cpus", "2")

@@ -99,6 +99,11 @@ inline bool is_serviceable(const Accelerator& device) {
 inline bool is_withdrawn(const Accelerator& device) {
   return *device.outage != DeviceOutage::none || *device.drained;
 }
+/// Whether the driver reports more than half of the card's own memory as used, by anyone.
+inline bool is_half_full(const Accelerator& device) {
+  return device.memory_bytes && device.partitions.empty() && !device.unified_memory &&
+         device.memory_used_bytes.value_or(0) > *device.memory_bytes / 2;
+}
 /// Whether programs outside gpl hold more than half of the card's memory.
 inline bool is_busy(const Accelerator& device) {
   return device.memory_bytes && device.partitions.empty() &&
