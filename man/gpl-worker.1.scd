@@ -57,7 +57,8 @@ The worker samples its GPUs every 2 seconds. A card that is faulty, or whose dri
 gets no new tasks. It returns by itself when it has been healthy for a few seconds, or for
 longer if it has failed repeatedly. The log and *gpl doctor* give the driver's reason. With
 *sample_gpus = false* in *gpl.toml*(5), the worker probes the cards every 30 seconds, and
-after a task on one of them has failed.
+after a task on one of them has failed. Events that *nvidia-smi* prints between samples,
+such as Xid errors, go to the log, at most one line a minute.
 
 Jobs wait for a card that has worked before, even before a restart of the worker, and for
 one that *--offer* or *devices* names. They are refused if they need any other unusable

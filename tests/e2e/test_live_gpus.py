@@ -58,8 +58,31 @@ def test_a_job_gets_a_busy_card_if_its_parent_holds_the_other(cluster):
     lab1 = gpu_node(cluster, 2)
     lab1.gpus.set(0, memory_mib=23000)
     cluster.add(node=lab1)
-    nested = ("env", *(f"{name}={value}" for name, value in lab1.place.env.items()), lab1.place.gpl, "run", "--gpus", "1")
-    assert ok(lab1, "run", "--gpus", "1", "--", *nested, *PRINT_GPUS) == "cuda:0"
+    (lab1.place.work / "own.py").write_text("import os\ndef gpus(): return os.environ['GPL_GPUS']\n")
+    variables = [f"{name}={value}" for name, value in lab1.place.env.items()]
+    nested = ("run", "--gpus", "1", "--", "env", *variables, lab1.place.gpl)
+    assert ok(lab1, *nested, "run", "--gpus", "1", *PRINT_GPUS) == "cuda:0"
+    assert "cuda:0" in ok(lab1, *nested, "call", "--gpus", "1", "own.py:gpus")
+
+
+def test_a_card_that_fills_under_short_jobs_is_noticed_in_a_container(cluster):
+    lab1 = add_gpu_node(cluster, 1)
+    job = lab1.submit("--gpus", "1", "--array", "1-100000", "--", "sleep", "0.05")
+    eventually(lambda: lab1.runs(job))
+    # The driver names a PID of the host.
+    lab1.gpus.case["gpus"][0]["processes"] = [{"pid": 2**22 + 1, "mem": 23000}]
+    lab1.gpus.set(0, memory_mib=23000)
+    await_cards(lab1, "busy", [True])
+    ok(lab1, "cancel", job)
+
+
+def test_the_drivers_events_reach_the_log(cluster):
+    lab1 = gpu_node(cluster, 1)
+    lab1.gpus.case["event"] = "GPU 00000000:01:00.0: Detected Critical Xid Error\n"
+    lab1.gpus.write()
+    cluster.add(node=lab1)
+    eventually(lambda: "nvidia-smi reports: GPU 00000000:01:00.0: Detected Critical Xid Error" in lab1.log.read_text(), 30)
+    assert ok(lab1, "run", "--gpus", "1", *PRINT_GPUS) == "cuda:0"
 
 
 def test_a_jobs_memory_is_not_outside_use_but_that_of_a_foreign_process_is(cluster, run):

@@ -33,6 +33,9 @@ struct GpuReadings {
   std::map<std::string, GpuFault> faults = {};
   /// The compute processes of the cards for which they were listed recently.
   std::map<std::string, std::vector<GpuProcess>> processes = {};
+  /// The driver's latest notice, such as an Xid or ECC error, and how many there have been.
+  std::string last_event = {};
+  std::uint64_t event_count = 0;
 };
 
 /// Measures cards in the background. No member, including the destructor, waits for a driver.

@@ -188,6 +188,8 @@ bool NvidiaMonitor::handle_line(const std::string& line, const Query& query, Res
   const std::optional<NvidiaSample> sample = parse_nvidia_sample(line, fields_);
   if (!sample || line.size() >= NvidiaRun::max_line_bytes) {
     if (response.message.empty() || reports_failure(line)) response.message = trimmed(line);
+    if (query.loops && !response.rows.empty() && !trimmed(line).empty() && !reports_failure(line))
+      store_.record_event(printable(trimmed(line)));
     return false;
   }
   has_seen_rows_ = true;

@@ -45,9 +45,17 @@ void ReadingStore::set_processes(const std::string& device,
   entries_[device].processes = std::move(processes);
 }
 
+void ReadingStore::record_event(std::string text) {
+  const std::lock_guard lock(mutex_);
+  last_event_ = std::move(text);
+  ++event_count_;
+}
+
 GpuReadings ReadingStore::latest(Instant now) const {
   const std::lock_guard lock(mutex_);
   GpuReadings result;
+  result.last_event = last_event_;
+  result.event_count = event_count_;
   std::vector<SameWords> problems;
   for (const auto& [device, entry] : entries_) {
     if (entry.fault)

@@ -27,6 +27,7 @@ class ReadingStore {
   void set_deadline(const std::string& device, Instant deadline);
   /// Sets or clears the card's processes. They are reported only together with a recent reading.
   void set_processes(const std::string& device, std::optional<std::vector<GpuProcess>> processes);
+  void record_event(std::string text);
   GpuReadings latest(Instant now) const;
 
  private:
@@ -42,6 +43,8 @@ class ReadingStore {
   const Duration max_age_;
   mutable std::mutex mutex_;
   std::map<std::string, Entry> entries_;
+  std::string last_event_;
+  std::uint64_t event_count_ = 0;
 };
 
 }  // namespace gpl::probe

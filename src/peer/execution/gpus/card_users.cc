@@ -16,10 +16,14 @@ const std::string& reservation_name(const Accelerator& card) {
   return card.uuid.empty() ? card.id : card.uuid;
 }
 
+bool is_valid_pid(std::int64_t number) {
+  return number > 1 && number <= std::numeric_limits<pid_t>::max();
+}
+
 /// Every job, including a local run, is below a guard. A PID that cannot be traced to the root of
 /// the process tree may be one of another PID namespace.
 bool is_foreign_process(std::int64_t number) {
-  if (number <= 1 || number > std::numeric_limits<pid_t>::max()) return false;
+  if (!is_valid_pid(number)) return false;
   auto pid = static_cast<pid_t>(number);
   for (int depth = 0; depth < max_process_ancestors; ++depth) {
     const std::optional<posix::ProcessStatus> process = posix::process_status(pid);
@@ -55,6 +59,13 @@ std::uint64_t foreign_gpu_bytes(const std::vector<probe::GpuProcess>& processes)
     if (is_foreign_process(process.pid))
       sum += std::min(process.memory_bytes, std::numeric_limits<std::uint64_t>::max() - sum);
   return sum;
+}
+
+bool can_attribute(const std::vector<probe::GpuProcess>& processes) {
+  return std::ranges::any_of(processes, [](const probe::GpuProcess& process) {
+    return process.memory_bytes > 0 && is_valid_pid(process.pid) &&
+           posix::process_status(static_cast<pid_t>(process.pid)).has_value();
+  });
 }
 
 }  // namespace gpl::peer

@@ -26,5 +26,7 @@ class ReservedCards {
 
 /// The memory of those processes that certainly do not belong to a gpl job.
 std::uint64_t foreign_gpu_bytes(const std::vector<probe::GpuProcess>& processes);
+/// Whether the list can attribute memory. That of a container or of WSL lacks PIDs or sizes.
+bool can_attribute(const std::vector<probe::GpuProcess>& processes);
 
 }  // namespace gpl::peer

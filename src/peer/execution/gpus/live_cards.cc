@@ -214,6 +214,7 @@ void LiveCards::take(const probe::GpuReadings& readings) {
         samples[card.id] = {.taken_at = taken_at, .used_bytes = used_bytes};
     }
   }
+  log_events(readings);
   publish();
   attribute(std::move(samples), readings);
   probe_if_due();
@@ -228,7 +229,7 @@ void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
       [cards = watched_, samples = std::move(samples), processes = readings.processes]() mutable {
         for (auto& [device, sample] : samples) {
           sample.foreign_bytes = foreign_gpu_bytes(processes[device]);
-          sample.lists_processes = !processes[device].empty();
+          sample.lists_processes = can_attribute(processes[device]);
         }
         return std::pair(std::move(samples), ReservedCards(cards));
       },
@@ -315,6 +316,18 @@ void LiveCards::log_transition(const Accelerator& card) const {
     deps_.local.note(card.id + (is_busy(card) ? " is busy" : " is no longer busy") +
                      ": programs outside gpl use " +
                      format_memory_size(card.outside_bytes->value_or(0)));
+}
+
+void LiveCards::log_events(const probe::GpuReadings& readings) {
+  const Moment now = deps_.local.loop.now();
+  // A new sampler counts from zero.
+  if (readings.event_count < logged_events_) logged_events_ = 0;
+  if (readings.event_count == logged_events_ || now < logs_events_from_) return;
+  const std::uint64_t earlier = readings.event_count - logged_events_ - 1;
+  deps_.local.note("nvidia-smi reports: " + readings.last_event +
+                   (earlier > 0 ? " (after " + counted(earlier, "other event") + ")" : ""));
+  logged_events_ = readings.event_count;
+  logs_events_from_ = now + seconds(60);
 }
 
 const PeerRecord* LiveCards::own_record() const {

@@ -104,6 +104,7 @@ class LiveCards {
   void note_reservations(const ReservedCards& reserved);
   void publish(bool has_probe_news = false);
   void log_transition(const Accelerator& card) const;
+  void log_events(const probe::GpuReadings& readings);
   void save(Done done);
 
   Dependencies deps_;
@@ -118,6 +119,8 @@ class LiveCards {
   std::string failure_;  ///< of NVIDIA's driver, at the last probe
   ProbeSchedule schedule_;
   std::uint64_t recoveries_ = 0;
+  std::uint64_t logged_events_ = 0;
+  Moment logs_events_from_;
   bool awaits_gpus_ = false;
   bool is_started_ = false;
   bool is_probed_ = false;
