@@ -31,6 +31,22 @@ TEST_CASE("a job that was tried twice is told attempt after attempt") {
   CHECK(scene.follower->finished());
 }
 
+TEST_CASE("an attempt that the keeper lost before its start is followed when it runs after all") {
+  Scene scene;
+  const JobId job = scene.submit(1);
+  const Fence fence = scene.place(job);
+  scene.attempts.expect(fence, job, task0);
+  scene.follow(job);
+  scene.attempts.keeper_lost();
+  scene.attempts.take(wire::from_keeper::Listed{});
+  run_ready(*scene.loop);
+  scene.attempts.expect(fence, job, task0);
+  scene.write(fence, "answer", "");
+  scene.end(job, fence, Exited{0}, 6);
+  CHECK(scene.out(fence) == "answer");
+  CHECK(scene.follower->finished());
+}
+
 TEST_CASE("a second attempt waits until the client has the first one's output") {
   Scene scene;
   const JobId job = scene.submit(1);

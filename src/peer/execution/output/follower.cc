@@ -110,6 +110,7 @@ void Follower::open_attempts() {
     const LocalAttempt* attempt = next_attempt();
     if (attempt == nullptr) return;
     last_opened_ = attempt->fence;
+    may_reopen_ = false;
     last_worker_ = attempt->ran_on;
     const auto offset = [&](wire::OutputStream stream) {
       const auto known = start_offsets_.find({attempt->task, attempt->fence.attempt, stream});
@@ -133,6 +134,8 @@ const LocalAttempt* Follower::next_attempt() {
   if (scope_ == Scope::attempt)
     return last_opened_ == requested_ ? nullptr : attempts.find(requested_);
   if (scope_ == Scope::single_job) {
+    if (const LocalAttempt* again = may_reopen_ ? attempts.find(last_opened_) : nullptr)
+      return again;
     const LocalAttempt* attempt = attempts.next_of(request_.job, only_task, last_opened_);
     while (attempt != nullptr && !is_selected(*attempt))
       attempt = attempts.next_of(request_.job, only_task, attempt->fence);
@@ -170,7 +173,10 @@ bool Follower::send_output() {
 bool Follower::send_attempt(const Fence& fence, OpenAttempt& open) {
   const Status sent = open.stream.give(respond_);
   const LocalAttempt* attempt = sources_.attempts.find(fence);
-  if (attempt == nullptr) return true;  // it was discarded
+  if (attempt == nullptr) {
+    may_reopen_ = true;
+    return true;
+  }
   if (!sent.ok()) {
     if (read_error_.empty()) read_error_ = "cannot read the job's output: " + sent.error().message;
     if (scope_ != Scope::spread_job) refuse(read_error_);
@@ -228,6 +234,8 @@ bool Follower::awaits_worker(const LocalAttempt& attempt, bool is_running) {
 void Follower::conclude_attempt() {
   const ClusterState* state = sources_.replicated.state();
   if (const LocalAttempt* attempt = sources_.attempts.find(requested_)) {
+    if (attempt->missing != Missing::nothing)
+      return refuse("this peer's copy of the job's output is incomplete");
     if (are_files_settled(*attempt, state != nullptr ? state->find_job(request_.job) : nullptr))
       finish(wire::AttemptOver{attempt->outcome, attempt->started_at});
     return;

@@ -99,6 +99,9 @@ class Follower {
   OutputWindow window_;
   std::map<Fence, std::unique_ptr<OpenAttempt>> open_;
   Fence last_opened_;
+  /// `last_opened_` was discarded while it was open. One that never started runs under the same
+  /// fence after the keeper has been replaced.
+  bool may_reopen_ = false;
   PeerId last_worker_;             ///< LocalAttempt::ran_on of `last_opened_`
   std::uint64_t last_serial_ = 0;  ///< of the last attempt that Scope::spread_job has considered
   Fence last_whole_;               ///< the last attempt that had output and was sent completely
