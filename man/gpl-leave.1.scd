@@ -14,14 +14,20 @@ gpl-leave - remove this machine from its cluster
 deletes the peer's copy of the queue and the job records, logs and output files in its
 state directory. To stop the peer and keep this data, use *gpl worker stop*.
 
+Other peers first copy all that only this one has: the inputs and secrets of unfinished
+jobs, checkpoints, logs and output files, including those that *--out* does not name. A peer
+with the role worker, or without room, takes no copies. The hand-over ends when it has made
+no progress for 30 seconds. The command then fails if an unfinished job would lose data.
+Otherwise it names what it deletes, for up to 20 jobs. Below feature level 4, only logs and
+*--out* files are handed over, and only from the machine that produced them.
+
 The configuration and the local runs are kept. The cluster key is also kept, unless the
 cluster never had another machine. The other peers continue with the queue. After the last
 peer leaves, the next *gpl worker* creates a new cluster.
 
 Without *--end-jobs*, the command fails while jobs are running on this machine. On the
 last peer, it fails while any job has not ended. Clients attached to an array get up to 10
-seconds to read the output stored here. Other peers get up to 10 seconds to store the
-second copies that are still missing. A peer that is not the leader waits up to 10 seconds
+seconds to read the output stored here. A peer that is not the leader waits up to 10 seconds
 for the record of a job that has just ended here.
 
 On a device without a peer, the command removes the credentials of *gpl-join*(1). On a peer,
@@ -33,8 +39,11 @@ it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
 	Cancel the jobs that prevent leaving, and leave once they have ended.
 	A machine with the role worker cancels only its own tasks.
 
+*--force*
+	Leave even if an unfinished job loses data.
+
 *--quiet*
-	Print only errors.
+	Print only errors and warnings.
 
 *-h*, *--help*
 	Print a usage summary.

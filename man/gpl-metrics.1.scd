@@ -133,6 +133,10 @@ All have the label *peer*.
 *gpl_cluster_has_leader*, *gpl_cluster_tolerated_failures*
 	1 if there is a leader, and the number of machines that can fail without a loss.
 
+*gpl_cluster_single_copies*
+	The number of inputs, checkpoints and results that lack their second copy. See
+	*single_copies* in *gpl-status*(1).
+
 *gpl_build_info*{version}
 	Always 1. The version is that of this command.
 

@@ -502,10 +502,11 @@ Final response
 *24 resume peer* (peer, device@4)
 	Without a _device_, the peer's drained cards are resumed too. Response: done.
 
-*25 leave cluster* (end jobs)
+*25 leave cluster* (end jobs, force@4)
 	Removes the receiving peer from the cluster. It exits after sending done. Without
 	_end jobs_, the request is refused while jobs run on the peer. The last peer of a
-	cluster refuses while any job is unfinished.
+	cluster refuses while any job is unfinished. Without _force_, it is refused if an
+	unfinished job would lose data. At level 4, handing over may precede the response.
 
 *26 ask health* ()
 	Response: health.
@@ -713,7 +714,8 @@ Final response
 	Another job list follows unless _last_ is set.
 
 *10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active,
-ended..., unprotected, submitted lately, ended lately, more ended, feature level@3) _(+)_
+ended..., unprotected, submitted lately, ended lately, more ended, feature level@3,
+single copies@4) _(+)_
 	_Cluster_ is the short cluster ID. _Leader_ is the leader's name, or "". _Voters_
 	is the number of voters, and _can lose_ the number of machines that can fail
 	without data loss. _Peers_ are peer summaries. _Active_ are job summaries, running
@@ -829,6 +831,10 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 	Level 3. The last three are counted by the peer _source_ since its start. _Ends_ are
 	succeeded, failed, cancelled, timed out and lost. _Waits_ are those up to 1 s, 10 s, 1, 5
 	and 15 minutes, 1, 4, 12 and 24 hours, and longer ones.
+
+*40 handing over* (items, lost...)
+	Level 4. Other peers still have to copy _items_ from the leaving peer. _Lost_ names
+	what they could not copy.
 
 # FLOW CONTROL
 
@@ -1243,22 +1249,26 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Cancels the job with this request key, or refuses its submission if that arrives
 	later.
 
-*17 checkpoint* (attempt, tree, was, holders..., at)
+*17 checkpoint* (attempt, tree, was, holders..., at, is deleted@4)
 	The task's next attempt starts with _tree_. The command is refused unless the
-	attempt is in progress and the previous tree is _was_.
+	attempt is in progress and the previous tree is _was_. _Is deleted_ is used only
+	in snapshots.
 
 *18 give up peer* (peer, at)
 	Records a user's request to remove a peer. It is refused unless the peer is down.
 	The leader removes the peer once its leases have expired, unless a peer up arrives
 	first.
 
-*19 copied* (job, placing, tasks..., what, holder, dropped, at)
-	Level 3. The peer _holder_ has stored a durable second copy of what these tasks
-	left, or has deleted it (_dropped_). What: output, files. A new copy replaces the
-	one on record; a deletion clears the record only if it names _holder_. _Tasks_ has
-	at most 1,000 ranges. A task is ignored unless its last attempt belongs to
-	_placing_. The command is refused if the job or the holder is unknown, or if the
-	holder ran the tasks.
+*19 copied* (job, placing, tasks..., what, holder, dropped, at, tree@4, is declined@4)
+	Level 3. The peer _holder_ has stored a durable copy, or has deleted it (_dropped_).
+	What: output, files, all files@4, inputs@4, checkpoint@4. _Files_ are those that *--out*
+	names. _Inputs_ are the trees and secrets of an unfinished job. _Tree_ identifies a
+	checkpoint. _Tasks_ has at most 1,000 ranges. A task is ignored unless the state has
+	its attempt in _placing_. The command is refused if the job or the holder is unknown.
+
+	At level 3, a new copy replaces the one on record, and the tasks' worker is refused.
+	From level 4, up to four copies are recorded, and the worker reports whether it still
+	has the originals. With _is declined_, the holder has no room for the job's data.
 
 *20 set readiness* (attempt, readiness, at)
 	Level 3. Readiness: unready, ready, unused. Unused means ready, and without a connection
@@ -1790,7 +1800,7 @@ data..., awaits gpus@4)
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
 feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3,
-awaits gpus@4)
+awaits gpus@4, is leaving@4)
 	_Feature level_ is the highest level that this peer allows the cluster to reach. With
 	_awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
 

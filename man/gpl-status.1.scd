@@ -183,6 +183,11 @@ has the list *jobs*. Otherwise it has these keys:
 *voters*, *can_lose*
 	The number of voters, and of machines that can fail without a loss.
 
+*single_copies*
+	The number of items that should be on two machines and are on one: the inputs of an
+	unfinished job, a checkpoint, or one task's output or *--out* files. It lags by a few
+	seconds, and is 0 in a cluster of one machine.
+
 *unprotected*
 	True if there are two peers, and the second is down or behind.
 

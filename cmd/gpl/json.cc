@@ -293,6 +293,7 @@ std::string cluster_json(const wire::ClusterStatus& status) {
                   {"leader", or_null(status.leader)},
                   {"voters", status.voters},
                   {"can_lose", status.can_lose},
+                  {"single_copies", *status.single_copies},
                   {"unprotected", status.unprotected},
                   {"feature_level", std::max(*status.feature_level, first_feature_level)},
                   {"peers", list_of(status.peers, peer_json)},

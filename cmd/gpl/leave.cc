@@ -1,10 +1,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <optional>
 #include <vector>
 
 #include "commands.h"
 #include "enrolment.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
 namespace gpl::cmd {
@@ -12,6 +14,7 @@ namespace {
 
 constexpr OptionRow leave_rows[] = {
     {"end-jobs", Kind::flag, "", "Options:", "cancel the jobs that prevent leaving, then leave"},
+    {"force", Kind::flag, "", "Options:", "leave even if an unfinished job loses data"},
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
 };
 
@@ -23,10 +26,12 @@ constexpr const char* leave_help_head =
 
 Usage: gpl leave [OPTIONS]
 
-This deletes the machine's copy of the queue and the job records, logs and
-output files stored on it. It fails while jobs are running here. If this is the
-cluster's last machine, it also fails while jobs are queued. To stop the worker
-and keep its data, use 'gpl worker stop'.
+Other machines first copy the inputs, checkpoints, logs and output files that
+only this one has. What they cannot take is named, and deleted with the rest of
+this machine's data. The command fails while jobs are running here, or if an
+unfinished job would lose data. On the cluster's last machine, it also fails
+while jobs are queued. To stop the worker and keep its data, use
+'gpl worker stop'.
 
 On a device without a worker, this removes the credentials of 'gpl join'.
 )";
@@ -45,6 +50,32 @@ bool wait_until_gone(const std::vector<std::string>& paths) {
     ::usleep(look_every_us);
   }
   return false;
+}
+
+Status ask_to_leave(client::Session& session, const wire::LeaveCluster& request,
+                    const client::Voice& voice) {
+  posix::Timer word = say_if_long(session, voice, "waiting for this machine's jobs to end");
+  std::optional<Moment> next_report;
+  std::optional<Status> result;
+  const client::Asked asked = session.ask(request, [&](wire::Answer&& answer) {
+    const auto* progress = std::get_if<wire::HandingOver>(&answer);
+    if (progress == nullptr) {
+      result = std::holds_alternative<wire::Done>(answer)
+                   ? success()
+                   : Status(client::Session::unexpected(answer));
+      return;
+    }
+    word.cancel();
+    for (const std::string& lost : progress->lost)
+      voice.complain("warning: no other machine could take " + printable(lost) +
+                     ". Deleting the last copy");
+    const Moment now = session.loop().now();
+    if (progress->items == 0 || now < next_report.value_or(now)) return;
+    voice.say("handing over to the other machines: " + counted(progress->items, "item") + " left");
+    next_report = now + seconds(5);
+  });
+  const Status waited = session.run_until([&] { return result.has_value(); });
+  return result.value_or(waited);
 }
 
 int leave(Call& call) {
@@ -76,9 +107,8 @@ int leave(Call& call) {
     for (const char* name : {"/peer", "/attempts", "/store", "/secrets"})
       paths.push_back(state + name);
   }
-  const posix::Timer word =
-      say_if_long(*session.value(), voice, "waiting for this machine's jobs to end");
-  Status done = session.value()->do_it(wire::LeaveCluster{options.has("end-jobs")});
+  const Status done =
+      ask_to_leave(*session.value(), {options.has("end-jobs"), options.has("force")}, voice);
   if (!done.ok()) return complain_of_answer(done.error(), *session.value());
   if (!wait_until_gone(paths)) {
     complain(

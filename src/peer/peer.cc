@@ -80,6 +80,7 @@ struct Peer::State {
   LocalPeer local;
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Storage> storage;
+  std::optional<JobResults> results;
   std::unique_ptr<Execution> execution;
   std::optional<Departure> departure;
   std::unique_ptr<ClientContext> client_context;
@@ -110,7 +111,8 @@ Status Peer::State::build() {
   auto opened_storage = Storage::open(local, *cluster, own.value());
   if (!opened_storage.ok()) return std::move(opened_storage).error();
   storage = std::move(opened_storage).value();
-  execution = std::make_unique<Execution>(local, *cluster, *storage,
+  results.emplace(local, *cluster, *storage);
+  execution = std::make_unique<Execution>(local, *cluster, *storage, *results,
                                           ExecutionOptions{.program = options.program,
                                                            .configuration = options.configuration,
                                                            .lending = options.lending,
@@ -118,7 +120,7 @@ Status Peer::State::build() {
                                           [this] { tell_ready(); });
   if (options.ephemeral) departure.emplace(local, *cluster, *execution, *options.ephemeral);
   client_context = std::make_unique<ClientContext>(
-      local, *cluster, *storage, *execution,
+      local, *cluster, *storage, *results, *execution,
       [this](const std::function<void(Status)>& done) { leave(done); });
   client_context->is_settling = [this] { return is_settling(); };
   reception = std::make_unique<Reception>(*client_context);
@@ -139,6 +141,7 @@ Status Peer::State::start() {
   if (Status built = build(); !built.ok()) return built;
   if (Status listening = reception->listen(); !listening.ok()) return listening;
   if (Status restored = storage->restore(); !restored.ok()) return restored;
+  results->restore();
   execution->restore();
   const auto place = [this](const ClusterState& state, Instant now) {
     return execution->placer().place(state, now);

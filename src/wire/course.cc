@@ -30,6 +30,7 @@ bool Course::is_last(const Answer& answer) const {
                                [](const Output&) { return false; },
                                [](const TaskEnded&) { return false; },
                                [](const Routes&) { return false; },
+                               [](const HandingOver&) { return false; },
                                [](const TunnelData&) { return false; },
                                [](const InputTaken&) { return false; },
                                [&](const JobEnded&) { return ends_with_job_; },

@@ -318,13 +318,13 @@ TEST_CASE("a file is fetched where it is, also when others of the job are here")
   const JobId job = scene.submit(lab3);
   wire::ResultFile here;
   here.path = "here.txt";
-  scene.context.storage.results().add({job,
-                                       Fence{1, AttemptId{77}},
-                                       PeerId{},
-                                       {here},
-                                       {peer::FilePresence::stored},
-                                       {},
-                                       Instant{1}});
+  scene.context.results.store().add({job,
+                                     Fence{1, AttemptId{77}},
+                                     PeerId{},
+                                     {here},
+                                     {peer::FilePresence::stored},
+                                     {},
+                                     Instant{1}});
   const auto client = scene.connect();
   const wire::FetchFile fetch{job, TaskId{0}, "there.txt", 0, 100};
   const std::uint32_t question = client->ask(fetch);

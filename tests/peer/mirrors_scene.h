@@ -12,7 +12,7 @@
 
 #include "../core/state_fixture.h"
 #include "far_peer.h"
-#include "peer/execution/output/mirrors.h"
+#include "peer/results/mirrors.h"
 #include "peer/storage/local_attempts.h"
 #include "scene_parts.h"
 

@@ -1,4 +1,4 @@
-#include "peer/execution/output/mirrors.h"
+#include "peer/results/mirrors.h"
 
 #include <doctest/doctest.h>
 

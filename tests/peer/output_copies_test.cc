@@ -5,7 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "peer/execution/output/output_replication.h"
+#include "peer/results/output_copies.h"
+#include "peer/results/replicator.h"
+#include "peer/results/result_eviction.h"
 #include "session_scene.h"
 
 TEST_SUITE("output copies") {
@@ -127,10 +129,15 @@ TEST_CASE(
                          [](const std::string& note) { FAIL(note); }});
   peer::DiskSpace space{900, 1000};
   bool is_linked = true;
-  const peer::OutputReplication replication(
-      {scene.local, scene.cluster->replicated(), mirrors, attempts, scene.execution.watch(),
-       [&](PeerId) { return is_linked; }, [&] { return space; }},
-      events);
+  const auto links = [&](PeerId) { return is_linked; };
+  peer::OutputCopies output({CopyScene::self, mirrors, attempts, [](const Fence&) { return false; },
+                             [&] { return space.has_room_for_copy(0); }});
+  peer::FileCopies& files = scene.execution.file_copies();
+  const peer::Replicator replicator(
+      {scene.local, scene.cluster->replicated(), output, files, files, links}, events);
+  peer::ResultEviction eviction({scene.local.loop, scene.results.store(),
+                                 [&] { return &scene.state(); }, links, [&] { return space; },
+                                 &mirrors, [](const peer::MirrorSubject&) { return false; }});
   const JobId job = scene.submit();
   const Fence fence = scene.run_on(job, CopyScene::lab2);
   const auto holder = [&] { return scene.state().stored(job).at(0).output_copy; };
@@ -143,10 +150,10 @@ TEST_CASE(
 
   space.free_bytes = 10;
   is_linked = false;
-  events.tick.publish();
+  eviction.check([](JobId) { return false; });
   CHECK(mirrors.has(fence));
   is_linked = true;
-  events.tick.publish();
+  eviction.check([](JobId) { return false; });
   scene.until([&] { return holder() == PeerId{}; });
   CHECK_FALSE(mirrors.has(fence));
 }

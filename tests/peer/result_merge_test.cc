@@ -1,4 +1,4 @@
-#include "peer/storage/result_merge.h"
+#include "peer/results/result_merge.h"
 
 #include <doctest/doctest.h>
 
@@ -25,7 +25,7 @@ struct MergeScene {
   JobId job;
 
   explicit MergeScene(JobShape shape = gpl::Single{}, OnLoss on_loss = OnLoss::wait,
-                      bool records_results = true) {
+                      bool records_results = true, bool has_checkpoint = false) {
     if (records_results) apply(command::SetFeatureLevel{newest_feature_level, Instant{1}});
     for (const PeerId peer : {home, worker, spare}) {
       PeerOffer offer;
@@ -37,6 +37,7 @@ struct MergeScene {
     description.spec.command = {"true"};
     description.shape = std::move(shape);
     description.on_loss = on_loss;
+    if (has_checkpoint) description.checkpoint.emplace().folder = "ckpt";
     job = *apply(command::Submit{{1, 1}, {"", home, 0}, description, {}, Instant{1}}).job;
   }
 
@@ -143,6 +144,25 @@ TEST_CASE("a task that was retried elsewhere misses nothing from the lost peer")
   ResultListings listings;
   listings[MergeScene::spare].files = {MergeScene::file(second, 0, "a", {MergeScene::spare})};
   CHECK(scene.merge(listings).missing->empty());
+}
+
+TEST_CASE("the declared files of an earlier attempt are missed if the job may have resumed") {
+  bool has_checkpoint = false;
+  SUBCASE("it started from scratch") {}
+  SUBCASE("it has a checkpoint") { has_checkpoint = true; }
+  MergeScene scene(gpl::Single{}, OnLoss::retry, true, has_checkpoint);
+  const PlacingName first = scene.place(task_range(0, 0), MergeScene::worker);
+  TasksEnd interrupted{task_range(0, 0), Lost{"restarted"}};
+  interrupted.began = true;
+  interrupted.results = TaskResults{false, true, true};
+  scene.apply(command::Report{first, {interrupted}, Instant{1}, seconds(1), Instant{2}});
+  const PlacingName second = scene.run(task_range(0, 0), MergeScene::spare);
+  ResultListings listings;
+  listings[MergeScene::spare].files = {MergeScene::file(second, 0, "out/2", {MergeScene::spare})};
+  CHECK((scene.merge(listings).lacking.find("are on lab2") != std::string::npos) == has_checkpoint);
+  listings[MergeScene::home].files = {MergeScene::file(first, 0, "out/1", {MergeScene::home})};
+  CHECK(scene.merge(listings).lacking.empty());
+  CHECK(scene.merge(listings).files.size() == 2);
 }
 
 TEST_CASE("the unverified files of an attempt do not count once a retry has succeeded") {

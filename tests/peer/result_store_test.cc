@@ -1,4 +1,4 @@
-#include "peer/storage/result_store.h"
+#include "peer/results/result_store.h"
 
 #include <doctest/doctest.h>
 
@@ -12,7 +12,7 @@
 
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/core/cluster_state.h"
-#include "peer/storage/result_eviction.h"
+#include "peer/results/result_eviction.h"
 #include "scene_parts.h"
 
 TEST_SUITE("result store") {

@@ -41,10 +41,13 @@ struct SessionScene {
   LocalPeer local{*loop, identity(), folder / "state"};
   std::unique_ptr<Cluster> cluster = open_cluster();
   std::unique_ptr<Storage> storage = open_storage();
+  JobResults results{local, *cluster, *storage};
   Execution execution{
-      local, *cluster, *storage, {.program = "/bin/false", .max_delivered_jobs = 0}, [] {}};
-  ClientContext context{local, *cluster, *storage, execution,
-                        [](const std::function<void(Status)>& done) { done(success()); }};
+      local, *cluster, *storage, results, {.program = "/bin/false", .max_delivered_jobs = 0},
+      [] {}};
+  ClientContext context{
+      local,   *cluster,  *storage,
+      results, execution, [](const std::function<void(Status)>& done) { done(success()); }};
   std::map<PeerId, std::unique_ptr<mesh_scene::Hand>> links;
   std::map<std::uint64_t, std::unique_ptr<ClientSession>> sessions;
   std::uint64_t requests = 0;

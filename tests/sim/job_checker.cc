@@ -1,5 +1,7 @@
 #include "sim/job_checker.h"
 
+#include "gpl/core/copies.h"
+
 #include <algorithm>
 #include <string>
 
@@ -125,8 +127,8 @@ void JobChecker::check_copy(const command::Copied& copied, const ClusterState& s
   world_.count(Figure::copies_recorded);
   for (const TaskRange& tasks : copied.tasks) {
     for (const StoredTasks& row : state.stored(copied.job, tasks)) {
-      const bool is_output = copied.what == command::Copied::What::output;
-      const bool is_recorded = (is_output ? row.output_copy : row.files_copy) == copied.holder;
+      if (row.placing != copied.placing) continue;
+      const bool is_recorded = std::ranges::count(copies_of(row, copied.what), copied.holder) > 0;
       if (is_recorded == copied.dropped)
         world_.violate("the state does not show a change to a copy of " + name_of(copied.job));
     }

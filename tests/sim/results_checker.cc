@@ -47,7 +47,7 @@ std::string find_fault(const ClusterState& state, const JobRecord& job, TaskId t
 TaskResults results_of(const Fence& attempt) {
   // Neighbours are often alike, so that rows merge.
   const std::uint64_t bits = Prng(attempt.attempt.value * 1024 + attempt.task.value / 2).next();
-  return {(bits & 1U) != 0, (bits & 2U) != 0};
+  return {(bits & 1U) != 0, (bits & 2U) != 0, (bits & 6U) == 6U};
 }
 
 void check_stored_tasks(World& world, const ProcessChecker& processes, const ClusterState& state,

@@ -22,6 +22,7 @@ struct Scenario {
 };
 
 // By what they are about: scenarios_NOUN.cc.
+std::vector<Scenario> copy_scenarios();
 std::vector<Scenario> election_scenarios();
 std::vector<Scenario> membership_scenarios();
 std::vector<Scenario> storage_scenarios();

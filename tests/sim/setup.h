@@ -131,7 +131,8 @@ struct Setup {
   std::int64_t clock_ppm = 200;          ///< no clock is faster or slower than by so much
   std::uint64_t unkillable_one_in = 30;  ///< of the processes that are killed
   bool through_codec = false;
-  bool has_slow_files = true;  ///< the inputs and results of some tasks take seconds
+  bool has_slow_files = true;         ///< the inputs and results of some tasks take seconds
+  bool records_random_copies = true;  ///< without a planner, to exercise the state machine
   bool samples_cards = false;
   bool disturbs_cards = false;  ///< they fill, fail and recover until the faults stop
   bool upgrades = false;  ///< a worker's process may start with the newest release, from then on

@@ -167,6 +167,7 @@ PeerOffer SimWorker::offer() const {
   // The nodes of an engine all have two GPUs.
   PeerOffer offer = machine_offer(machine_.name(), life_ ? 2 * number_ : number_);
   offer.feature_level = installed_;
+  offer.is_leaving = leaving_ == self();
   if (installed_ > first_feature_level) offer.version = "newest";
   if (phase_ != EphemeralLife::Phase::serving) offer.closed = leaving_word;
   if (life_) {
@@ -178,6 +179,13 @@ PeerOffer SimWorker::offer() const {
   if (own_)
     for (Accelerator& card : offer.accelerators) own_->watch.publish(card);
   return offer;
+}
+
+void SimWorker::announce_leaving() {
+  leaving_ = self();
+  if (!own_) return;
+  own_->worker.offers(offer());
+  look_soon();
 }
 
 void SimWorker::sample_cards_later() {
@@ -403,6 +411,7 @@ void SimWorker::take_end(const EndedAttempt& ended) {
 /// Records the second copies that this peer is to hold. It drops some of them again.
 void SimWorker::copy_results(const JobRecord& job) {
   using What = command::Copied::What;
+  if (!setup_.records_random_copies) return;
   const ClusterState& state = machine_.replica().replica().state();
   for (const StoredTasks& row : state.stored(job.id)) {
     if (row.results == TaskResults{} || copy_holder(state, job, row.worker) != self()) continue;

@@ -54,6 +54,8 @@ class SimWorker {
   void move_to_copy(bool begins_as_itself);
   /// The next process of this machine runs a release that supports this level.
   void install(FeatureLevel level) { installed_ = level; }
+  /// Asks the other peers to take over the data of this member.
+  void announce_leaving();
   /// The machine never comes back.
   void leave() { gone_ = true; }
 
@@ -121,6 +123,7 @@ class SimWorker {
   std::vector<std::unique_ptr<SimKeeper>> left_behind_;
   std::unique_ptr<SimKeeper> keeper_;
   PeerId peer_;
+  std::optional<PeerId> leaving_;
   bool gone_ = false;
   std::optional<EphemeralOptions> ephemeral_;
   std::optional<EphemeralLife> life_;

@@ -64,9 +64,37 @@ struct JobWorker {
   friend bool operator==(const JobWorker&, const JobWorker&) = default;
 };
 
+/// What level 4 records about the copies of one kind of result.
+struct MoreCopies {
+  static constexpr std::size_t max_holders = 4;
+  std::vector<PeerId> holders;
+  bool is_deleted = false;  ///< on the worker
+  friend bool operator==(const MoreCopies&, const MoreCopies&) = default;
+};
+
+/// Where the output and the files of tasks are: for each task, the last attempt that started or
+/// was lost. For a gang, these are the nodes of the last attempt in which any node did. Adjacent
+/// ranges of a job differ in another field. Jobs that were submitted below level 3 have no rows.
+/// The peers that a row names may have been removed from the cluster.
+struct StoredTasks {
+  JobId job;
+  TaskRange tasks;
+  PlacingName placing;
+  PeerId worker;            ///< or the peer to which an ephemeral worker handed the results
+  TaskResults results;      ///< empty if the tasks were lost with their worker
+  PeerId output_copy = {};  ///< holds a second copy of the output; PeerId{}: there is none
+  PeerId files_copy = {};   ///< the same for the files
+  Hint<4, MoreCopies> more_output = {};  ///< besides `output_copy`
+  Hint<4, MoreCopies> more_files = {};   ///< besides `files_copy`
+  Hint<4, MoreCopies> all_files = {};  ///< those of the files' copies that have the undeclared ones
+  friend bool operator==(const StoredTasks&, const StoredTasks&) = default;
+};
+
 /// A job and how far it is. Its tasks are elsewhere, in ranges: each of them is waiting, under way
 /// in one placing, or ended.
 struct JobRecord {
+  static constexpr std::size_t max_earlier_attempts = 4096;
+  static constexpr std::size_t max_full_peers = 8;
   JobId id;
   RequestId request;
   Submitter submitter;
@@ -110,6 +138,11 @@ struct JobRecord {
   /// The services of `--service` that have not been ready since the job was submitted.
   Hint<3, std::vector<std::string>> awaited_services = {};
   Hint<4, Boxed<FailureHistory>> failure_history = {};  ///< set from its first failed attempt on
+  /// Attempts that left files and were followed by another, one row for each task, oldest first.
+  /// Their files remain part of the job's results. Empty for a service.
+  Hint<4, std::vector<StoredTasks>> earlier_attempts = {};
+  Hint<4, std::vector<PeerId>> input_copies = {};  ///< hold its trees and secrets, besides its home
+  Hint<4, std::vector<PeerId>> full_peers = {};    ///< had no room for a copy of its data
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.
@@ -159,21 +192,6 @@ struct RetriedTasks {
   std::uint32_t count = 0;  ///< after failures
   std::uint32_t lost = 0;   ///< after losses
   friend bool operator==(const RetriedTasks&, const RetriedTasks&) = default;
-};
-
-/// Where the output and the files of tasks are: for each task, the last attempt that started or
-/// was lost. For a gang, these are the nodes of the last attempt in which any node did. Adjacent
-/// ranges of a job differ in another field. Jobs that were submitted below level 3 have no rows.
-/// The peers that a row names may have been removed from the cluster.
-struct StoredTasks {
-  JobId job;
-  TaskRange tasks;
-  PlacingName placing;
-  PeerId worker;            ///< or the peer to which an ephemeral worker handed the results
-  TaskResults results;      ///< empty if the tasks were lost with their worker
-  PeerId output_copy = {};  ///< holds a second copy of the output; PeerId{}: there is none
-  PeerId files_copy = {};   ///< the same for the files
-  friend bool operator==(const StoredTasks&, const StoredTasks&) = default;
 };
 
 /// Tasks of a job that one peer runs, one after the other, in order, on one and the same
@@ -389,6 +407,8 @@ class ClusterState {
   std::vector<Dependency> blocked_by(JobId id) const;
   /// Whether a job that has not ended depends on this one.
   bool has_dependents(JobId id) const;
+  /// Whether a job with tasks that have not started takes an input from this one.
+  bool has_queued_consumer(JobId id) const;
   /// Whether the job may be unable to end until another job gets a GPU: one that it submitted, a
   /// service that it uses, or anything that those wait for. Requires a known job.
   bool waits_for_gpu_job(JobId id) const;
@@ -412,6 +432,9 @@ class ClusterState {
   std::vector<EndedTasks> ended(JobId id, std::optional<TaskRange> among = {}) const;
   /// The rows of the tasks that have ended, clipped to `among`. A task that never started has none.
   std::vector<StoredTasks> stored(JobId id, std::optional<TaskRange> among = {}) const;
+  /// The rows of all attempts that left files, including earlier attempts and tasks that are to run
+  /// again. For a service, and below level 4, only those that `stored` returns.
+  std::vector<StoredTasks> stored_files(JobId id, std::optional<TaskRange> among = {}) const;
   std::optional<Outcome> outcome_of(JobId id, TaskId task) const;
   /// The number of its present try, or of its next one, from 1.
   std::uint32_t try_of(JobId id, TaskId task) const;

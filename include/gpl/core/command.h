@@ -203,6 +203,7 @@ struct Checkpoint {
   ContentId was;
   std::vector<PeerId> holders;
   Instant at;
+  Hint<4, bool> is_deleted = {};  ///< only in the state: its last holder no longer has it
 
   friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
 };
@@ -216,14 +217,21 @@ struct GiveUpPeer {
   friend bool operator==(const GiveUpPeer&, const GiveUpPeer&) = default;
 };
 
-/// `holder` has stored a durable second copy of what these tasks of one assignment left, or has
-/// deleted it. A new copy replaces the one on record. A deletion clears the record only if that
-/// names `holder`. Tasks whose StoredTasks row belongs to another assignment are ignored. Refused
-/// if the job or the holder is unknown, or if the holder is the worker that ran the tasks.
+/// `holder` has stored a durable copy, or has deleted it. Tasks whose attempts in `placing` have no
+/// StoredTasks row are ignored. Refused if the job or the holder is unknown.
+///
+/// Below level 4, a new copy replaces the one on record, and the tasks' worker is refused. From
+/// then on a copy is added, and the worker can report whether it still has the originals.
 struct Copied {
   static constexpr FeatureLevel added_in = 3;
   static constexpr std::size_t max_ranges = 1000;
-  enum class What : std::uint8_t { output, files };
+  enum class What : std::uint8_t {
+    output,
+    files,      ///< those that `--out` names
+    all_files,  ///< including the others
+    inputs,     ///< the trees and secrets of an unfinished job. `placing` and `tasks` are ignored
+    checkpoint,
+  };
   JobId job;
   PlacingName placing;
   std::vector<TaskRange> tasks;
@@ -231,6 +239,9 @@ struct Copied {
   PeerId holder;
   bool dropped = false;
   Instant at;
+  Since<4, ContentId> tree = {};  ///< identifies a checkpoint
+  /// Nothing was stored or deleted. The holder lacks room, so others should copy this job's data.
+  Since<4, bool> is_declined = {};
   friend bool operator==(const Copied&, const Copied&) = default;
 };
 
@@ -293,6 +304,14 @@ struct Preempt {
 }  // namespace gpl::command
 
 namespace gpl {
+
+using CopyKind = command::Copied::What;
+template <>
+inline constexpr AddedEnumerator<CopyKind> added<CopyKind::all_files> = {4, CopyKind::files};
+template <>
+inline constexpr AddedEnumerator<CopyKind> added<CopyKind::inputs> = {4, CopyKind::files};
+template <>
+inline constexpr AddedEnumerator<CopyKind> added<CopyKind::checkpoint> = {4, CopyKind::files};
 
 /// In the order of their numbers in the log: append only.
 struct Commands

@@ -96,6 +96,7 @@ struct EphemeralOffer {
 inline constexpr std::string_view draining_word = "draining";
 /// The same while it is leaving. For an ephemeral worker, this is final.
 inline constexpr std::string_view leaving_word = "leaving the cluster";
+inline constexpr std::string_view disk_full_word = "out of disk space";
 
 /// What a peer lends the cluster, as it reports it: the part of a PeerView that goes into the log.
 struct PeerOffer {
@@ -116,6 +117,7 @@ struct PeerOffer {
   /// Its cards are not known yet, so GPU jobs wait for them: the first probe is still running, or
   /// the driver has not yet listed cards that were offered by name.
   Hint<4, bool> awaits_gpus = {};
+  Hint<4, bool> is_leaving = {};  ///< other peers should take over its data
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 

@@ -225,6 +225,7 @@ struct ResumePeer {
 /// while it has jobs, unless these are to be ended.
 struct LeaveCluster {
   bool end_jobs = false;
+  Since<4, bool> force = {};  ///< even if an unfinished job loses data
 };
 /// What is wrong with the peer that is asked. Answered with Health.
 struct AskHealth {};
@@ -509,8 +510,9 @@ struct ClusterStatus {
   bool unprotected = false;            ///< two peers, and the second does not keep up with the log
   std::uint64_t submitted_lately = 0;  ///< jobs, in the last minute
   std::uint64_t ended_lately = 0;
-  std::uint64_t more_ended = 0;              ///< that are not listed
-  Hint<3, FeatureLevel> feature_level = {};  ///< of the cluster
+  std::uint64_t more_ended = 0;               ///< that are not listed
+  Hint<3, FeatureLevel> feature_level = {};   ///< of the cluster
+  Hint<4, std::uint64_t> single_copies = {};  ///< items that should have two holders and have one
 };
 struct Explained {
   Explanation explanation;
@@ -650,13 +652,20 @@ struct KeptJobs {
   std::vector<JobId> jobs;
 };
 
+/// Precedes the last response to LeaveCluster.
+struct HandingOver {
+  static constexpr FeatureLevel added_in = 4;
+  std::uint64_t items = 0;        ///< that other peers still have to copy
+  std::vector<std::string> lost;  ///< what they could not copy, and is deleted next
+};
+
 struct Answers
     : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output, TaskEnded,
                    JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
                    FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
                    SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs, Routes,
                    TunnelData, Invited, Members, AuditTrail, TrustedMachines, UsageReport, Pools,
-                   PoolText, ClusterLoad, JobResources, QueueStatistics> {};
+                   PoolText, ClusterLoad, JobResources, QueueStatistics, HandingOver> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

@@ -42,6 +42,8 @@ void add_cluster_metrics(const wire::ClusterStatus& status, const PeerLabels& na
   out.add({"cluster_has_leader", "Whether the cluster has a leader."}, {}, !status.leader.empty());
   out.add({"cluster_tolerated_failures", "Machines that can fail without loss of the queue."}, {},
           status.can_lose);
+  out.add({"cluster_single_copies", "Inputs, checkpoints and results that lack their second copy."},
+          {}, *status.single_copies);
   for (const wire::PeerSummary& peer : status.peers) {
     const MetricLabels labels = {{"peer", names.at(peer.id)}};
     const wire::PeerState state = state_of(peer);

@@ -246,6 +246,12 @@ std::string fault_tolerance(const wire::ClusterStatus& status) {
   return "Tolerates the loss of " + counted(status.can_lose, "machine") + ".";
 }
 
+std::string single_copies_line(const wire::ClusterStatus& status) {
+  if (*status.single_copies == 0) return "";
+  return "Inputs, checkpoints and results with only one copy: " +
+         std::to_string(*status.single_copies) + ".\n";
+}
+
 /// Removes the least important job from a listing that is too long. Running jobs go last.
 void drop_one(std::span<const wire::JobSummary>& active, std::span<const wire::JobSummary>& ended) {
   const auto waiting = static_cast<std::size_t>(std::ranges::count_if(active, is_waiting));
@@ -263,7 +269,8 @@ std::string cluster_line(const wire::ClusterStatus& status) {
       (status.cluster.empty() ? "New cluster" : "Cluster " + printable(status.cluster)) + ": " +
       std::to_string(up) + " of " + counted(status.peers.size(), "peer") + " up, ";
   if (!status.leader.empty())
-    return line + "leader " + printable(status.leader) + ". " + fault_tolerance(status) + "\n";
+    return line + "leader " + printable(status.leader) + ". " + fault_tolerance(status) + "\n" +
+           single_copies_line(status);
   if (status.peers.size() <= 1) return line + "no leader. No job starts until one is elected.\n";
   if (status.voters > 1)
     return line + "no leader. No job starts until " + std::to_string(status.voters / 2 + 1) +

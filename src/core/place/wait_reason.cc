@@ -1,5 +1,6 @@
 // The short reason that listings show for a waiting job.
 
+#include <algorithm>
 #include <map>
 #include <string_view>
 #include <utility>
@@ -168,6 +169,11 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
       nodes > 1 && wait.reason == JobReason::resources)
     wait.text = wait.text == waiting_for_any_peer ? "waiting for " + counted(nodes, "node")
                                                   : wait.text + " on " + counted(nodes, "node");
+  const auto refusal = std::ranges::find_if(job.refused_by, [&](const RefusedBy& each) {
+    return each.until && !is_due(*each.until, now) && !each.cause->empty();
+  });
+  if (wait.reason == JobReason::resources && refusal != job.refused_by.end())
+    return {JobReason::resources, *refusal->cause};
   if (wait.reason == JobReason::resources && job.description->requirement.gpus > 0)
     wait.text += format_withdrawn_cards(state, job.description->requirement);
   if (wait.reason == JobReason::resources)

@@ -21,7 +21,7 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
 bool is_about_itself(const ClusterState& state, PeerId worker, const Command& command) {
   if (const auto* up = std::get_if<command::PeerUp>(&command)) return up->peer == worker;
   if (const auto* copied = std::get_if<command::Copied>(&command))
-    return copied->holder == worker && copied->dropped;
+    return copied->holder == worker && copied->dropped && !*copied->is_declined;
   if (const auto* wake = std::get_if<command::Wake>(&command))
     return uses_service(state, worker, wake->job);
   // `gpl leave --end-jobs` cancels the worker's own tasks, which it could as well report as failed.

@@ -427,7 +427,7 @@ Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect
     return Error{Code::busy, name_of_job(job.id) + " has a newer checkpoint"};
   std::vector<command::Checkpoint>& all = state.jobs.write(placed->job).checkpoints;
   std::erase_if(all, [&](const command::Checkpoint& each) { return each.attempt.task == task; });
-  all.push_back(checkpoint);
+  all.emplace_back(checkpoint).is_deleted = false;
   return success();
 }
 

@@ -229,6 +229,17 @@ std::vector<Dependency> ClusterState::blocked_by(JobId id) const {
 
 bool ClusterState::has_dependents(JobId id) const { return state_->index.has_dependents(id); }
 
+bool ClusterState::has_queued_consumer(JobId id) const {
+  const auto& dependents = state_->index.dependents;
+  for (auto at = dependents.lower_bound({id, JobId{}}); at != dependents.end() && at->first == id;
+       ++at)
+    if (const JobRecord& job = *find_job(at->second);
+        job.waiting_count > 0 &&
+        std::ranges::count(*job.description->spec.inputs, id, &JobInput::job) > 0)
+      return true;
+  return false;
+}
+
 bool ClusterState::waits_for_gpu_job(JobId id) const {
   std::set<JobId> seen;
   std::vector<const JobRecord*> awaited = {find_job(id)};
@@ -344,6 +355,11 @@ std::vector<EndedTasks> ClusterState::ended(JobId id, std::optional<TaskRange> a
        run = state_->ended.after(key_of(*run)))
     ranges.push_back(*run);
   return ranges;
+}
+
+std::vector<StoredTasks> ClusterState::stored_files(JobId id,
+                                                    std::optional<TaskRange> among) const {
+  return stored_tasks::with_files(*state_, id, among.value_or(TaskRange{{0}, {last_task}}));
 }
 
 std::vector<StoredTasks> ClusterState::stored(JobId id, std::optional<TaskRange> among) const {
@@ -569,7 +585,8 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.ended_at, job.overlaps, job.ran_on, job.started_at, job.batch,
                     job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged,
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
-                    job.service, job.awaited_services, job.failure_history);
+                    job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
+                    job.input_copies, job.full_peers);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

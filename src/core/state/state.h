@@ -44,7 +44,9 @@ inline bool alike(const RetriedTasks& a, const RetriedTasks& b) {
 }
 inline bool alike(const StoredTasks& a, const StoredTasks& b) {
   return a.placing == b.placing && a.worker == b.worker && a.results == b.results &&
-         a.output_copy == b.output_copy && a.files_copy == b.files_copy;
+         a.output_copy == b.output_copy && a.files_copy == b.files_copy &&
+         a.more_output == b.more_output && a.more_files == b.more_files &&
+         a.all_files == b.all_files;
 }
 inline void absorb(WaitingTasks&, const WaitingTasks&) {}
 inline void absorb(EndedTasks& into, const EndedTasks& other) {

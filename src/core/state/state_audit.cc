@@ -175,17 +175,30 @@ Status audit_tasks(const State& state, std::map<JobId, Counts>& counts) {
   });
 }
 
+Status audit_stored_row(const State& state, const StoredTasks& row) {
+  const JobRecord& job = *state.jobs.find(row.job);
+  if (job.feature_level() < StoredPart::added_in || levels::of(row) > state.counters.feature_level)
+    return wrong(name_of_job(job.id) + " has stored tasks, which are above its feature level");
+  if (row.placing.attempt == AttemptId{} || row.placing.attempt >= state.counters.next_attempt ||
+      row.placing.epoch > state.counters.epoch)
+    return wrong("stored tasks of " + name_of_job(job.id) + " name an unknown assignment");
+  if (!std::ranges::binary_search(*job.attempt_peers, row.worker, {}, &JobWorker::id) ||
+      row.output_copy == row.worker || row.files_copy == row.worker)
+    return wrong("stored tasks of " + name_of_job(job.id) + " name an invalid peer");
+  return success();
+}
+
 Status audit_stored(const State& state) {
-  return audit_runs(state, state.stored, [&](const StoredTasks& row) -> Status {
-    const JobRecord& job = *state.jobs.find(row.job);
-    if (job.feature_level() < StoredPart::added_in)
-      return wrong(name_of_job(job.id) + " has stored tasks, which are above its feature level");
-    if (row.placing.attempt == AttemptId{} || row.placing.attempt >= state.counters.next_attempt ||
-        row.placing.epoch > state.counters.epoch)
-      return wrong("stored tasks of " + name_of_job(job.id) + " name an unknown assignment");
-    if (!std::ranges::binary_search(*job.attempt_peers, row.worker, {}, &JobWorker::id) ||
-        row.output_copy == row.worker || row.files_copy == row.worker)
-      return wrong("stored tasks of " + name_of_job(job.id) + " name an invalid peer");
+  Status last = audit_runs(state, state.stored,
+                           [&](const StoredTasks& row) { return audit_stored_row(state, row); });
+  if (!last.ok()) return last;
+  return for_all(state.jobs, [&](const JobRecord& job) -> Status {
+    for (const StoredTasks& row : *job.earlier_attempts) {
+      if (row.job != job.id || row.tasks.first != row.tasks.last ||
+          !tasks_of(job.description->shape).contains(row.tasks.first))
+        return wrong(name_of_job(job.id) + " has an invalid earlier attempt");
+      if (Status valid = audit_stored_row(state, row); !valid.ok()) return valid;
+    }
     return success();
   });
 }

@@ -1,13 +1,11 @@
 #include "core/state/stored_tasks.h"
 
 #include <algorithm>
-#include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
 #include "core/state/state_change.h"
-#include "gpl/core/command.h"
-#include "gpl/core/text.h"
 
 namespace gpl {
 namespace {
@@ -25,23 +23,24 @@ void for_each_clipped(const PartedTable<Run>& table, JobId job, TaskRange range,
                           std::min(run->tasks.last, range.last)});
 }
 
-/// The rows that the command refers to. The work is bounded by the size of the assignment.
-std::vector<StoredTasks> rows_named_by(const State& state, const command::Copied& copied) {
-  const JobShape& shape = state.jobs.find(copied.job)->description->shape;
+std::vector<StoredTasks> rows_of_assignment(const State& state, JobId id,
+                                            const PlacingName& placing,
+                                            const std::vector<TaskRange>& among) {
+  const JobShape& shape = state.jobs.find(id)->description->shape;
   TaskRange span = tasks_of(shape);
   if (std::holds_alternative<Array>(shape)) {
-    const auto found = state.index.stored_spans.find({copied.job, copied.placing.attempt});
+    const auto found = state.index.stored_spans.find({id, placing.attempt});
     if (found == state.index.stored_spans.end()) return {};
     span = found->second;
   }
-  std::vector<TaskRange> ranges = common_tasks(copied.tasks, span);
+  std::vector<TaskRange> ranges = common_tasks(among, span);
   std::ranges::sort(ranges);
   std::vector<StoredTasks> rows;
   TaskId next = span.first;  // the ranges may overlap
   for (const TaskRange& range : ranges) {
-    for_each_clipped(state.stored, copied.job, {std::max(next, range.first), range.last},
+    for_each_clipped(state.stored, id, {std::max(next, range.first), range.last},
                      [&](const StoredTasks& row, TaskRange tasks) {
-                       if (row.placing == copied.placing) rows.emplace_back(row).tasks = tasks;
+                       if (row.placing == placing) rows.emplace_back(row).tasks = tasks;
                      });
     next = std::max(next, TaskId{range.last.value + 1});
   }
@@ -51,6 +50,26 @@ std::vector<StoredTasks> rows_named_by(const State& state, const command::Copied
 void replace_rows(State& state, const StoredTasks& row) {
   take_runs(state.stored, row.job, row.tasks);
   add_run(state.stored, row);
+}
+
+bool tracks_earlier_attempts(const State& state, const JobRecord& job) {
+  return state.counters.feature_level >= decltype(JobRecord::earlier_attempts)::added_in &&
+         !is_service(*job.description);
+}
+
+/// Moves the rows that left files to JobRecord::earlier_attempts, before they are replaced.
+void keep_earlier_attempts(State& state, JobId id, TaskRange tasks, const PlacingName& successor) {
+  if (!tracks_earlier_attempts(state, *state.jobs.find(id))) return;
+  for_each_clipped(state.stored, id, tasks, [&](StoredTasks row, TaskRange replaced) {
+    if (!row.results.has_files || row.placing == successor) return;
+    row.results.has_output = false;
+    row.output_copy = {};
+    row.more_output = MoreCopies{};
+    std::vector<StoredTasks>& earlier = *state.jobs.write(id).earlier_attempts;
+    for (TaskId task = replaced.first;
+         task <= replaced.last && earlier.size() < JobRecord::max_earlier_attempts; ++task.value)
+      earlier.emplace_back(row).tasks = {task, task};
+  });
 }
 
 void add_attempt_peer(State& state, JobId id, PeerId peer) {
@@ -89,14 +108,15 @@ void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
   record_peer(state, placed);
   const PeerId holder = *results.holder != PeerId{} ? *results.holder : placed.peer;
   add_attempt_peer(state, placed.job, holder);
-  const JobRecord& job = *state.jobs.find(placed.job);
-  if (!has_stored_tasks(job)) return;
+  const JobRecord* job = state.jobs.find(placed.job);
+  if (!has_stored_tasks(*job)) return;
   // An earlier attempt of a gang may have had nodes that this one lacks.
-  if (job.gang)
-    if (const StoredTasks* first = run_from(state.stored, job.id, TaskId{});
-        first != nullptr && first->placing < job.gang->name)
-      erase(state, job);
-  const StoredTasks row{job.id, tasks, placed.name, holder, results};
+  const StoredTasks* first = job->gang ? run_from(state.stored, job->id, TaskId{}) : nullptr;
+  const bool replaces_gang = first != nullptr && first->placing < job->gang->name;
+  keep_earlier_attempts(state, placed.job,
+                        replaces_gang ? tasks_of(job->description->shape) : tasks, placed.name);
+  if (replaces_gang) erase(state, *state.jobs.find(placed.job));
+  const StoredTasks row{placed.job, tasks, placed.name, holder, results};
   replace_rows(state, row);
   index(state, row);
 }
@@ -134,33 +154,44 @@ std::vector<StoredTasks> of_ended(const State& state, JobId id, TaskRange among)
   return rows;
 }
 
-}  // namespace stored_tasks
-
-Status apply(State& state, const command::Copied& copied, Effect& effect) {
-  if (copied.tasks.size() > command::Copied::max_ranges)
-    return Error{Code::too_large, counted(copied.tasks.size(), "task range") +
-                                      " in one copy record exceed the limit of " +
-                                      std::to_string(command::Copied::max_ranges)};
-  if (std::ranges::any_of(copied.tasks, [](TaskRange range) { return range.first > range.last; }))
-    return Error{Code::invalid, "invalid task range: the last task is lower than the first"};
-  if (state.jobs.find(copied.job) == nullptr) return no_such_job(copied.job);
-  const PeerRecord* holder = state.peers.find(copied.holder);
-  if (holder == nullptr) return no_such_peer(copied.holder);
-  std::vector<StoredTasks> rows = rows_named_by(state, copied);
-  if (std::ranges::count(rows, copied.holder, &StoredTasks::worker) > 0)
-    return Error{Code::invalid,
-                 holder->offer.name + " ran these tasks, so it cannot hold their second copy"};
-
-  effect.changed = false;
-  for (StoredTasks& row : rows) {
-    PeerId& copy = copied.what == command::Copied::What::output ? row.output_copy : row.files_copy;
-    const bool is_on_record = copy == copied.holder;
-    if (is_on_record != copied.dropped) continue;
-    copy = copied.dropped ? PeerId{} : copied.holder;
-    replace_rows(state, row);
-    effect.changed = true;
+std::vector<StoredTasks> with_files(const State& state, JobId id, TaskRange among) {
+  std::vector<StoredTasks> rows;
+  const JobRecord* job = state.jobs.find(id);
+  if (job == nullptr) return rows;
+  if (tracks_earlier_attempts(state, *job)) {
+    for_each_clipped(state.stored, id, among, [&](const StoredTasks& row, TaskRange tasks) {
+      if (row.results.has_files) rows.emplace_back(row).tasks = tasks;
+    });
+    for (const StoredTasks& row : *job->earlier_attempts)
+      if (among.contains(row.tasks.first)) rows.push_back(row);
+  } else {
+    rows = of_ended(state, id, among);
+    std::erase_if(rows, [](const StoredTasks& row) { return !row.results.has_files; });
   }
-  return success();
+  return rows;
 }
 
+bool update(State& state, JobId id, const PlacingName& placing, const std::vector<TaskRange>& tasks,
+            const std::function<void(StoredTasks&)>& change) {
+  bool has_changed = false;
+  for (const StoredTasks& before : rows_of_assignment(state, id, placing, tasks)) {
+    StoredTasks row = before;
+    change(row);
+    if (row == before) continue;
+    replace_rows(state, row);
+    has_changed = true;
+  }
+  for (std::size_t at = 0; at < state.jobs.find(id)->earlier_attempts->size(); ++at) {
+    const StoredTasks& before = (*state.jobs.find(id)->earlier_attempts)[at];
+    if (before.placing != placing || common_tasks(tasks, before.tasks).empty()) continue;
+    StoredTasks row = before;
+    change(row);
+    if (row == before) continue;
+    (*state.jobs.write(id).earlier_attempts)[at] = std::move(row);
+    has_changed = true;
+  }
+  return has_changed;
+}
+
+}  // namespace stored_tasks
 }  // namespace gpl

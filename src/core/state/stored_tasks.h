@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "core/state/state.h"
@@ -29,5 +30,13 @@ void index(State& state, const StoredTasks& row);
 
 /// Implements ClusterState::stored.
 std::vector<StoredTasks> of_ended(const State& state, JobId id, TaskRange among);
+/// Implements ClusterState::stored_files.
+std::vector<StoredTasks> with_files(const State& state, JobId id, TaskRange among);
+
+/// Calls `change` with the rows of the attempts at `tasks` in one assignment, and stores the
+/// result. Returns whether a row has changed. The work is bounded by the size of the assignment and
+/// the number of earlier attempts.
+bool update(State& state, JobId id, const PlacingName& placing, const std::vector<TaskRange>& tasks,
+            const std::function<void(StoredTasks&)>& change);
 
 }  // namespace gpl::stored_tasks

@@ -353,6 +353,7 @@ void ClientSession::dispatch(const OpenQuestion& question, wire::Question& body)
           [&](const wire::CommitTree&) { trees.commit(question); },
           [&](const wire::FetchManifest& asked) { trees.fetch(question, asked); },
           [&](wire::FetchChunks& asked) {
+            if (caller().is_peer) context_.execution.replicator().note_served();
             *asked.results ? fetch_result_chunks(*this, question, asked)
                            : trees.fetch(question, asked);
           },

@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "peer/clients/answers.h"
-#include "peer/storage/loose_files.h"
+#include "peer/results/loose_files.h"
 
 namespace gpl::peer {
 namespace {
@@ -32,7 +32,7 @@ class ResultChunksAnswer : public Answering {
   void begin() override {
     const PeerId holder = request_.results->value().holder;
     if (session().caller().is_peer || holder == context().local.identity.peer)
-      return context().storage.reader().read(std::move(request_), session().crosses_network(),
+      return context().results.reader().read(std::move(request_), session().crosses_network(),
                                              ticket(), [this](Result<wire::ChunksAre> chunks) {
                                                chunks.ok() ? answer(std::move(chunks).value())
                                                            : refuse(chunks.error());
@@ -72,15 +72,14 @@ class FileAnswer : public Answering {
   void begin() override {
     if (const auto peer = far_file(session(), asked_.job, asked_.task, asked_.path))
       return ask(*peer);
-    read_job_file(
-        context().storage.loose_file_sources(), asked_, ticket(),
-        [this](Result<wire::FilePiece> piece) {
-          if (piece.ok()) return answer(std::move(piece).value());
-          if (session().caller().is_peer || piece.error().code != Code::not_found ||
-              context().storage.results().newest_with(asked_.job, asked_.task, asked_.path))
-            return refuse(piece.error());
-          ask_others(piece.error());
-        });
+    read_job_file(context().results.loose_file_sources(), asked_, ticket(),
+                  [this](Result<wire::FilePiece> piece) {
+                    if (piece.ok()) return answer(std::move(piece).value());
+                    if (session().caller().is_peer || piece.error().code != Code::not_found ||
+                        context().results.store().newest_with(asked_.job, asked_.task, asked_.path))
+                      return refuse(piece.error());
+                    ask_others(piece.error());
+                  });
   }
 
  private:

@@ -18,7 +18,7 @@
 #include "peer/clients/output_reads.h"
 #include "peer/execution/output/follower.h"
 #include "peer/execution/output/job_end.h"
-#include "peer/execution/output/mirrors.h"
+#include "peer/results/mirrors.h"
 
 namespace gpl::peer {
 namespace {
@@ -322,8 +322,10 @@ bool FollowAnswer::read_missing(const ClusterState& state, const JobRecord& job,
   const PeerId worker = expected.worker;
   if (try_read({worker, worker}, false)) return true;
   if (!expected.assignment) return false;
-  for (const PeerId holder : {expected.copy, self_, job.submitter.peer,
-                              copy_holder(state, job, worker).value_or(PeerId{})})
+  std::vector<PeerId> holders = expected.copies;
+  holders.insert(holders.end(),
+                 {self_, job.submitter.peer, copy_holder(state, job, worker).value_or(PeerId{})});
+  for (const PeerId holder : holders)
     if (holder != PeerId{} && try_read({worker, holder}, false)) return true;
   return false;
 }
@@ -335,7 +337,9 @@ OutputGap FollowAnswer::explain(const ClusterState& state, const JobRecord& job,
     return OutputGap{cause, context().cluster.names().of(peer, job), std::move(tasks),
                      std::move(detail)};
   };
-  for (const PeerId holder : {expected.worker, expected.copy}) {
+  std::vector<PeerId> holders = expected.copies;
+  holders.insert(holders.begin(), expected.worker);
+  for (const PeerId holder : holders) {
     const Read* read = reads_.find({expected.worker, holder});
     if (state.find_peer(holder) != nullptr &&
         (read == nullptr || read->status != Read::Status::done))

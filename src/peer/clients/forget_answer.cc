@@ -10,7 +10,7 @@
 #include "gpl/core/copies.h"
 #include "peer/clients/answers.h"
 #include "peer/execution/output/job_end.h"
-#include "peer/storage/result_merge.h"
+#include "peer/results/result_merge.h"
 
 namespace gpl::peer {
 namespace {
@@ -26,8 +26,8 @@ class FileUseAnswer : public Answering {
 
   void begin() override {
     const bool only_fetched = *request_.only_fetched;
-    context().storage.results().record_use(request_);
-    context().storage.replication().record_use(request_);
+    context().results.store().record_use(request_);
+    context().execution.file_copies().record_use(request_);
     const std::vector<PeerId> holders = other_holders();
     // The delivery changes what status shows, so the client waits for it.
     if (!only_fetched)
@@ -119,14 +119,14 @@ class ForgetJobAnswer : public Answering {
     if (job->feature_level() < StoredPart::added_in)
       return is_spread(*job->description) || !job->checkpoints.empty() ||
              state.try_of(job->id, {}) > 1 || job->ran_on == context().cluster.names().of(peer);
-    const auto has_copy = [&](const StoredTasks& row) {
-      return row.files_copy == peer || (asked_.everything && row.output_copy == peer);
+    const auto has_copy = [&](const CopyItem& item) {
+      return item.is_held_by(peer) && (asked_.everything || item.kind != CopyKind::output);
     };
     const auto has_checkpoint = [&](const command::Checkpoint& saved) {
       return std::ranges::count(saved.holders, peer) > 0;
     };
     return std::ranges::count(*job->attempt_peers, peer, &JobWorker::id) > 0 ||
-           std::ranges::any_of(state.stored(job->id), has_copy) ||
+           std::ranges::any_of(copy_items(state, *job), has_copy) ||
            std::ranges::any_of(job->checkpoints, has_checkpoint);
   }
 

@@ -28,8 +28,12 @@ Status write_marker(const std::string& directory, const std::string& name) {
 }  // namespace
 
 JobDeletion::JobDeletion(const LocalPeer& local, Cluster& cluster, Storage& storage,
-                         Execution& execution)
-    : local_(local), cluster_(cluster), storage_(storage), execution_(execution) {
+                         ResultStore& results, Execution& execution)
+    : local_(local),
+      cluster_(cluster),
+      storage_(storage),
+      results_(results),
+      execution_(execution) {
   cluster.events().tick.subscribe(ticket_, [this] { resume_postponed(); });
   const Result<posix::Fd> opened = posix::open_folder(directory());
   const auto names = opened.ok() ? posix::names_in(opened.value().get()) : opened.error();
@@ -83,12 +87,11 @@ bool JobDeletion::remove(const wire::ForgetJob& request, Done done) {
       if (!attempt.not_collected) return false;
       uncollected.push_back(fence);
     }
-  storage_.replication().cancel(request.job);
-  storage_.results().remove_job(
-      request.job, uncollected,
-      ticket_.guard([this, request, done = std::move(done)](const Status& removed) {
-        removed.ok() ? release_trees(request, done) : done(removed);
-      }));
+  execution_.replicator().abandon(request.job, false);
+  results_.remove_job(request.job, uncollected,
+                      ticket_.guard([this, request, done = std::move(done)](const Status& removed) {
+                        removed.ok() ? release_trees(request, done) : done(removed);
+                      }));
   return true;
 }
 

@@ -22,7 +22,8 @@ class JobDeletion {
  public:
   using Done = std::function<void(const Status&)>;
 
-  JobDeletion(const LocalPeer& local, Cluster& cluster, Storage& storage, Execution& execution);
+  JobDeletion(const LocalPeer& local, Cluster& cluster, Storage& storage, ResultStore& results,
+              Execution& execution);
   JobDeletion(const JobDeletion&) = delete;
   JobDeletion& operator=(const JobDeletion&) = delete;
 
@@ -46,6 +47,7 @@ class JobDeletion {
   const LocalPeer& local_;
   Cluster& cluster_;
   Storage& storage_;
+  ResultStore& results_;
   Execution& execution_;
   std::map<JobId, Postponed> postponed_;
   Ticket ticket_;

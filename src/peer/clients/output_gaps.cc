@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/core/copies.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "peer/base/task_ranges.h"
@@ -43,7 +44,8 @@ std::vector<ExpectedOutput> expected_output(const ClusterState& state, const Job
   };
   for (const StoredTasks& row : state.stored(job.id, tasks)) {
     if (row.results.has_output) {
-      expected.push_back({row.worker, row.output_copy, {row.tasks}, row.placing.attempt});
+      expected.push_back(
+          {row.worker, copies_of(row, CopyKind::output), {row.tasks}, row.placing.attempt});
     } else if (unfinished) {
       // These tasks were lost, or were cancelled without a report from their worker.
       for (const EndedTasks& ended : state.ended(job.id, row.tasks))

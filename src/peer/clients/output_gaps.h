@@ -14,7 +14,7 @@ namespace gpl::peer {
 /// Output that a worker has, or may have.
 struct ExpectedOutput {
   PeerId worker;
-  PeerId copy = {};                   ///< the holder of a second copy, or PeerId{}
+  std::vector<PeerId> copies = {};    ///< their holders
   std::vector<TaskRange> tasks = {};  ///< empty if unknown
   /// Set if each task is known to have output. Otherwise, only the worker knows whether there is
   /// any.

@@ -1,10 +1,8 @@
-// Peers are emptied, used again, given up, or leave.
+// Drains, resumes and removes peers.
 #include <algorithm>
 #include <optional>
-#include <set>
 #include <utility>
 
-#include "gpl/core/copies.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
@@ -16,10 +14,7 @@ namespace {
 constexpr Duration look_again = milliseconds(200);
 constexpr Duration resume_look = milliseconds(20);
 constexpr Duration resumes_within = seconds(2);
-constexpr Duration followers_read_within = seconds(10);
 constexpr Duration found_silent_within = seconds(20);
-constexpr Duration leave_copy_timeout = seconds(10);
-constexpr Duration leave_lag_timeout = seconds(10);
 
 /// The peer of this name or id, this one for "", or the question is refused.
 std::optional<PeerId> peer_named(ClientSession& session, const OpenQuestion& question,
@@ -171,138 +166,6 @@ class ResumeAnswer : public Answering {
   posix::Timer limit_;
 };
 
-/// What has not ended and would be lost with this peer: what runs here, and when it is alone in its
-/// cluster all of the queue.
-std::vector<JobId> lost_with_this_peer(const ClientContext& context, const ClusterState& state) {
-  std::set<JobId> jobs;
-  for (const AttemptId placed : state.placed_on(context.local.identity.peer))
-    jobs.insert(state.find_placed(placed)->job);
-  if (const ConsensusFacts facts = context.cluster.consensus().facts();
-      facts.voters.size() + facts.learners.size() <= 1)
-    state.for_each_job([&](const JobRecord& job) {
-      if (!job.has_ended()) jobs.insert(job.id);
-    });
-  return {jobs.begin(), jobs.end()};
-}
-
-/// Until this peer has left. It takes nothing new from now on; when nobody waits for it any more,
-/// it stays.
-class LeaveAnswer : public Answering {
- public:
-  LeaveAnswer(ClientSession& session, const OpenQuestion& question, bool ends_jobs)
-      : Answering(session, question),
-        ends_jobs_(ends_jobs),
-        lag_deadline_(session.context().local.loop.now() + leave_lag_timeout) {}
-  ~LeaveAnswer() override {
-    if (has_begun_ && !leaves_) context().execution.lender().set_leaving(false);
-  }
-
-  void begin() override {
-    const ClusterState* state = session().state_for(question());
-    if (state == nullptr) return;
-    if (const std::vector<JobId> jobs = lost_with_this_peer(context(), *state);
-        !jobs.empty() && !ends_jobs_) {
-      if (!awaits_record_of_ends()) return refuse_unfinished(jobs);
-      again_ = context().local.loop.after(look_again, [this] { begin(); });
-      return;
-    }
-    has_begun_ = true;
-    context().execution.lender().set_leaving(true);
-    for (const command::Cancel& cancel : cancellations(*state))
-      context().cluster.replicated().propose(cancel, [](const Result<Applied>&) {});
-    leave_when_idle();
-  }
-
- private:
-  /// Another peer can report the end of a job before this one has applied it.
-  bool awaits_record_of_ends() {
-    const LocalAttempts& attempts = context().storage.attempts();
-    return context().cluster.consensus().may_lag() && context().local.loop.now() < lag_deadline_ &&
-           std::ranges::none_of(attempts.live(), [&](const Fence& fence) {
-             return attempts.find(fence)->ran_on == PeerId{};
-           });
-  }
-
-  void refuse_unfinished(const std::vector<JobId>& jobs) {
-    const std::string others =
-        jobs.size() == 1 ? " has" : " and " + std::to_string(jobs.size() - 1) + " more have";
-    refuse(Error{Code::busy, "cannot leave the cluster: " + name_of_job(jobs.front()) + others +
-                                 " not ended. Wait, or pass --end-jobs to cancel unfinished jobs"});
-  }
-
-  /// A machine with the role worker may cancel only its own tasks.
-  std::vector<command::Cancel> cancellations(const ClusterState& state) const {
-    std::vector<command::Cancel> all;
-    if (session().has_every_right()) {
-      for (const JobId job : lost_with_this_peer(context(), state))
-        all.push_back({job, std::nullopt, posix::wall_clock()});
-      return all;
-    }
-    for (const AttemptId id : state.placed_on(context().local.identity.peer))
-      for (const TaskRange& tasks : state.find_placed(id)->tasks)
-        all.push_back({state.find_placed(id)->job, tasks, posix::wall_clock()});
-    return all;
-  }
-
-  void leave_when_idle() {
-    const ClusterState* state = context().cluster.replicated().state();
-    // A cancelled job queues its notification, which the last peer would wait for and never start.
-    if (state != nullptr && !state->queued_notifications().empty())
-      for (const JobId job : lost_with_this_peer(context(), *state))
-        if (state->queued_notifications().contains(job))
-          context().cluster.replicated().propose(
-              command::Cancel{job, std::nullopt, posix::wall_clock()}, [](const auto&) {});
-    if (state == nullptr || !lost_with_this_peer(context(), *state).empty() || awaits_followers() ||
-        awaits_copies(*state)) {
-      again_ = context().local.loop.after(look_again, [this] { leave_when_idle(); });
-      return;
-    }
-    context().leave(guarded([this](const Status& left) {
-      if (!left.ok()) return refuse(left.error());
-      leaves_ = true;
-      answer(wire::Done{});
-      session().close_after_writing();
-    }));
-  }
-
-  /// The output of an array may have no copy yet.
-  bool awaits_followers() {
-    if (context().execution.far_followers() == 0) return false;
-    if (!goes_at_) goes_at_ = context().local.loop.now() + followers_read_within;
-    context().cluster.news().all_changed();
-    return context().local.loop.now() < *goes_at_;
-  }
-
-  /// Gives other peers a moment to copy what the last tasks left.
-  bool awaits_copies(const ClusterState& state) {
-    const PeerId self = context().local.identity.peer;
-    if (!copy_deadline_) {
-      copy_deadline_ = context().local.loop.now() + leave_copy_timeout;
-      for (const Fence& fence : context().storage.attempts().all())
-        uncopied_jobs_.insert(context().storage.attempts().find(fence)->job);
-    }
-    const auto lacks_copy = [&](const StoredTasks& row) {
-      return row.worker == self && ((row.results.has_output && row.output_copy == PeerId{}) ||
-                                    (row.results.has_declared_files && row.files_copy == PeerId{}));
-    };
-    std::erase_if(uncopied_jobs_, [&](JobId id) {
-      const JobRecord* job = state.find_job(id);
-      return job == nullptr || !copy_holder(state, *job, self) ||
-             std::ranges::none_of(state.stored(id), lacks_copy);
-    });
-    return !uncopied_jobs_.empty() && context().local.loop.now() < *copy_deadline_;
-  }
-
-  bool ends_jobs_;
-  Moment lag_deadline_;
-  bool has_begun_ = false;
-  bool leaves_ = false;
-  std::optional<Moment> copy_deadline_;
-  std::set<JobId> uncopied_jobs_;
-  std::optional<Moment> goes_at_;
-  posix::Timer again_;
-};
-
 /// Until the peer is forgotten, or only waits for its leases. Who asks has seen that it has gone,
 /// often before there is a leader again that can say so.
 class GiveUpAnswer : public Answering {
@@ -398,26 +261,6 @@ void recover_cluster(ClientSession& session, const OpenQuestion& question) {
   const Status recovered = session.context().cluster.recover();
   recovered.ok() ? session.answer(question, wire::Done{})
                  : session.refuse(question, recovered.error());
-}
-
-void leave_cluster(ClientSession& session, const OpenQuestion& question,
-                   const wire::LeaveCluster& asked) {
-  const ClusterState* state = session.state_for(question);
-  if (state == nullptr) return;
-  if (!session.came_from_here())
-    return session.refuse(
-        question,
-        Error{Code::denied,
-              "a peer cannot be made to leave remotely. Run 'gpl leave' on its own machine"});
-  std::vector<PeerId> others = state->peers();
-  std::erase(others, session.context().local.identity.peer);
-  if (!others.empty() &&
-      std::ranges::all_of(others, [&](PeerId peer) { return state->roster().is_worker(peer); }))
-    return session.refuse(
-        question, Error{Code::busy,
-                        "cannot leave the cluster: the other machines have the role worker and "
-                        "cannot take over. Add one with the role admin, or remove them first"});
-  session.work_on<LeaveAnswer>(question, asked.end_jobs);
 }
 
 }  // namespace gpl::peer

@@ -54,7 +54,10 @@ class FollowAttemptAnswer : public Answering {
   }
 
   void begin() override { follower_->start(); }
-  void taken(std::uint64_t bytes) override { follower_->taken(bytes); }
+  void taken(std::uint64_t bytes) override {
+    context().execution.replicator().note_served();
+    follower_->taken(bytes);
+  }
 
  private:
   wire::FollowAttempt request_;

@@ -8,8 +8,8 @@
 
 #include "peer/clients/answers.h"
 #include "peer/execution/output/job_end.h"
-#include "peer/storage/loose_files.h"
-#include "peer/storage/result_search.h"
+#include "peer/results/loose_files.h"
+#include "peer/results/result_search.h"
 
 namespace gpl::peer {
 namespace {
@@ -81,7 +81,7 @@ class ResultsAnswer : public Answering {
     if (state == nullptr || !context().storage.attempts().complete()) return;
     if (is_over(*state) ? !is_collected() : !request_.so_far) return;
     has_started_ = true;
-    list_uncollected_files(context().storage.loose_file_sources(), request_.job, ticket(),
+    list_uncollected_files(context().results.loose_file_sources(), request_.job, ticket(),
                            [this](Result<std::vector<wire::ResultFile>> files) {
                              files.ok() ? list(std::move(files).value()) : refuse(files.error());
                            });
@@ -116,12 +116,12 @@ class ResultsAnswer : public Answering {
   void list(std::vector<wire::ResultFile> uncollected) {
     has_started_ = true;
     if (!session().caller().is_peer) {
-      search_.emplace(context().storage.search_dependencies(), request_, timeout(),
+      search_.emplace(context().results.search_dependencies(), request_, timeout(),
                       std::move(uncollected),
                       [this](Result<MergedResults> merged) { found(std::move(merged)); });
       return;
     }
-    context().storage.reader().list(
+    context().results.reader().list(
         request_.job, requested_tasks(request_), ticket(),
         [this, uncollected = std::move(uncollected)](wire::Results here) mutable {
           std::ranges::move(uncollected, std::back_inserter(here.files));
@@ -179,7 +179,7 @@ void tell_results(ClientSession& session, const OpenQuestion& question, wire::As
 void tell_kept_jobs(ClientSession& session, const OpenQuestion& question,
                     wire::AskKeptJobs& asked) {
   std::erase_if(asked.jobs,
-                [&](JobId job) { return !session.context().storage.results().has_kept(job); });
+                [&](JobId job) { return !session.context().results.store().has_kept(job); });
   session.answer(question, wire::KeptJobs{std::move(asked.jobs)});
 }
 

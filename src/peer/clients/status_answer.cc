@@ -11,6 +11,7 @@
 #include <set>
 
 #include "gpl/attempt/kept_output.h"
+#include "gpl/core/copies.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
@@ -69,11 +70,11 @@ std::uint64_t left_out_bytes(const ClientContext& context, const Fence& fence) {
 /// original while the worker is not connected.
 wire::JobNotes notes_here(const ClientContext& context, JobId job, bool details) {
   wire::JobNotes notes;
-  const ResultUsage usage = context.storage.results().usage(
+  const ResultUsage usage = context.results.store().usage(
       job, [&](PeerId worker) { return !context.cluster.mesh().is_up(worker); });
   notes.kept_files = usage.files;
   notes.kept_bytes = usage.bytes;
-  notes.stores_files = context.storage.results().has_job(job);
+  notes.stores_files = context.results.store().has_job(job);
   notes.kept_until = usage.kept_until;
   notes.unsaved = context.execution.checkpoints().trouble_of(job);
   notes.client_gone = context.execution.watch().is_client_gone(job);
@@ -143,8 +144,10 @@ std::set<PeerId> peers_with_notes(const ClusterState& state, const JobRecord& jo
     const std::vector<PeerId> all = is_close_look ? state.peers() : job.workers;
     return {all.begin(), all.end()};
   }
-  for (const StoredTasks& row : state.stored(job.id))
-    if (row.results.has_files) peers.insert({row.worker, row.files_copy});
+  for (const StoredTasks& row : state.stored_files(job.id)) {
+    peers.insert(row.worker);
+    for (const PeerId holder : copies_of(row, CopyKind::files)) peers.insert(holder);
+  }
   const bool was_retried = !is_spread(*job.description) && job.attempt_peers->size() > 1;
   if (is_close_look || was_retried)
     for (const JobWorker& worker : *job.attempt_peers)
@@ -340,6 +343,7 @@ class ClusterAnswer : public NotesAnswer {
       status.leader = context().cluster.names().of(consensus.leader);
     status.voters = static_cast<std::uint32_t>(consensus.voters.size());
     status.can_lose = consensus.can_lose;
+    status.single_copies = context().execution.replicator().single_copies();
     status.unprotected = consensus.unprotected;
     for (wire::PeerSummary& peer : status.peers) {
       peer.part = part_of(consensus, peer.id);

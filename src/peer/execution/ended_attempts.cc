@@ -283,7 +283,7 @@ void EndedAttempts::discard(const Fence& fence) {
 }
 
 void EndedAttempts::discard_job(JobId job) {
-  deps_.replication.abandon(job);
+  deps_.replicator.abandon(job, true);
   for (const Fence& fence : deps_.attempts.of(job)) discard(fence);
 }
 
@@ -292,7 +292,7 @@ void EndedAttempts::delivered(JobId job) {
   if (delivered_.size() <= max_delivered_jobs_) return;
   const JobId oldest = delivered_.front();
   delivered_.pop_front();
-  deps_.replication.abandon(oldest);
+  deps_.replicator.expire_output(oldest);
   for (const Fence& fence : deps_.attempts.of(oldest)) expired_.push_back(fence);
   if (!next_expiry_.pending()) discard_expired();
 }

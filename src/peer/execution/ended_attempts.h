@@ -18,11 +18,11 @@
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/handover/handover.h"
 #include "peer/execution/keeper_link.h"
-#include "peer/execution/output/mirrors.h"
 #include "peer/execution/output/output_feed.h"
-#include "peer/execution/output/output_replication.h"
+#include "peer/results/mirrors.h"
+#include "peer/results/replicator.h"
+#include "peer/results/result_store.h"
 #include "peer/storage/local_attempts.h"
-#include "peer/storage/result_store.h"
 #include "peer/storage/staging.h"
 
 namespace gpl::peer {
@@ -40,7 +40,7 @@ class EndedAttempts {
     KeeperLink& keeper;
     OutputWatch& watch;
     Mirrors& mirrors;
-    OutputReplication& replication;
+    Replicator& replicator;
     Handover& handover;
     /// The attempt's files are durable, or cannot be synced now, and its end may be reported.
     std::function<void(const Fence&, TaskResults)> saved;

@@ -6,11 +6,21 @@
 #include "gpl/probe/machine.h"
 
 namespace gpl::peer {
+namespace {
+
+bool is_linked_and_stays(Cluster& cluster, PeerId peer) {
+  const ClusterState* state = cluster.replicated().known_state();
+  const PeerRecord* record = state != nullptr ? state->find_peer(peer) : nullptr;
+  return record != nullptr && !*record->offer.is_leaving && cluster.mesh().is_up(peer);
+}
+
+}  // namespace
 
 // A component refers directly only to earlier members. It reaches later ones through callbacks,
 // which no constructor or destructor calls.
 Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
-                     const ExecutionOptions& options, std::function<void()> probed)
+                     JobResults& results, const ExecutionOptions& options,
+                     std::function<void()> probed)
     : local_(local),
       crashes_(local, storage.pool(), cluster.events()),
       keeper_(
@@ -47,15 +57,41 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                 .has_room_to_adopt =
                     [&storage](std::uint64_t bytes) { return !storage.disk().lacks_room(bytes); }},
                cluster.events()),
-      output_replication_(
-          {.local = local,
-           .replicated = cluster.replicated(),
+      output_copies_(
+          {.self = local.identity.peer,
            .mirrors = mirrors_,
            .attempts = storage.attempts(),
-           .watch = watch_,
-           .is_linked = [&cluster](PeerId peer) { return cluster.mesh().is_up(peer); },
-           .space = [&local] { return DiskSpace::of(local.state_folder); }},
-          cluster.events()),
+           .is_watched = [this](const Fence& attempt) { return watch_.is_watched(attempt); },
+           .has_room =
+               [&local] { return DiskSpace::of(local.state_folder).has_room_for_copy(0); }}),
+      file_copies_({.copy = {results.download_dependencies(), results.store(), storage.disk()},
+                    .attempts = storage.attempts()},
+                   cluster.events()),
+      tree_copies_({.local = local,
+                    .pool = storage.pool(),
+                    .replicated = cluster.replicated(),
+                    .far = cluster.far(),
+                    .pulls = storage.pulls(),
+                    .trees = storage.trees(),
+                    .secrets = storage.secrets()}),
+      replicator_({.local = local,
+                   .replicated = cluster.replicated(),
+                   .output = output_copies_,
+                   .files = file_copies_,
+                   .trees = tree_copies_,
+                   .is_linked = [&cluster](PeerId peer) { return cluster.mesh().is_up(peer); }},
+                  cluster.events()),
+      eviction_({.loop = local.loop,
+                 .results = results.store(),
+                 .state = [&cluster] { return cluster.replicated().known_state(); },
+                 .keeps_originals =
+                     [&cluster](PeerId peer) { return is_linked_and_stays(cluster, peer); },
+                 .space = [&local] { return DiskSpace::of(local.state_folder); },
+                 .mirrors = &mirrors_,
+                 .is_being_read =
+                     [this](const MirrorSubject& copy) {
+                       return watch_.is_watched(copy.fence) || watch_.is_attached(copy.job);
+                     }}),
       // Each ephemeral worker on a machine has its own allocation.
       neighbours_(options.lending.cpus != 0 && !local.is_ephemeral),
       cards_({.local = local,
@@ -104,8 +140,8 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                .pulls = storage.pulls(),
                .trees = storage.trees(),
                .pins = storage.input_pins(),
-               .search = storage.search_dependencies(),
-               .download = storage.download_dependencies()},
+               .search = results.search_dependencies(),
+               .download = results.download_dependencies()},
               cluster.events()),
       preparation_({.local = local,
                     .pool = storage.pool(),
@@ -138,31 +174,29 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                   .replicated = cluster.replicated(),
                   .disk = storage.disk(),
                   .mirrors = mirrors_,
-                  .results = storage.results(),
-                  .download = storage.download_dependencies()},
+                  .results = results.store(),
+                  .download = results.download_dependencies()},
                  cluster.events()),
-      handover_(
+      handover_({.local = local,
+                 .replicated = cluster.replicated(),
+                 .mesh = cluster.mesh(),
+                 .far = cluster.far(),
+                 .finished = [this](const Fence& attempt,
+                                    TaskResults left) { ended_.handed_over(attempt, left); }}),
+      ended_(
           {.local = local,
            .replicated = cluster.replicated(),
-           .mesh = cluster.mesh(),
-           .far = cluster.far(),
-           .finished = [this](const Fence& attempt,
-                              TaskResults results) { ended_.handed_over(attempt, results); }}),
-      ended_({.local = local,
-              .replicated = cluster.replicated(),
-              .attempts = storage.attempts(),
-              .staging = storage.staging(),
-              .results = storage.results(),
-              .keeper = keeper_,
-              .watch = watch_,
-              .mirrors = mirrors_,
-              .replication = output_replication_,
-              .handover = handover_,
-              .saved =
-                  [this](const Fence& attempt, TaskResults results) {
-                    assignments_.tell_worker().saved(attempt, results);
-                  }},
-             cluster.events(), options.max_delivered_jobs),
+           .attempts = storage.attempts(),
+           .staging = storage.staging(),
+           .results = results.store(),
+           .keeper = keeper_,
+           .watch = watch_,
+           .mirrors = mirrors_,
+           .replicator = replicator_,
+           .handover = handover_,
+           .saved = [this](const Fence& attempt,
+                           TaskResults left) { assignments_.tell_worker().saved(attempt, left); }},
+          cluster.events(), options.max_delivered_jobs),
       checkpoints_(
           {.local = local,
            .pool = storage.pool(),
@@ -189,8 +223,8 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                      .names = cluster.names(),
                      .mesh = cluster.mesh(),
                      .far = cluster.far(),
-                     .results = storage.results(),
-                     .eviction = storage.eviction(),
+                     .results = results.store(),
+                     .eviction = eviction_,
                      .secrets = storage.secrets(),
                      .trees = storage.trees(),
                      .data = storage.data()},
@@ -220,10 +254,11 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
           .watch = watch_,
           .far_followers = far_followers_,
           .attempt_folder = [this](const Fence& attempt) { return attempt_folder(attempt); }} {
+  cluster.events().tick.subscribe(ticket_, [this] { preparation_.give_back_stranded(); });
   cluster.events().job_ended.subscribe(ticket_, [this](JobId job) { watch_.forget(job); });
   cluster.events().job_forgotten.subscribe(ticket_, [this](JobId job) { watch_.forget(job); });
-  storage.results().emptied.subscribe(ticket_,
-                                      [this](const Fence& attempt) { ended_.look_at(attempt); });
+  results.store().emptied.subscribe(ticket_,
+                                    [this](const Fence& attempt) { ended_.look_at(attempt); });
 }
 
 void Execution::restore() {

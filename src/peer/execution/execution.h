@@ -26,14 +26,19 @@
 #include "peer/execution/measurement/gpu_monitor.h"
 #include "peer/execution/measurement/job_monitor.h"
 #include "peer/execution/neighbours.h"
-#include "peer/execution/output/mirrors.h"
 #include "peer/execution/output/output_feed.h"
-#include "peer/execution/output/output_replication.h"
 #include "peer/execution/output/output_sources.h"
 #include "peer/execution/placer.h"
 #include "peer/execution/preparation.h"
 #include "peer/execution/services/job_ports.h"
 #include "peer/execution/services/service_addresses.h"
+#include "peer/results/file_copies.h"
+#include "peer/results/job_results.h"
+#include "peer/results/mirrors.h"
+#include "peer/results/output_copies.h"
+#include "peer/results/replicator.h"
+#include "peer/results/result_eviction.h"
+#include "peer/results/tree_copies.h"
 #include "peer/storage/storage.h"
 
 namespace gpl::peer {
@@ -51,7 +56,7 @@ struct ExecutionOptions {
 class Execution {
  public:
   /// `probed` is called once, when this machine's offer is known.
-  Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
+  Execution(const LocalPeer& local, Cluster& cluster, Storage& storage, JobResults& results,
             const ExecutionOptions& options, std::function<void()> probed);
   Execution(const Execution&) = delete;
   Execution& operator=(const Execution&) = delete;
@@ -71,6 +76,8 @@ class Execution {
   OutputWatch& watch() { return watch_; }
   KeeperCalls& calls() { return calls_; }
   JobPorts& ports() { return ports_; }
+  FileCopies& file_copies() { return file_copies_; }
+  Replicator& replicator() { return replicator_; }
   Neighbours& neighbours() { return neighbours_; }
   LiveCards& cards() { return cards_; }
   Lender& lender() { return lender_; }
@@ -93,7 +100,11 @@ class Execution {
   JobPorts ports_;
   ServiceAddresses service_addresses_;
   Mirrors mirrors_;
-  OutputReplication output_replication_;
+  OutputCopies output_copies_;
+  FileCopies file_copies_;
+  TreeCopies tree_copies_;
+  Replicator replicator_;
+  ResultEviction eviction_;
   Neighbours neighbours_;
   LiveCards cards_;
   Lender lender_;

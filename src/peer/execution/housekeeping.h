@@ -14,11 +14,11 @@
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/job_ages.h"
+#include "peer/results/result_eviction.h"
+#include "peer/results/result_store.h"
 #include "peer/storage/data_sets.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
-#include "peer/storage/result_eviction.h"
-#include "peer/storage/result_store.h"
 
 namespace gpl::peer {
 

@@ -7,6 +7,7 @@
 
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/manifest.h"
+#include "gpl/core/copies.h"
 #include "gpl/core/text.h"
 #include "gpl/transfer/sink_target.h"
 #include "peer/base/task_ranges.h"
@@ -14,9 +15,8 @@
 namespace gpl::peer {
 namespace {
 
-/// After this long without a holder, the files are listed again: there may be another copy now.
+/// After this long without a holder, the job goes back into the queue.
 constexpr Duration input_holder_timeout = seconds(3);
-constexpr Duration input_retry_interval = seconds(1);
 
 std::uint64_t count_lacking_bytes(const artifact::ChunkStore& store, const SelectedInput& input) {
   std::uint64_t bytes = 0;
@@ -78,14 +78,18 @@ void InputResolution::next_input() {
   wire::AskResults request{input().job, std::nullopt};
   request.so_far = true;
   request.only_stored = true;
-  search_.emplace(deps_.search, request, input_holder_timeout, std::vector<wire::ResultFile>(),
+  // A job that has been given back for its input does not hold its resources again meanwhile.
+  const JobRecord* job = deps_.replicated.known_job(id_);
+  const bool is_patient = job == nullptr || job->refused_by.empty();
+  search_.emplace(deps_.search, request, is_patient ? input_holder_timeout : Duration{},
+                  std::vector<wire::ResultFile>(),
                   [this](Result<MergedResults> merged) { listed(std::move(merged)); });
 }
 
 void InputResolution::listed(Result<MergedResults> merged) {
   const ClusterState* state = deps_.replicated.state();
   if (!merged.ok() || state == nullptr)
-    return fail_or_wait(
+    return finish(
         input_error(Code::busy, input(),
                     merged.ok() ? "the write-ahead log is not open" : merged.error().message));
   // A listing does not count files that --out has delivered as missing, but an input needs them.
@@ -96,7 +100,10 @@ void InputResolution::listed(Result<MergedResults> merged) {
            !deps_.mesh.is_up(peer) && !state->roster().is_ephemeral(peer);
   };
   for (const StoredTasks& row : state->stored(input().job))
-    if (may_return(row.worker) || may_return(row.files_copy)) away.tasks.push_back(row.tasks);
+    if (may_return(row.worker)) away.tasks.push_back(row.tasks);
+  for (const StoredTasks& row : state->stored_files(input().job))
+    if (may_return(row.worker) || std::ranges::any_of(copies_of(row, CopyKind::files), may_return))
+      away.tasks.push_back(row.tasks);
   if (const JobRecord* producer = state->find_job(input().job))
     for (const command::Checkpoint& saved : producer->checkpoints)
       if (std::ranges::any_of(saved.holders, may_return))
@@ -112,7 +119,7 @@ void InputResolution::listed(Result<MergedResults> merged) {
 void InputResolution::select() {
   const JobRecord* producer = deps_.replicated.known_job(input().job);
   if (producer == nullptr)
-    return fail_or_wait(input_error(Code::busy, input(), "the write-ahead log is not open"));
+    return finish(input_error(Code::busy, input(), "the write-ahead log is not open"));
   deps_.pool.ask(
       ticket_,
       [wanted = input(), job = *producer, listing = listing_,
@@ -123,7 +130,7 @@ void InputResolution::select() {
         return Plan{std::move(selected).value(), bytes};
       },
       [this](Result<Plan> plan) {
-        plan.ok() ? download(std::move(plan).value()) : fail_or_wait(plan.error());
+        plan.ok() ? download(std::move(plan).value()) : finish(plan.error());
       },
       Pool::Length::lengthy);
 }
@@ -147,8 +154,7 @@ void InputResolution::downloaded(SelectedInput selected, const transfer::Failure
     const Code code = failure->code == Code::not_found ? Code::invalid
                       : failure->code == Code::busy    ? Code::busy
                                                        : Code::io;
-    return fail_or_wait(
-        input_error(code, input(), selected.files[file].path + " " + failure->message));
+    return finish(input_error(code, input(), selected.files[file].path + " " + failure->message));
   }
   selected.files.clear();
   selected_.push_back(std::move(selected));
@@ -181,14 +187,6 @@ void InputResolution::store_tree() {
         }));
       },
       Pool::Length::lengthy);
-}
-
-void InputResolution::fail_or_wait(const Error& error) {
-  if (error.code != Code::busy) return finish(error);
-  if (!std::exchange(has_warned_, true))
-    deps_.local.note(name_of_job(id_) + " waits for an input: " + error.message);
-  listing_.reset();
-  retry_ = deps_.local.loop.after(input_retry_interval, [this] { next_input(); });
 }
 
 void InputResolution::finish(Result<ContentId> tree) {

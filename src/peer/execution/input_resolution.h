@@ -20,10 +20,10 @@
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/input_tree.h"
+#include "peer/results/result_download.h"
+#include "peer/results/result_search.h"
 #include "peer/storage/input_pins.h"
 #include "peer/storage/job_trees.h"
-#include "peer/storage/result_download.h"
-#include "peer/storage/result_search.h"
 #include "peer/storage/tree_pulls.h"
 
 namespace gpl::peer {
@@ -31,9 +31,8 @@ namespace gpl::peer {
 /// The tree that inputs are added to. See `is_value_input`.
 enum class InputTarget { directory, arguments };
 
-/// Downloads the inputs of one job into the store, and composes and pins the tree to stage. It
-/// waits without a limit for holders that are unreachable. The object lives on the loop's thread,
-/// and destroying it cancels the work.
+/// Downloads the inputs of one job into the store, and composes and pins the tree to stage. The
+/// object lives on the loop's thread, and destroying it cancels the work.
 class InputResolution {
  public:
   struct Dependencies {
@@ -49,7 +48,8 @@ class InputResolution {
     ResultSearch::Dependencies search;
     ResultDownload::Dependencies download;
   };
-  /// Code::invalid: no peer can provide an input, and the message names it. Other errors concern
+  /// Code::invalid: no peer can provide an input, and the message names it. Code::busy: the same,
+  /// but a holder may return. Other errors concern
   /// this peer's disk, or the transfer of the base tree.
   using Done = std::function<void(Result<ContentId>)>;
 
@@ -77,7 +77,6 @@ class InputResolution {
   void download(Plan plan);
   void downloaded(SelectedInput selected, const transfer::Failures& failures);
   void store_tree();
-  void fail_or_wait(const Error& error);
   void finish(Result<ContentId> tree);
 
   Dependencies deps_;
@@ -94,8 +93,6 @@ class InputResolution {
   std::shared_ptr<const wire::Results> listing_;
   std::optional<ResultSearch> search_;
   std::optional<ResultDownload> download_;
-  bool has_warned_ = false;
-  posix::Timer retry_;
   Ticket ticket_;
 };
 

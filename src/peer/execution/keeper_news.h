@@ -9,10 +9,10 @@
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/lender.h"
 #include "peer/execution/measurement/job_monitor.h"
-#include "peer/execution/output/mirrors.h"
 #include "peer/execution/output/output_feed.h"
 #include "peer/execution/preparation.h"
 #include "peer/execution/services/job_ports.h"
+#include "peer/results/mirrors.h"
 #include "peer/storage/local_attempts.h"
 
 namespace gpl::peer {

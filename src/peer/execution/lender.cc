@@ -190,7 +190,8 @@ PeerOffer Lender::offer_now() const {
   *offer.ephemeral = ephemeral_;
   offer.data = deps_.data.latest();
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
-  if (disk_full_since_ && offer.closed.empty()) offer.closed = "out of disk space";
+  if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
+  offer.is_leaving = leaving_ && !ephemeral_;
   if (leaving_ && (offer.closed.empty() || ephemeral_)) offer.closed = leaving_word;
   return offer;
 }

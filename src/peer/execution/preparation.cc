@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "gpl/core/build_support.h"
+#include "gpl/core/copies.h"
+#include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/probe/container_runtimes.h"
 #include "gpl/probe/job_accounts.h"
@@ -88,7 +90,9 @@ void Preparation::begin(TasksOrder order) {
   order.first.description.notify->clear();
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{std::move(order.first), std::move(attempts), {}});
-  if (is_new) find_account(first, entry->second);
+  if (!is_new) return;
+  const std::string reason = unreachable_data(entry->second.order.job, first.task);
+  reason.empty() ? find_account(first, entry->second) : give_back(first, reason);
 }
 
 void Preparation::keeper_lost() {
@@ -134,9 +138,7 @@ void Preparation::find_inputs(const Fence& attempt, Starting& starting) {
     JobDescription& description = asked.order.description;
     // An attempt that was stopped and assigned again may wait twice.
     if (description.spec.inputs->empty()) return;
-    if (!tree.ok() && tree.error().code == Code::invalid)
-      return fail(attempt, FailedToStart{0, 125, tree.error().message}, true);
-    if (!tree.ok()) return fail_to_start(attempt, asked, "inputs", tree.error());
+    if (!tree.ok()) return fail_on_input(attempt, asked, "inputs", tree.error());
     description.tree = tree.value();
     description.spec.inputs->clear();
     find_arguments(attempt, asked);
@@ -157,10 +159,8 @@ void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
   if (has_inputs_for(job->description->spec, InputTarget::arguments)) {
     if (job->has_ended()) return put_off(attempt);
     const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& composed) {
-      if (!composed.ok() && composed.error().code == Code::invalid)
-        return fail(attempt, FailedToStart{0, 125, composed.error().message}, true);
       composed.ok() ? unpack_arguments(attempt, composed.value())
-                    : fail_to_start(attempt, asked, "arguments", composed.error());
+                    : fail_on_input(attempt, asked, "arguments", composed.error());
     };
     return deps_.inputs.resolve(*job, InputTarget::arguments, tree, starting.failed_once,
                                 then(starting_, attempt, resolved));
@@ -199,6 +199,65 @@ void Preparation::fail_to_start(const Fence& attempt, Starting& starting, const 
   fail(attempt, FailedToStart{is_disk_full_for_long() ? ENOSPC : 0, 125,
                               "cannot prepare the job's " + what + " on " +
                                   deps_.local.identity.name + ": " + why.message});
+}
+
+void Preparation::fail_on_input(const Fence& attempt, Starting& starting, const std::string& what,
+                                const Error& why) {
+  if (why.code == Code::invalid) return fail(attempt, FailedToStart{0, 125, why.message}, true);
+  if (why.code == Code::busy) return give_back(attempt, why.message);
+  fail_to_start(attempt, starting, what, why);
+}
+
+void Preparation::give_back(const Fence& attempt, const std::string& reason) {
+  if (const auto starting = starting_.find(attempt); starting != starting_.end()) {
+    const std::vector<Fence> attempts = starting->second.attempts;
+    for (const Fence& each : attempts) stop(each);
+    for (const Fence& each : attempts) deps_.failed(each, FailedToStart{EBUSY, 125, reason}, false);
+  } else if (bringing_.contains(attempt)) {
+    stop(attempt);
+    deps_.keeper.send(wire::to_keeper::Staged{attempt, reason, false, "", EBUSY});
+  }
+}
+
+/// Returns which of the task's data this peer lacks and only unreachable peers have, or "".
+std::string Preparation::unreachable_data(JobId id, TaskId task) const {
+  const JobRecord* job = deps_.replicated.known_job(id);
+  if (job == nullptr || !deps_.trees.is_restored()) return "";
+  const ClusterState& state = *deps_.replicated.known_state();
+  const auto is_away = [&](PeerId peer) {
+    return state.find_peer(peer)->down_at && peer != deps_.local.identity.peer &&
+           !deps_.mesh.is_up(peer);
+  };
+  const auto is_here = [&](const ContentId& tree) { return deps_.trees.is_pinned(tree); };
+  const JobDescription& description = *job->description;
+  for (const CopyItem& item : tree_items(state, *job)) {
+    if (item.holders.empty() || !std::ranges::all_of(item.holders, is_away)) continue;
+    const char* what = "its checkpoint is";
+    if (item.kind == CopyKind::checkpoint) {
+      if (item.tree != job->tree_of(task) || is_here(item.tree)) continue;
+    } else if (!std::ranges::all_of(trees_of(description), is_here)) {
+      what = "its input files are";
+    } else if (!description.spec.secrets.empty() && !deps_.secrets.has(job->request)) {
+      what = "its secrets are";
+    } else {
+      continue;
+    }
+    std::vector<std::string> names;
+    names.reserve(item.holders.size());
+    for (const PeerId peer : item.holders) names.push_back(state.find_peer(peer)->offer.name);
+    return std::string(what) + " on " + in_words(names) +
+           (names.size() == 1 ? ", which is" : ", which are") + " unreachable";
+  }
+  return "";
+}
+
+void Preparation::give_back_stranded() {
+  std::map<Fence, JobId> all;
+  for (const auto& [attempt, starting] : starting_) all.emplace(attempt, starting.order.job);
+  for (const auto& [attempt, bringing] : bringing_) all.emplace(attempt, bringing.job);
+  for (const auto& [attempt, job] : all)
+    if (const std::string reason = unreachable_data(job, attempt.task); !reason.empty())
+      give_back(attempt, reason);
 }
 
 void Preparation::find_python(const Fence& attempt, Starting& starting) {
@@ -364,6 +423,8 @@ void Preparation::add_inputs(const Fence& attempt, const Bringing& bringing, boo
   if (!has_inputs_for(job->description->spec, InputTarget::directory))
     return stage(attempt, bringing, is_short);
   const auto resolved = [this, attempt, is_short](Bringing& here, const Result<ContentId>& tree) {
+    if (!tree.ok() && tree.error().code == Code::busy)
+      return give_back(attempt, tree.error().message);
     if (!tree.ok()) return fail_to_bring(attempt, here, tree.error());
     here.tree = tree.value();
     stage(attempt, here, is_short);

@@ -77,6 +77,8 @@ class Preparation {
   void bring_files(const wire::from_keeper::NeedsFiles& needs);
   /// A large tree is not brought and copied for nothing. False: it is with the keeper.
   bool stop(const Fence& attempt);
+  /// Returns the attempts whose data is out of reach to the queue. Call it every few seconds.
+  void give_back_stranded();
 
  private:
   struct Starting {
@@ -112,6 +114,11 @@ class Preparation {
   void unpack_arguments(const Fence& attempt, const ContentId& tree);
   void fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
                      const Error& why);
+  void fail_on_input(const Fence& attempt, Starting& starting, const std::string& what,
+                     const Error& why);
+  /// The attempts wait in the queue, without resources and without using a retry.
+  void give_back(const Fence& attempt, const std::string& reason);
+  std::string unreachable_data(JobId id, TaskId task) const;
   void find_python(const Fence& attempt, Starting& starting);
   void activate_python(const Fence& attempt, Starting& starting);
   void find_secrets(const Fence& attempt, Starting& starting);

@@ -72,6 +72,11 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
   return peers;
 }
 
+bool JobTrees::is_pinned_for(JobId job, const ContentId& tree) const {
+  const auto trees = of_jobs_.find(job);
+  return trees != of_jobs_.end() && trees->second.contains(tree);
+}
+
 void JobTrees::pin(JobId job, const ContentId& tree) {
   const ClusterState* state = deps_.replicated.state();
   if (tree.empty() || (state != nullptr && is_forgotten(*state, job))) return;

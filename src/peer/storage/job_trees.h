@@ -49,6 +49,7 @@ class JobTrees {
 
   /// It is whole here, and stays: for some job.
   bool is_pinned(const ContentId& tree) const { return pinned_.contains(tree); }
+  bool is_pinned_for(JobId job, const ContentId& tree) const;
   void pin(JobId job, const ContentId& tree);
   /// The job needs these no more: what nobody else does leaves the disk, and then `done` is told.
   void free(JobId job, std::vector<ContentId> trees, std::function<void()> done);

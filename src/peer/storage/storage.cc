@@ -28,7 +28,6 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
       pins_(pool_, store_),
       input_pins_(pins_, cluster.replicated(), cluster.events()),
       staging_(pool_, store_, unpacked_, local.attempts_folder()),
-      results_(pool_, local.state_folder),
       secrets_(local.state_folder, own),
       bulk_(local.loop, cluster.connector()),
       pulls_({.loop = local.loop,
@@ -62,41 +61,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
              .attempts = attempts_,
              .pins = pins_,
              .input_pins = input_pins_,
-             .trees = trees_}),
-      reader_({.local = local,
-               .pool = pool_,
-               .replicated = cluster.replicated(),
-               .store = store_,
-               .attempts = attempts_,
-               .results = results_,
-               .trees = trees_}),
-      search_dependencies_{.local = local,
-                           .replicated = cluster.replicated(),
-                           .mesh = cluster.mesh(),
-                           .far = cluster.far(),
-                           .names = cluster.names(),
-                           .reader = reader_},
-      download_dependencies_{.local = local,
-                             .pool = pool_,
-                             .bulk = bulk_,
-                             .names = cluster.names(),
-                             .reader = reader_},
-      replication_({.copy = {download_dependencies_, results_, disk_},
-                    .replicated = cluster.replicated(),
-                    .mesh = cluster.mesh()},
-                   cluster.events()),
-      eviction_({.loop = local.loop,
-                 .results = results_,
-                 .state = [&cluster] { return cluster.replicated().known_state(); },
-                 .is_linked = [&cluster](PeerId peer) { return cluster.mesh().is_up(peer); },
-                 .space = [&local] { return DiskSpace::of(local.state_folder); }}),
-      loose_file_sources_{.local = local,
-                          .pool = pool_,
-                          .replicated = cluster.replicated(),
-                          .store = store_,
-                          .attempts = attempts_,
-                          .results = results_,
-                          .trees = trees_} {
+             .trees = trees_}) {
   // Until the cluster has reached this level, the peer may be downgraded to gpl 0.1.0.
   const auto enable_file_objects = [this, &replicated = cluster.replicated()](const auto&...) {
     constexpr FeatureLevel file_objects_level = 3;
@@ -118,7 +83,6 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
 Status Storage::restore() {
   if (Status made = posix::make_folders(local_.attempts_folder(), 0700); !made.ok()) return made;
   if (Status found = input_pins_.restore(store_); !found.ok()) local_.note(found.error().message);
-  if (Status restored = results_.restore(); !restored.ok()) local_.note(restored.error().message);
   return success();
 }
 

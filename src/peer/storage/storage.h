@@ -18,20 +18,13 @@
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
-#include "peer/storage/loose_files.h"
-#include "peer/storage/result_download.h"
-#include "peer/storage/result_eviction.h"
-#include "peer/storage/result_reader.h"
-#include "peer/storage/result_replication.h"
-#include "peer/storage/result_search.h"
-#include "peer/storage/result_store.h"
 #include "peer/storage/staging.h"
 #include "peer/storage/tree_intake.h"
 #include "peer/storage/tree_pulls.h"
 
 namespace gpl::peer {
 
-/// Owns the files of jobs on this peer: trees, data sets, secrets, attempt directories and results.
+/// Owns the files of jobs on this peer: trees, data sets, secrets, and attempt directories.
 /// Used on the loop's thread. It must outlive Execution.
 class Storage {
  public:
@@ -42,8 +35,7 @@ class Storage {
   Storage(const Storage&) = delete;
   Storage& operator=(const Storage&) = delete;
 
-  /// Creates the directory of attempts and finds the results of earlier processes (blocking).
-  /// Unreadable results are only logged.
+  /// Creates the directory of attempts and finds the pins of earlier processes (blocking).
   Status restore();
 
   DiskReserve& disk() { return disk_; }
@@ -54,20 +46,11 @@ class Storage {
   TreePins& pins() { return pins_; }
   InputPins& input_pins() { return input_pins_; }
   Staging& staging() { return staging_; }
-  ResultStore& results() { return results_; }
-  ResultReader& reader() { return reader_; }
-  ResultReplication& replication() { return replication_; }
-  ResultEviction& eviction() { return eviction_; }
-  const ResultSearch::Dependencies& search_dependencies() const { return search_dependencies_; }
-  const ResultDownload::Dependencies& download_dependencies() const {
-    return download_dependencies_;
-  }
   FarSessions& bulk() { return bulk_; }
   JobSecrets& secrets() { return secrets_; }
   TreePulls& pulls() { return pulls_; }
   JobTrees& trees() { return trees_; }
   DataSets& data() { return data_; }
-  const LooseFileSources& loose_file_sources() const { return loose_file_sources_; }
 
  private:
   Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& own,
@@ -87,18 +70,11 @@ class Storage {
   TreePins pins_;
   InputPins input_pins_;
   Staging staging_;
-  ResultStore results_;
   JobSecrets secrets_;
   FarSessions bulk_;  ///< separate connections, so that output does not wait behind trees
   TreePulls pulls_;
   JobTrees trees_;
   DataSets data_;
-  ResultReader reader_;
-  ResultSearch::Dependencies search_dependencies_;
-  ResultDownload::Dependencies download_dependencies_;
-  ResultReplication replication_;
-  ResultEviction eviction_;
-  LooseFileSources loose_file_sources_;
   Ticket ticket_;
 };
 

@@ -39,8 +39,8 @@ void Adoptions::adopt(PeerId worker, const wire::HandOver& request, Done done) {
   if (!with_files.empty())
     adoption.files = std::make_unique<ResultCopy>(
         ResultCopy::Dependencies{deps_.download, deps_.results, deps_.disk},
-        ResultCopy::Kind::adoption, request.job, worker, std::move(with_files),
-        [this, key](const Status& copied) {
+        ResultCopy::Kind::adoption, ResultCopy::Origin{request.job, worker, worker},
+        std::move(with_files), [this, key](const Status& copied) {
           Adoption& waiting = adoptions_.at(key);
           if (!copied.ok()) waiting.status = copied;
           waiting.files.reset();

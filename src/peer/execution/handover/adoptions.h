@@ -15,8 +15,8 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/replicated_state.h"
-#include "peer/execution/output/mirrors.h"
-#include "peer/storage/result_copy.h"
+#include "peer/results/mirrors.h"
+#include "peer/results/result_copy.h"
 
 namespace gpl::peer {
 

@@ -1,4 +1,4 @@
-#include "peer/storage/result_download.h"
+#include "peer/results/result_download.h"
 
 #include <algorithm>
 #include <string>

@@ -38,7 +38,8 @@ struct AttemptResults {
   std::vector<wire::MissingFiles> problems;
   Instant kept_until;  ///< shown to users; expiry does not depend on dates
   bool has_manifest = false;
-  bool is_adopted = false;  ///< originals that an ephemeral worker handed over
+  bool is_adopted = false;     ///< originals that an ephemeral worker handed over
+  bool has_all_files = false;  ///< a copy that includes the undeclared files
 
   bool is_copy() const { return worker != PeerId{}; }
   /// Whether the attempt ran on another peer.

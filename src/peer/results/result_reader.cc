@@ -1,4 +1,4 @@
-#include "peer/storage/result_reader.h"
+#include "peer/results/result_reader.h"
 
 #include <fcntl.h>
 

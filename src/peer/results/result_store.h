@@ -19,7 +19,7 @@
 #include "gpl/wire/client_message.h"
 #include "peer/base/event.h"
 #include "peer/base/pool.h"
-#include "peer/storage/result_manifest.h"
+#include "peer/results/result_manifest.h"
 
 namespace gpl::peer {
 
@@ -93,7 +93,7 @@ class ResultStore {
 
   /// An attempt of this peer has no files any more. Not published from within a call.
   Event<const Fence&> emptied;
-  /// A second copy of one of the job's attempts was removed or found damaged.
+  /// Files of one of the job's attempts were deleted, or a copy was found damaged.
   Event<JobId> copy_lost;
 
  private:

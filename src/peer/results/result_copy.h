@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -14,13 +15,13 @@
 #include "gpl/wire/client_message.h"
 #include "peer/base/disk_reserve.h"
 #include "peer/base/pool.h"
-#include "peer/storage/result_download.h"
-#include "peer/storage/result_eviction.h"
-#include "peer/storage/result_store.h"
+#include "peer/results/result_download.h"
+#include "peer/results/result_eviction.h"
+#include "peer/results/result_store.h"
 
 namespace gpl::peer {
 
-/// Copies output files of some attempts from their worker to this peer. Each copy gets
+/// Copies output files of some attempts from one of their holders to this peer. Each copy gets
 /// the attempt's whole manifest, so that it can name the other files if the worker is lost. The
 /// object lives on the loop's thread. Destroying it cancels the work and deletes unfinished copies.
 class ResultCopy {
@@ -31,18 +32,25 @@ class ResultCopy {
     const DiskReserve& disk;
   };
   enum class Kind : std::uint8_t {
-    /// The declared files, within the disk budget for copies. Attempts for which the worker lacks
+    /// The declared files, within the disk budget for copies. Attempts for which the source lacks
     /// one are skipped, and are no error.
-    second_copy,
+    declared,
+    /// All files that the source still has, within the same budget.
+    all,
     /// All files that the worker has, as long as the disk has room. They become the originals.
     adoption,
   };
-  /// Code::busy: the worker did not respond. Code::too_large: some do not fit on the disk.
+  struct Origin {
+    JobId job;
+    PeerId worker;
+    PeerId source;  ///< the worker, or the holder of a copy
+  };
+  /// Code::busy: the source did not respond. Code::too_large: some do not fit on the disk.
   using Done = std::function<void(Status)>;
 
   /// Starts at once. `done` is called once, later, and may destroy the object.
-  ResultCopy(Dependencies dependencies, Kind kind, JobId job, PeerId worker,
-             std::set<Fence> attempts, Done done);
+  ResultCopy(Dependencies dependencies, Kind kind, const Origin& origin, std::set<Fence> attempts,
+             Done done);
   ~ResultCopy();
   ResultCopy(const ResultCopy&) = delete;
   ResultCopy& operator=(const ResultCopy&) = delete;
@@ -50,6 +58,9 @@ class ResultCopy {
  private:
   void take(Result<wire::Answer> response);
   std::map<Fence, AttemptResults> group_by_attempt(const wire::Results& last_page);
+  bool has_already(const wire::ResultFile& file) const;
+  bool needs_download(const AttemptResults& copy, std::size_t file) const;
+  bool has_lost_kept_files(const Fence& attempt);
   bool has_room(std::uint64_t bytes) const;
   void plan(const wire::Results& last_page);
   void download();
@@ -60,13 +71,15 @@ class ResultCopy {
   Kind kind_;
   JobId job_;
   PeerId worker_;
+  PeerId source_;
   std::set<Fence> attempts_;
   Done done_;
   FarSessions::Number listing_ = 0;
   std::vector<wire::ResultFile> listed_;
   std::uint64_t listed_bytes_ = 0;
   std::vector<AttemptResults> copies_;
-  std::set<Fence> unfinished_;  ///< may have a directory, and are not in the store
+  std::map<Fence, std::set<std::size_t>> kept_;  ///< the files that an existing copy provides
+  std::set<Fence> unfinished_;                   ///< may have a directory, and are not in the store
   Status status_ = success();
   std::optional<ResultDownload> download_;
   Ticket ticket_;

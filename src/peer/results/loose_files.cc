@@ -1,4 +1,4 @@
-#include "peer/storage/loose_files.h"
+#include "peer/results/loose_files.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

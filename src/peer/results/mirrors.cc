@@ -1,4 +1,4 @@
-#include "peer/execution/output/mirrors.h"
+#include "peer/results/mirrors.h"
 
 #include <algorithm>
 #include <cassert>
@@ -135,6 +135,11 @@ std::uint64_t Mirrors::lacking_bytes(const Fence& attempt, std::uint64_t bytes) 
   return bytes - std::min(bytes, entry->second.bytes[0] + entry->second.bytes[1]);
 }
 
+std::uint64_t Mirrors::stored_bytes(const Fence& attempt) const {
+  const Copy& copy = copies_.at(attempt);
+  return copy.bytes[0] + copy.bytes[1];
+}
+
 /// An ephemeral worker has reported the end of a live copy's attempt, and may be gone by now.
 void Mirrors::handed_over(Copy& copy, const TaskResults& results, const Outcome& outcome) {
   const JobRecord* job = around_.state()->find_job(copy.subject.job);
@@ -200,9 +205,10 @@ void Mirrors::remove_files(const Fence& fence) {
 /// Its worker has: the task ended with it, as a command does that was begun. All that it wrote is
 /// there, and comes with that peer.
 bool Mirrors::has_told_its_end(const ClusterState& state, const Copy& copy) const {
-  const auto& [fence, job, task, worker, is_adopted] = copy.subject;
-  const std::optional<Outcome> outcome = state.outcome_of(job, task);
-  return outcome && has_begun(*outcome) && around_.attempts.next_of(job, task, fence) == nullptr;
+  const MirrorSubject& subject = copy.subject;
+  const std::optional<Outcome> outcome = state.outcome_of(subject.job, subject.task);
+  return outcome && has_begun(*outcome) &&
+         around_.attempts.next_of(subject.job, subject.task, subject.fence) == nullptr;
 }
 
 /// Nothing more of it will come.
@@ -413,8 +419,8 @@ void Mirrors::ask_waiting() {
   for (auto& [worker, lane] : lanes_) {
     while (!lane.waiting.empty() && lane.load < max_background_requests * full_request_load) {
       Copy& copy = copies_.at(lane.waiting.extract(lane.waiting.begin()).value());
-      around_.is_up(copy.subject.worker) ? ask(copy)
-                                         : erase(copy.subject.fence, Change::interrupted);
+      around_.is_up(copy.subject.sender()) ? ask(copy)
+                                           : erase(copy.subject.fence, Change::interrupted);
     }
   }
   std::erase_if(lanes_, [](const auto& lane) { return lane.second.load == 0; });
@@ -427,7 +433,7 @@ Mirrors::Lane& Mirrors::lane_of(const Copy& copy) {
 void Mirrors::ask(Copy& copy) {
   const Fence fence = copy.subject.fence;
   waiting_.erase(fence);
-  if (!around_.is_up(copy.subject.worker)) return break_off(copy, link_patience);
+  if (!around_.is_up(copy.subject.sender())) return break_off(copy, link_patience);
   // What came and was not put away comes again.
   copy.backlog.clear();
   copy.taken_bytes = 0;
@@ -438,7 +444,7 @@ void Mirrors::ask(Copy& copy) {
   else
     ++questions_;
   copy.question = around_.far.ask(
-      copy.subject.worker,
+      copy.subject.sender(),
       wire::FollowAttempt{fence, copy.subject.job, copy.subject.task, copy.bytes[0], copy.bytes[1],
                           copy.followed, copy.followed && around_.is_attached(copy.subject.job)},
       [this, fence](Result<wire::Answer> answer) { take(fence, std::move(answer)); });

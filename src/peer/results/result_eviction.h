@@ -15,7 +15,8 @@
 #include "gpl/core/time.h"
 #include "gpl/posix/loop.h"
 #include "peer/base/pool.h"
-#include "peer/storage/result_store.h"
+#include "peer/results/mirrors.h"
+#include "peer/results/result_store.h"
 
 namespace gpl::peer {
 
@@ -38,17 +39,21 @@ struct DiskSpace {
   bool has_room_for_copy(std::uint64_t bytes) const;
 };
 
-/// Deletes stored results when the disk fills up: first files that a client has and second copies,
-/// oldest first, then expired files. It never deletes the only copy of an unfetched file before
-/// that expires, or a file that an unfinished job depends on. Used on the loop's thread.
+/// Deletes stored results when the disk fills up: first files that a client has and copies of
+/// output and files, oldest first, then expired files. It never deletes the only copy of an
+/// unfetched file before that expires, or a file that an unfinished job depends on. Used on the
+/// loop's thread.
 class ResultEviction {
  public:
   struct Dependencies {
     posix::Loop& loop;
     ResultStore& results;
     std::function<const ClusterState*()> state;  ///< may return null
-    std::function<bool(PeerId)> is_linked;
+    /// Whether this worker is connected and stays, so that a copy is not needed at the moment.
+    std::function<bool(PeerId)> keeps_originals;
     std::function<DiskSpace()> space;
+    Mirrors* mirrors = nullptr;  ///< null: only files are deleted
+    std::function<bool(const MirrorSubject&)> is_being_read = {};
   };
 
   explicit ResultEviction(Dependencies dependencies) : deps_(std::move(dependencies)) {}
@@ -68,10 +73,12 @@ class ResultEviction {
 
   std::optional<Reason> early_reason(const AttemptResults& results) const;
   void evict_next();
+  void evict_output(const ClusterState& state);
 
   Dependencies deps_;
   std::deque<Candidate> candidates_;
-  posix::Timer rest_;  ///< pending while no new search is due
+  Fence last_examined_;  ///< by `evict_output`
+  posix::Timer rest_;    ///< pending while no new search is due
   Ticket ticket_;
 };
 

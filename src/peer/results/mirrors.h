@@ -21,7 +21,7 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/links/far_sessions.h"
-#include "peer/execution/output/mirror_folders.h"
+#include "peer/results/mirror_folders.h"
 #include "peer/storage/local_attempts.h"
 
 namespace gpl::peer {
@@ -107,6 +107,8 @@ class Mirrors {
   bool is_intact(const Fence& attempt) const;
   /// Returns the disk space that is still needed for a copy of `bytes` of output.
   std::uint64_t lacking_bytes(const Fence& attempt, std::uint64_t bytes) const;
+  /// Requires a copy.
+  std::uint64_t stored_bytes(const Fence& attempt) const;
   /// Abandons the job's background copies that are in progress.
   void cancel_background(JobId job);
   std::size_t background_in_progress() const { return background_.size(); }

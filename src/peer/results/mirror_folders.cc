@@ -1,4 +1,4 @@
-#include "peer/execution/output/mirror_folders.h"
+#include "peer/results/mirror_folders.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-#include "peer/storage/result_eviction.h"
+#include "peer/results/result_eviction.h"
 
 #include <sys/statvfs.h>
 
@@ -40,7 +40,7 @@ bool DiskSpace::has_room_for_copy(std::uint64_t bytes) const {
 std::optional<ResultEviction::Reason> ResultEviction::early_reason(
     const AttemptResults& results) const {
   // The original of a copy may be lost unless its worker responds.
-  if (results.is_copy() && deps_.is_linked(results.worker)) return Reason::copy;
+  if (results.is_copy() && deps_.keeps_originals(results.worker)) return Reason::copy;
   for (std::size_t file = 0; file < results.files.size(); ++file)
     if (results.presence[file] == FilePresence::stored &&
         results.use_of(file) != wire::FileUse::none)
@@ -49,7 +49,10 @@ std::optional<ResultEviction::Reason> ResultEviction::early_reason(
 }
 
 void ResultEviction::check(const std::function<bool(JobId)>& is_expired) {
-  if (!candidates_.empty() || rest_.pending() || deps_.state() == nullptr) return;
+  if (deps_.state() == nullptr) return;
+  if (deps_.mirrors != nullptr && deps_.mirrors->next_after({}) != nullptr)
+    evict_output(*deps_.state());
+  if (!candidates_.empty() || rest_.pending()) return;
   const DiskSpace space = deps_.space();
   if (!space.is_short()) return;
   rest_ = deps_.loop.after(eviction_search_interval, [] {});
@@ -67,6 +70,32 @@ void ResultEviction::check(const std::function<bool(JobId)>& is_expired) {
     return std::tuple(candidate.reason == Reason::expired, candidate.kept_until);
   });
   evict_next();
+}
+
+/// Continues with the oldest copies. Workers of earlier releases delete their originals.
+void ResultEviction::evict_output(const ClusterState& state) {
+  constexpr std::size_t max_examined = 5000;
+  constexpr std::size_t max_evicted = 500;
+  constexpr std::uint64_t directory_bytes = std::uint64_t{20} * 1024;
+  Mirrors& mirrors = *deps_.mirrors;
+  DiskSpace space = deps_.space();
+  std::size_t evicted = 0;
+  for (std::size_t examined = 0; examined < max_examined && evicted < max_evicted; ++examined) {
+    const MirrorSubject* copy = mirrors.next_after(last_examined_);
+    if (copy == nullptr || !space.is_under_pressure()) {
+      last_examined_ = {};
+      return;
+    }
+    last_examined_ = copy->fence;
+    const JobRecord* job = state.find_job(copy->job);
+    if (copy->is_adopted || job == nullptr || job->feature_level() < StoredPart::added_in ||
+        mirrors.state_of(copy->fence) != Mirrors::CopyState::whole ||
+        !deps_.keeps_originals(copy->worker) || deps_.is_being_read(*copy))
+      continue;
+    space.free_bytes += mirrors.stored_bytes(copy->fence) + directory_bytes;
+    mirrors.discard(last_examined_);
+    ++evicted;
+  }
 }
 
 void ResultEviction::evict_next() {

@@ -9,9 +9,9 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/results/result_store.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
-#include "peer/storage/result_store.h"
 
 /// The files of a job that have no manifest, because their attempt still runs, and reading by
 /// wire::FetchFile. Nothing is cached.

@@ -18,8 +18,8 @@
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
-#include "peer/storage/result_merge.h"
-#include "peer/storage/result_reader.h"
+#include "peer/results/result_merge.h"
+#include "peer/results/result_reader.h"
 
 namespace gpl::peer {
 

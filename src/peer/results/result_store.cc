@@ -1,4 +1,4 @@
-#include "peer/storage/result_store.h"
+#include "peer/results/result_store.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -31,6 +31,14 @@ void add_to_batch(artifact::SyncBatch& batch, const std::string& root,
   batch.add_file(root, name + "/manifest");
   const std::string files = name + "/files/";
   for (const wire::ResultFile& file : results.files) batch.add_file(root, files + file.path);
+}
+
+/// A manifest does not say which of its files a copy lacks.
+Status mark_evicted_files(const std::string& directory, const AttemptResults& copy) {
+  std::vector<std::size_t> files;
+  for (std::size_t file = 0; file < copy.files.size(); ++file)
+    if (copy.presence[file] == FilePresence::evicted) files.push_back(file);
+  return files.empty() ? success() : append_marks(directory, FileMark::evicted, files);
 }
 
 /// The manifest goes first, so that a crash leaves no manifest of deleted files.
@@ -142,6 +150,7 @@ void ResultStore::seal_copies(std::shared_ptr<const std::vector<AttemptResults>>
           // A manifest may list only problems, and then no download has created the directory.
           if (Status made = posix::make_folders(directory, 0700); !made.ok()) return made;
           if (Status written = write_manifest(directory, copy); !written.ok()) return written;
+          if (Status marked = mark_evicted_files(directory, copy); !marked.ok()) return marked;
           manifests.add_file(root, attempt::AttemptFolder::name_of(copy.attempt) + "/manifest");
         }
         manifests.add_name(root + "/..", "");
@@ -310,6 +319,7 @@ void ResultStore::evict_used(JobId job, const Fence& attempt) {
   // On a full disk, the marks can be written only after the deletion.
   delete_files(*results, files);
   mark(*results, FileMark::evicted, std::move(files));
+  copy_lost.publish(job);
 }
 
 void ResultStore::remove_copy(JobId job, const Fence& attempt) {
@@ -331,6 +341,7 @@ void ResultStore::remove(JobId job, const Fence& attempt) {
   changes_.submit([directory = directory_of(*results)] { (void)remove_attempt_results(directory); },
                   [this, attempt] { emptied.publish(attempt); }, Pool::Length::lengthy);
   erase(job, attempt);
+  copy_lost.publish(job);
 }
 
 void ResultStore::remove_job(JobId job, const std::vector<Fence>& uncollected, Done done) {

@@ -1,4 +1,4 @@
-#include "peer/storage/result_copy.h"
+#include "peer/results/result_copy.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -33,20 +33,21 @@ bool is_valid_listing(const AttemptResults& copy) {
 
 }  // namespace
 
-ResultCopy::ResultCopy(Dependencies dependencies, Kind kind, JobId job, PeerId worker,
+ResultCopy::ResultCopy(Dependencies dependencies, Kind kind, const Origin& origin,
                        std::set<Fence> attempts, Done done)
     : deps_(dependencies),
       kind_(kind),
-      job_(job),
-      worker_(worker),
+      job_(origin.job),
+      worker_(origin.worker),
+      source_(origin.source),
       attempts_(std::move(attempts)),
       done_(std::move(done)) {
   const auto [first, last] = std::ranges::minmax(attempts_, {}, &Fence::task);
-  wire::AskResults request{job, std::nullopt, false, true};
+  wire::AskResults request{job_, std::nullopt, false, true};
   request.tasks = std::optional(TaskRange{first.task, last.task});
   request.only_stored = true;
   listing_ = deps_.download.bulk.ask(
-      worker, request, [this](Result<wire::Answer> response) { take(std::move(response)); });
+      source_, request, [this](Result<wire::Answer> response) { take(std::move(response)); });
 }
 
 ResultCopy::~ResultCopy() {
@@ -57,7 +58,7 @@ ResultCopy::~ResultCopy() {
 
 void ResultCopy::take(Result<wire::Answer> response) {
   auto* page = response.ok() ? std::get_if<wire::Results>(&response.value()) : nullptr;
-  if (page == nullptr) return finish(Error{Code::busy, "the worker did not list its files"});
+  if (page == nullptr) return finish(Error{Code::busy, "the other peer did not list its files"});
   for (wire::ResultFile& file : page->files) {
     if (!attempts_.contains(file.attempt) || !*file.stored ||
         file.stored->value().is_from_checkpoint)
@@ -72,11 +73,21 @@ void ResultCopy::take(Result<wire::Answer> response) {
   if (*page->has_more) return;
   plan(*page);
   if (copies_.empty()) return finish(status_);
-  // A damaged copy goes only now that the worker is known to have all its files.
-  for (const AttemptResults& copy : copies_)
-    if (deps_.results.find(job_, copy.attempt) != nullptr)
-      deps_.results.remove_copy(job_, copy.attempt);
   deps_.results.after_removals(ticket_.guard([this] { download(); }));
+}
+
+/// Whether an existing copy, which is partial or damaged, has this file intact.
+bool ResultCopy::has_already(const wire::ResultFile& file) const {
+  const AttemptResults* old = deps_.results.find(job_, file.attempt);
+  const std::optional<std::size_t> at = old != nullptr ? old->find(file.path) : std::nullopt;
+  return at && old->presence[*at] == FilePresence::stored &&
+         old->files[*at].stored->value().content == file.stored->value().content;
+}
+
+bool ResultCopy::needs_download(const AttemptResults& copy, std::size_t file) const {
+  const auto kept = kept_.find(copy.attempt);
+  return copy.presence[file] == FilePresence::stored &&
+         (kept == kept_.end() || !kept->second.contains(file));
 }
 
 std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results& last_page) {
@@ -84,11 +95,16 @@ std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results
   for (wire::ResultFile& file : std::exchange(listed_, {})) {
     wire::StoredFile& stored = file.stored->value();
     AttemptResults& copy = by_attempt[file.attempt];
-    if (kind_ == Kind::second_copy && !stored.is_declared)
+    const AttemptResults* old = deps_.results.find(job_, file.attempt);
+    copy.has_all_files = kind_ == Kind::all || (old != nullptr && old->has_all_files);
+    const bool is_kept = has_already(file);
+    if (is_kept) kept_[file.attempt].insert(copy.files.size());
+    if (!stored.is_declared && kind_ == Kind::declared && !copy.has_all_files)
       copy.presence.push_back(FilePresence::not_copied);
+    else if (is_kept || !stored.holders.empty())
+      copy.presence.push_back(FilePresence::stored);
     else
-      copy.presence.push_back(stored.holders.empty() ? FilePresence::damaged
-                                                     : FilePresence::stored);
+      copy.presence.push_back(copy.has_all_files ? FilePresence::evicted : FilePresence::damaged);
     stored.holders.clear();
     stored.unavailable.clear();
     copy.files.push_back(std::move(file));
@@ -100,6 +116,7 @@ std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results
     copy.job = job_;
     copy.attempt = attempt;
     copy.is_adopted = kind_ == Kind::adoption;
+    copy.has_all_files = copy.has_all_files || kind_ == Kind::all;
     copy.worker = copy.is_adopted ? PeerId{} : worker_;
     copy.kept_until = last_page.kept_until.value_or(Instant{});
     copy.has_manifest = true;
@@ -114,11 +131,13 @@ bool ResultCopy::has_room(std::uint64_t bytes) const {
 
 void ResultCopy::plan(const wire::Results& last_page) {
   std::map<Fence, AttemptResults> by_attempt = group_by_attempt(last_page);
-  if (kind_ == Kind::second_copy) {
+  if (kind_ != Kind::adoption) {
     // An expired copy would be evicted again at once.
     if (last_page.kept_until && *last_page.kept_until < posix::wall_clock() &&
-        DiskSpace::of(deps_.download.local.state_folder).is_short())
+        DiskSpace::of(deps_.download.local.state_folder).is_short()) {
+      status_ = Error{Code::too_large, "they have expired, and disk space is short"};
       return;
+    }
     std::erase_if(by_attempt, [](const auto& each) {
       return std::ranges::count(each.second.presence, FilePresence::damaged) > 0 ||
              std::ranges::count(each.second.presence, FilePresence::stored) == 0;
@@ -130,9 +149,9 @@ void ResultCopy::plan(const wire::Results& last_page) {
   for (auto& [attempt, copy] : by_attempt) {
     std::uint64_t bytes = 0;
     for (std::size_t file = 0; file < copy.files.size(); ++file)
-      if (copy.presence[file] == FilePresence::stored) bytes += copy.files[file].size_bytes;
+      if (needs_download(copy, file)) bytes += copy.files[file].size_bytes;
     if (!is_valid_listing(copy)) {
-      status_ = Error{Code::invalid, "the worker sent an invalid list of files"};
+      status_ = Error{Code::invalid, "the other peer sent an invalid list of files"};
     } else if (!has_room(planned_bytes + bytes)) {
       status_ = Error{Code::too_large,
                       "there is not enough free disk space for " + format_file_size(bytes)};
@@ -147,16 +166,17 @@ void ResultCopy::download() {
   const std::string& directory = deps_.results.copies_directory();
   const Status made = posix::make_folders(directory, 0700);
   Result<posix::Fd> root = made.ok() ? posix::open_folder(directory) : made.error();
-  if (!root.ok()) return finish(root.error());
+  if (!root.ok()) return finish(Error{Code::io, root.error().message});
   transfer::Files files;
   std::vector<std::string> paths;
   for (const AttemptResults& copy : copies_) {
-    unfinished_.insert(copy.attempt);
+    // An existing copy stays in use, and only gains files.
+    if (deps_.results.find(job_, copy.attempt) == nullptr) unfinished_.insert(copy.attempt);
     const std::string prefix = attempt::AttemptFolder::name_of(copy.attempt) + "/files/";
     for (std::size_t i = 0; i < copy.files.size(); ++i) {
-      if (copy.presence[i] != FilePresence::stored) continue;
+      if (!needs_download(copy, i)) continue;
       const wire::ResultFile& file = copy.files[i];
-      files.emplace_back(file).stored->value().holders = {worker_};
+      files.emplace_back(file).stored->value().holders = {source_};
       paths.push_back(prefix + file.path);
     }
   }
@@ -166,24 +186,32 @@ void ResultCopy::download() {
       copy_source_timeout, [this](const transfer::Failures& failures) { seal(failures); });
 }
 
+/// The existing copy may be evicted during the download. What has arrived is then deleted too.
+bool ResultCopy::has_lost_kept_files(const Fence& attempt) {
+  if (!kept_.contains(attempt) || deps_.results.find(job_, attempt) != nullptr) return false;
+  unfinished_.insert(attempt);
+  return true;
+}
+
 void ResultCopy::seal(const transfer::Failures& failures) {
   const auto whole = std::make_shared<std::vector<AttemptResults>>();
   std::size_t next = 0;
   for (AttemptResults& copy : std::exchange(copies_, {})) {
     bool is_whole = true;
     for (std::size_t i = 0; i < copy.files.size(); ++i) {
-      if (copy.presence[i] != FilePresence::stored) continue;
+      if (!needs_download(copy, i)) continue;
       const std::optional<Error>& failure = failures[next++];
       if (!failure) continue;
       is_whole = false;
       status_ = Error{failure->code, copy.files[i].path + " " + failure->message};
     }
-    if (is_whole) whole->push_back(std::move(copy));
+    if (is_whole && !has_lost_kept_files(copy.attempt)) whole->push_back(std::move(copy));
   }
   if (whole->empty()) return finish(status_);
   deps_.results.seal_copies(whole, ticket_.guard([this, whole](const Status& sealed) {
     if (!sealed.ok()) return finish(sealed);
     for (AttemptResults& copy : *whole) {
+      if (has_lost_kept_files(copy.attempt)) continue;
       unfinished_.erase(copy.attempt);
       deps_.results.add(std::move(copy));
     }

@@ -1,4 +1,4 @@
-#include "peer/storage/result_manifest.h"
+#include "peer/results/result_manifest.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -80,6 +80,7 @@ Status write_manifest(const std::string& directory, const AttemptResults& result
   subject.add("attempt", attempt::AttemptFolder::name_of(results.attempt));
   subject.add("worker", std::to_string(results.worker.value));
   if (results.is_adopted) subject.add("adopted", "1");
+  if (results.has_all_files) subject.add("all", "1");
   const std::string record = subject.encode();
   std::string body;
   append_big_endian(body, static_cast<std::uint32_t>(record.size()));
@@ -127,9 +128,11 @@ Result<AttemptResults> read_manifest(const std::string& directory, const Fence& 
                          std::move(*listing->missing),
                          listing->kept_until.value_or(Instant{}),
                          true,
-                         !subject.value().get("adopted").empty()};
+                         !subject.value().get("adopted").empty(),
+                         !subject.value().get("all").empty()};
   for (const wire::ResultFile& file : results.files)
-    results.presence.push_back(results.is_copy() && !file.stored->value().is_declared
+    results.presence.push_back(results.is_copy() && !results.has_all_files &&
+                                       !file.stored->value().is_declared
                                    ? FilePresence::not_copied
                                    : FilePresence::stored);
   read_marks(directory, results);

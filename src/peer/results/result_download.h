@@ -11,7 +11,7 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/peer_names.h"
-#include "peer/storage/result_reader.h"
+#include "peer/results/result_reader.h"
 
 namespace gpl::peer {
 

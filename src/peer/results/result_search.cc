@@ -1,4 +1,4 @@
-#include "peer/storage/result_search.h"
+#include "peer/results/result_search.h"
 
 #include <algorithm>
 #include <iterator>

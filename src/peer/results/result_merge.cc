@@ -1,4 +1,4 @@
-#include "peer/storage/result_merge.h"
+#include "peer/results/result_merge.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/core/copies.h"
 #include "gpl/core/text.h"
 #include "peer/base/task_ranges.h"
 
@@ -16,6 +17,19 @@ namespace {
 using MissingCause = wire::MissingFiles::Cause;
 
 bool has_stored_rows(const JobRecord& job) { return job.feature_level() >= StoredPart::added_in; }
+
+bool was_redone(const ResultQuery& query, const Fence& attempt) {
+  const JobId job = query.job.id;
+  const std::vector<StoredTasks> rows =
+      query.state.stored(job, TaskRange{attempt.task, attempt.task});
+  return query.state.outcome_of(job, attempt.task) == Outcome{Exited{0}} && !rows.empty() &&
+         attempt.placing() < rows.front().placing;
+}
+
+/// Without a checkpoint, an attempt starts from scratch, so one that succeeds is whole by itself.
+bool is_superseded(const ResultQuery& query, const Fence& attempt) {
+  return !query.job.description->checkpoint && was_redone(query, attempt);
+}
 
 bool comes_from_checkpoint(const wire::ResultFile& file) {
   return *file.stored && file.stored->value().is_from_checkpoint;
@@ -60,6 +74,7 @@ class ResultMerger {
     for (const auto& [peer, listing] : listings_) add(peer, listing);
     drop_inherited();
     has_stored_rows(query_.job) ? check_rows() : check_named_workers();
+    check_earlier_attempts();
     check_assigned();
     for (auto& [key, candidate] : files_) emit(candidate);
     for (auto& [key, tasks] : missing_) {
@@ -80,14 +95,6 @@ class ResultMerger {
 
   bool is_wanted(TaskId task) const { return !query_.tasks || query_.tasks->contains(task); }
 
-  bool was_redone(const Fence& attempt) const {
-    const JobId job = query_.job.id;
-    const std::vector<StoredTasks> rows =
-        query_.state.stored(job, TaskRange{attempt.task, attempt.task});
-    return query_.state.outcome_of(job, attempt.task) == Outcome{Exited{0}} && !rows.empty() &&
-           attempt.placing() < rows.front().placing;
-  }
-
   /// Once a later attempt has succeeded, the problems of an earlier one no longer matter, and its
   /// unverified files are not results.
   void add_problems(const wire::Results& listing) {
@@ -95,7 +102,7 @@ class ResultMerger {
       if (!problem.attempt || !is_wanted(problem.attempt->task)) continue;
       const Fence& attempt = *problem.attempt;
       listed_attempts_.insert(attempt);
-      if (!was_redone(attempt))
+      if (!was_redone(query_, attempt))
         missing_[{problem.cause, "", problem.message}].push_back({attempt.task, attempt.task});
       else if (problem.cause == MissingCause::unverified)
         discarded_attempts_.insert(attempt);
@@ -106,6 +113,9 @@ class ResultMerger {
     for (const wire::ResultFile& file : listing.files) {
       if (!is_wanted(file.task)) continue;
       if (discarded_attempts_.contains(file.attempt) && !comes_from_checkpoint(file)) continue;
+      const std::optional<wire::StoredFile>& stored = *file.stored;
+      const bool was_not_copied = stored && stored->holders.empty() && stored->unavailable.empty();
+      if (was_not_copied && is_superseded(query_, file.attempt)) continue;
       if (!comes_from_checkpoint(file)) listed_attempts_.insert(file.attempt);
       if (!is_replaced_by_checkpoint(file)) add(peer, file);
     }
@@ -178,6 +188,17 @@ class ResultMerger {
     }
   }
 
+  /// A later attempt may have resumed from a checkpoint, and not written these files again.
+  void check_earlier_attempts() {
+    for (const StoredTasks& row : *query_.job.earlier_attempts) {
+      const TaskId task = row.tasks.first;
+      const Fence attempt{row.placing.epoch, row.placing.attempt, task};
+      if (row.results.has_declared_files && is_wanted(task) &&
+          !listed_attempts_.contains(attempt) && !is_superseded(query_, attempt))
+        add_missing(cause_of_absence(row.worker), row.worker, row.tasks);
+    }
+  }
+
   void check_named_workers() {
     const std::optional<TaskRange>& tasks = query_.tasks;
     // A task that ran once has all its files in one place.
@@ -215,8 +236,11 @@ class ResultMerger {
 
   /// Explains a file that only a manifest still names.
   void explain_unavailable(const wire::ResultFile& file, wire::StoredFile& stored) {
-    const std::vector<StoredTasks> rows =
-        query_.state.stored(query_.job.id, TaskRange{file.task, file.task});
+    const TaskRange task{file.task, file.task};
+    std::vector<StoredTasks> rows = query_.state.stored_files(query_.job.id, task);
+    std::erase_if(rows,
+                  [&](const StoredTasks& row) { return row.placing != file.attempt.placing(); });
+    if (rows.empty()) rows = query_.state.stored(query_.job.id, task);
     MissingCause cause = MissingCause::damaged;
     if (stored.unavailable.empty() && rows.empty()) {
       stored.unavailable = "is no longer stored";
@@ -292,7 +316,12 @@ ResultSources find_result_sources(const ResultQuery& query) {
         sources.required.insert(row.worker);
       else if (!lost_among(query, row.tasks).empty())
         sources.optional.insert(row.worker);
-      if (row.files_copy != PeerId{}) sources.optional.insert(row.files_copy);
+    }
+    for (const StoredTasks& row : query.state.stored_files(job.id, query.tasks)) {
+      if (row.results.has_declared_files &&
+          !is_superseded(query, {row.placing.epoch, row.placing.attempt, row.tasks.first}))
+        sources.required.insert(row.worker);
+      for (const PeerId holder : copies_of(row, CopyKind::files)) sources.optional.insert(holder);
     }
   } else {
     for (const PeerId peer : query.state.peers()) sources.optional.insert(peer);
