@@ -81,7 +81,7 @@ def test_the_drivers_events_reach_the_log(cluster):
     lab1.gpus.case["event"] = "GPU 00000000:01:00.0: Detected Critical Xid Error\n"
     lab1.gpus.write()
     cluster.add(node=lab1)
-    eventually(lambda: "nvidia-smi reports: GPU 00000000:01:00.0: Detected Critical Xid Error" in lab1.log.read_text(), 30)
+    eventually(lambda: f"nvidia-smi reports: {lab1.gpus.case['event']}" in lab1.log.read_text(), 30)
     assert ok(lab1, "run", "--gpus", "1", *PRINT_GPUS) == "cuda:0"
 
 

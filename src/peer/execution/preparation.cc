@@ -209,6 +209,7 @@ void Preparation::fail_on_input(const Fence& attempt, Starting& starting, const 
 }
 
 void Preparation::give_back(const Fence& attempt, const std::string& reason) {
+  deps_.local.note("a job goes back into the queue: " + reason);
   if (const auto starting = starting_.find(attempt); starting != starting_.end()) {
     const std::vector<Fence> attempts = starting->second.attempts;
     for (const Fence& each : attempts) stop(each);
