@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -91,6 +92,7 @@ std::optional<GpuCheck> GpuCheckRound::acquire(std::size_t gpus) {
   if (holder.cards.size() != ids.size()) holder.cards.clear();
   for (const CheckedCard& card : holder.cards) covered_.push_back(card.id);
   holders_.push_back(std::move(holder));
+  held_gpus_ += gpus;
   return std::nullopt;
 }
 
@@ -98,6 +100,14 @@ void GpuCheckRound::release() {
   for (const Holder& holder : holders_)
     if (holder.job != nullptr) holder.job->stop();
   holders_.clear();
+  const std::size_t gpus = std::exchange(held_gpus_, 0);
+  std::vector<std::string> options = plan_.run_options;
+  if (gpus == 0 || std::ranges::count(options, "--local") > 0) return;
+  // `gpl run` can exit before the cluster has recorded the end of its job and freed its cards.
+  options.insert(options.end(), {"--gpus", std::to_string(gpus)});
+  const Instant deadline = posix::awake_clock() + seconds(5);
+  while (interrupted_by_ == 0 && check_room(options) && posix::awake_clock() < deadline)
+    ::poll(nullptr, 0, 50);
 }
 
 void GpuCheckRound::record(GpuCheck check, std::string_view name,

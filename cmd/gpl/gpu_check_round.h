@@ -58,6 +58,7 @@ class GpuCheckRound {
   posix::Signals& signals_;
   int interrupted_by_ = 0;
   std::vector<Holder> holders_;
+  std::size_t held_gpus_ = 0;  ///< acquired since the last `release`
   std::vector<std::string> covered_;
   std::vector<GpuCheck> checks_;
 };
