@@ -32,7 +32,7 @@ gpl_layer(store FAST DEPENDS raft posix core)
 gpl_layer(engine DEPENDS probe posix core)
 gpl_layer(peer DEPENDS engine net auth probe attempt transfer artifact store wire raft posix core)
 gpl_layer(migrate DEPENDS attempt probe artifact store wire raft posix core)
-gpl_layer(client DEPENDS probe attempt transfer artifact net auth wire posix core)
+gpl_layer(client DEPENDS python probe attempt transfer artifact net auth wire posix core)
 gpl_layer(web DEPENDS net posix core)
 
 include(cmake/python_package.cmake)

@@ -23,7 +23,7 @@ std::string advice_on(const std::string& name) {
   if (name == "wait") return "Remove it, and use 'gpl run', which waits";
   if (name == "input") return "Use 'exec < FILE' in the script instead";
   if (name == "signal")
-    return "Remove it. At the time limit, gpl sends SIGTERM, and SIGKILL 10 seconds later";
+    return "Remove it, and pass gpl's own option, as in 'gpl submit --signal USR1@60s SCRIPT'";
   return "Remove the line, or disable it by writing ##SBATCH";
 }
 

@@ -315,7 +315,7 @@ void add_words(Candidates& to, Takes takes, Words before) {
       if (before.empty()) to.add_all({"stop", "restart"});
       return;
     case Takes::data_word:
-      if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin"});
+      if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin", "prune"});
       return;
     case Takes::key_word:
       if (before.empty()) return to.add_all({"show", "new", "set", "derive", "rotate"});

@@ -24,11 +24,13 @@ constexpr const char* data_help_head =
   gpl data ls
   gpl data pin data/imagenet        keep it cached even if no job uses it
   gpl data rm 3fa9c2d1              delete it from every machine's cache
+  gpl data prune                    free the inputs of all ended jobs
 
-Usage: gpl data [OPTIONS] [ls]
+Usage: gpl data [OPTIONS] [ls|prune]
        gpl data [OPTIONS] rm|pin|unpin NAME...
 
-  ls     list the cached inputs (default)
+  ls     list the cached inputs, and each machine's disk usage (default)
+  prune  delete all inputs that are not pinned and that no unfinished job needs
   rm     delete NAME from every machine's cache
   pin    keep NAME cached even if no job uses it
   unpin  allow NAME to be evicted again
@@ -36,8 +38,8 @@ Usage: gpl data [OPTIONS] [ls]
 The cache holds --data paths, working directories and Python environments, so
 that later jobs upload only what changed. NAME is a path given to --data, its
 last component, or an ID from 'gpl data ls'. Your original files are not
-affected, but rm prevents rerunning a job with the removed files. This command
-needs the cluster key; a client key is not enough.
+affected, but after rm or prune a job can be rerun only with your current files.
+This command needs the cluster key; a client key is not enough.
 )";
 
 /// One data set on all peers that have it.
@@ -64,18 +66,51 @@ std::vector<KeptSet> kept_sets(const wire::DataSets& said) {
   return sets;
 }
 
-int list_data(const std::vector<KeptSet>& sets, const Call& call) {
+Json disk_usage_json(const wire::DiskUsage& usage) {
+  return {{"peer", usage.peer},
+          {"inputs_bytes", usage.inputs_bytes},
+          {"jobs_bytes", usage.jobs_bytes},
+          {"copies_bytes", usage.copies_bytes},
+          {"other_bytes", usage.other_bytes},
+          {"free_bytes", usage.free_bytes},
+          {"complete", usage.is_complete}};
+}
+
+std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
+  client::TextTable table{{"MACHINE", "INPUTS", "JOBS", "COPIES", "OTHER", "TOTAL", "FREE"}, {}};
+  for (const wire::DiskUsage& usage : machines) {
+    auto& row = table.rows.emplace_back();
+    row = {{printable(usage.peer), format_file_size(usage.inputs_bytes),
+            format_file_size(usage.jobs_bytes), format_file_size(usage.copies_bytes),
+            format_file_size(usage.other_bytes),
+            format_file_size(usage.inputs_bytes + usage.jobs_bytes + usage.copies_bytes +
+                             usage.other_bytes),
+            format_file_size(usage.free_bytes)},
+           usage.is_complete ? "" : "at least; measuring took too long"};
+  }
+  return client::to_text(table, terminal_width()) +
+         "INPUTS includes earlier versions and checkpoints. 'gpl data prune' frees inputs, and "
+         "'gpl "
+         "forget JOB' the rest of a job.";
+}
+
+int list_data(const std::vector<KeptSet>& sets, std::vector<wire::DiskUsage> usage,
+              const Call& call) {
+  std::ranges::sort(usage, {}, &wire::DiskUsage::peer);
   if (call.options.has("json"))
-    return print(to_text({{"schema", 1}, {"data", list_of(sets, [](const KeptSet& kept) {
-                                            return Json{
-                                                {"id", kept.id},
-                                                {"kind", enumerator_name(kept.held.set.kind)},
-                                                {"name", kept.held.set.name},
-                                                {"size_bytes", kept.held.set.size_bytes},
-                                                {"used_ms", kept.held.used_at},
-                                                {"pinned", kept.held.pinned},
-                                                {"peers", kept.peers}};
-                                          })}}));
+    return print(to_text({{"schema", 1},
+                          {"data", list_of(sets,
+                                           [](const KeptSet& kept) {
+                                             return Json{
+                                                 {"id", kept.id},
+                                                 {"kind", enumerator_name(kept.held.set.kind)},
+                                                 {"name", kept.held.set.name},
+                                                 {"size_bytes", kept.held.set.size_bytes},
+                                                 {"used_ms", kept.held.used_at},
+                                                 {"pinned", kept.held.pinned},
+                                                 {"peers", kept.peers}};
+                                           })},
+                          {"disks", list_of(usage, disk_usage_json)}}));
   std::string ids;
   client::TextTable table{{"ID", "KIND", "SIZE", "USED", "ON", "NAME"}, {}};
   for (const auto& [held, peers, id] : sets) {
@@ -88,8 +123,21 @@ int list_data(const std::vector<KeptSet>& sets, const Call& call) {
   }
   if (sets.empty())
     call.voice.say("no data is cached. 'gpl run --data PATH' uploads and caches a path");
-  return print(
-      sets.empty() || call.options.has("quiet") ? ids : client::to_text(table, terminal_width()));
+  if (call.options.has("quiet")) return print(ids);
+  std::string text = sets.empty() ? "" : client::to_text(table, terminal_width());
+  if (!usage.empty()) text += (text.empty() ? "" : "\n") + format_disk_usage(usage) + "\n";
+  return print(text);
+}
+
+int prune_data(Call& call) {
+  wire::AskData request{wire::AskData::Action::remove, {}};
+  request.all_unused = true;
+  const auto done = call.session->ask_for<wire::DataSets>(request);
+  if (!done.ok()) return complain_of_answer(done.error(), *call.session);
+  for (const std::string& problem : done.value().problems) call.voice.complain(problem);
+  if (!done.value().problems.empty()) return 1;
+  call.voice.say("deleted the unpinned inputs of ended jobs. 'gpl data ls' shows the free space");
+  return 0;
 }
 
 /// All versions of one name.
@@ -135,21 +183,26 @@ bool change_data(Call& call, const KeptSet& kept) {
 std::string data_fault(const ParsedOptions& options) {
   const std::vector<std::string>& words = options.rest;
   if (words.empty()) return "";
-  if (words.front() == "ls") return words.size() == 1 ? "" : "ls takes no arguments";
+  if (words.front() == "ls" || words.front() == "prune")
+    return words.size() == 1 ? "" : words.front() + " takes no arguments";
   if (words.front() != "rm" && words.front() != "pin" && words.front() != "unpin")
-    return "unknown subcommand " + in_quotes(words.front()) + ": expected ls, rm, pin or unpin";
+    return "unknown subcommand " + in_quotes(words.front()) +
+           ": expected ls, rm, pin, unpin or prune";
   return words.size() > 1 ? ""
                           : words.front() + " needs a NAME. Run 'gpl data ls' to list the cache";
 }
 
 int do_data(Call& call) {
-  const auto said = call.session->ask_for<wire::DataSets>(wire::AskData{});
+  const std::vector<std::string>& words = call.options.rest;
+  if (!words.empty() && words.front() == "prune") return prune_data(call);
+  wire::AskData request;
+  request.with_usage = words.size() < 2 && (call.options.has("json") || !call.options.has("quiet"));
+  const auto said = call.session->ask_for<wire::DataSets>(request);
   if (!said.ok()) return complain_of_answer(said.error(), *call.session);
   const std::vector<KeptSet> sets = kept_sets(said.value());
-  const std::vector<std::string>& words = call.options.rest;
   if (words.size() < 2) {
     for (const std::string& problem : said.value().problems) call.voice.say(problem);
-    return list_data(sets, call);
+    return list_data(sets, *said.value().usage, call);
   }
   int code = 0;
   for (auto word = words.begin() + 1; word != words.end(); ++word) {

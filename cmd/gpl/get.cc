@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <limits>
 #include <optional>
 #include <string>
@@ -11,6 +12,7 @@
 #include "commands.h"
 #include "gpl/artifact/delivery.h"
 #include "gpl/artifact/entry.h"
+#include "gpl/artifact/unnamed_environments.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/kept_run_delivery.h"
 #include "gpl/client/progress_line.h"
@@ -33,6 +35,7 @@ constexpr OptionRow get_rows[] = {
     {"force", Kind::flag, "", "Options:",
      "overwrite local files that changed after the job was submitted. By default the job's version "
      "is saved beside yours, as in model.pt.gpl-12 for job 12"},
+    follow_links_row,
     everyone_row,
     {"local", Kind::flag, "",
      "Options:", "select local runs (see 'gpl history') instead of cluster jobs"},
@@ -74,6 +77,7 @@ struct KeptJob {
                                             const std::string& target,
                                             const artifact::Sparing& sparing)>
       bring;
+  std::vector<std::string> own_outputs = {};  ///< its --out patterns, if this user chose them
 };
 
 /// "job 12 (make): out.bin 3 KB", to stderr.
@@ -114,8 +118,17 @@ class Getting {
     last_ = job.name;
     some_runs_ = some_runs_ || job.runs;
     std::vector<artifact::Entry> wanted;
-    for (const artifact::Entry& file : job.files)
-      if (patterns_.empty() || client::matches_any(patterns_, file.path)) wanted.push_back(file);
+    const artifact::UnnamedEnvironments environments(job.files, patterns_);
+    bool omits_environment = false;
+    for (const artifact::Entry& file : job.files) {
+      if (!patterns_.empty() && !client::matches_any(patterns_, file.path)) continue;
+      if (environments.contains(file.path))
+        omits_environment = true;
+      else
+        wanted.push_back(file);
+    }
+    if (omits_environment)
+      client::report_environments(environments.roots(), job.name, client::Voice(quiet()));
     if (!job.files.empty()) example_ = job.files.front().path;
     std::vector<artifact::Entry> done;
     if (!wanted.empty()) done = bring(job, wanted, target);
@@ -148,6 +161,8 @@ class Getting {
         job.job,
         options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : job.taken_at);
     sparing.is_provisional = job.runs;
+    sparing.links = {options_.has("follow-links"), patterns_, "add --follow-links"};
+    std::ranges::copy(job.own_outputs, std::back_inserter(sparing.links.own_patterns));
     const Status made = posix::make_folders(target, 0777);
     Result<artifact::Delivered> delivered =
         made.ok() ? job.bring(wanted, target, sparing) : Result<artifact::Delivered>(made.error());
@@ -173,12 +188,11 @@ class Getting {
   std::optional<std::string> example_;  ///< of a stored file
 };
 
-/// Where `--out` delivered the job's files. The current directory if that is not known.
-std::string submission_directory(client::Session& session, JobId job) {
+std::optional<JobSpec> spec_of(client::Session& session, JobId job) {
   const Result<client::ChosenJob> chosen =
       client::choose_job(session, std::to_string(job.value), {.details = true});
-  return chosen.ok() && chosen.value().job.description ? chosen.value().job.description->spec.folder
-                                                       : ".";
+  if (!chosen.ok() || !chosen.value().job.description) return std::nullopt;
+  return chosen.value().job.description->spec;
 }
 
 void get_job(client::Session& session, const client::ChosenJob& chosen, bool several,
@@ -188,8 +202,10 @@ void get_job(client::Session& session, const client::ChosenJob& chosen, bool sev
   Result<client::JobFiles> files =
       client::JobFiles::ask(session, {job.id, task, false, true}, tasks);
   if (!files.ok()) return getting.fail(files.error());
+  const std::optional<JobSpec> spec =
+      files.value().has_declared() ? spec_of(session, job.id) : std::nullopt;
   if (!getting.has_patterns() && files.value().has_delivered()) {
-    const std::string directory = submission_directory(session, job.id);
+    const std::string directory = spec ? spec->folder : ".";
     const std::size_t before = files.value().entries().size();
     files.value().exclude_delivered(directory);
     const std::size_t skipped = before - files.value().entries().size();
@@ -202,7 +218,8 @@ void get_job(client::Session& session, const client::ChosenJob& chosen, bool sev
     return files.value().bring(wanted, target, shows, sparing);
   };
   getting.get({job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
-               files.value().entries(), bring},
+               files.value().entries(), bring,
+               spec && job.is_own ? spec->outputs : std::vector<std::string>()},
               several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);
   // The peers only use it to choose what to delete first on a full disk.

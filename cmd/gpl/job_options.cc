@@ -33,8 +33,15 @@ constexpr OptionRow run_options_rows[] = {
      "Job:", "forward standard input to the job (-i). By default its input is empty", 'i'},
     {"tty", Kind::flag, "", "Job:", "allocate a terminal (-t), as for bash, python or vim", 't'},
     {"time-limit", Kind::value, "DUR", "Job:",
-     "terminate the job after it has run for DUR. Sends SIGTERM, then SIGKILL after 10s (default: "
+     "terminate the job after it has run for DUR. Sends SIGTERM, then SIGKILL after --grace "
+     "(default: "
      "no limit)"},
+    {"grace", Kind::value, "DUR", "Job:",
+     "time between SIGTERM and SIGKILL when the job reaches its time limit, is preempted or is "
+     "handed back (default: 10s)"},
+    {"signal", Kind::value, "SIG@DUR", "Job:",
+     "send the signal SIG this long before that SIGTERM, as in USR1@2m, so that the job can save "
+     "its state"},
     {"retries", Kind::value, "N", "Job:",
      "restart a failed job up to N times (default: 0). Reaching the time limit counts as a "
      "failure. For a lost machine, see --on-loss"},
@@ -152,6 +159,7 @@ constexpr OptionRow run_options_rows[] = {
      "Resources:", "require a machine that has this label in its gpl.toml (repeatable)"},
     {"local", Kind::flag, "", "General:", "make a local run: run here, bypassing any cluster"},
     {"peers", Kind::value, "HOST[:PORT],...", "General:", peers_row.help},
+    {"follow-links", Kind::flag, "", "General:", follow_links_row.help},
     {"explain", Kind::flag, "", "General:", "show which machines could run the job, and exit"},
     {"dry-run", Kind::flag, "", "General:", "show which files would be uploaded, and exit"},
     {"json", Kind::flag, "", "General:",
@@ -163,11 +171,12 @@ constexpr OptionRow run_options_rows[] = {
 
 constexpr bool is_only_of_run(const OptionRow& row) {
   return row.name == "stdin" || row.name == "tty" || row.name == "local" || row.name == "explain" ||
-         row.name == "dry-run" || row.name == "output-dir" || row.name == "forward";
+         row.name == "dry-run" || row.name == "output-dir" || row.name == "forward" ||
+         row.name == "follow-links";
 }
 
 constexpr auto submit_options_rows = [] {
-  std::array<OptionRow, std::size(run_options_rows) - 7> made{};
+  std::array<OptionRow, std::size(run_options_rows) - 8> made{};
   std::size_t count = 0;
   for (const OptionRow& row : run_options_rows) {
     if (is_only_of_run(row)) continue;
@@ -187,7 +196,7 @@ constexpr bool is_for_functions(const OptionRow& row) {
   return row.group != arrays_group && row.group != "Multi-node jobs:" && row.name != "stdin" &&
          row.name != "tty" && !row.name.starts_with("checkpoint") && row.name != "json" &&
          row.name != "dry-run" && row.name != "explain" && row.name != "forward" &&
-         row.name != "image";
+         row.name != "image" && row.name != "follow-links";
 }
 
 template <std::size_t count>

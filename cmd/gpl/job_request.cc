@@ -18,6 +18,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/signal_numbers.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/toml_table.h"
 #include "gpu_option_warnings.h"
@@ -197,6 +198,21 @@ std::vector<std::string> invocation_of(const std::string& command, std::span<con
   return words;
 }
 
+/// Parses SIG@DUR. Without DUR, the signal comes a minute ahead, as in Slurm.
+Result<std::pair<std::int32_t, Duration>> parse_warning_signal(std::string_view text) {
+  constexpr std::int32_t max_signal = 31;
+  const std::size_t at = text.find('@');
+  std::string name = to_lower(text.substr(0, at));
+  if (name.starts_with("sig")) name.erase(0, 3);
+  const Result<Duration> lead = at == text.npos ? seconds(60) : parse_duration(text.substr(at + 1));
+  if (!lead.ok()) return lead.error();
+  for (std::int32_t number = 1; number <= max_signal; ++number)
+    if (name == to_lower(posix::signal_name(number)) || name == std::to_string(number))
+      return std::pair(number, lead.value());
+  return Error{Code::invalid,
+               "expected a signal and a time, such as USR1@2m, but found " + in_quotes(text)};
+}
+
 /// The umask can be read only by setting it.
 std::uint32_t own_umask() {
   const mode_t mask = ::umask(077);
@@ -249,8 +265,14 @@ Result<JobRequest> read_options(const ParsedOptions& given, std::string& faulty)
     return Error{Code::invalid, "--checkpoint-every requires --checkpoint DIR"};
   job.allow_pending = options.has("allow-pending");
   job.preemptible = options.has("preemptible");
+  const auto stop_options = [&]() -> StopOptions& {
+    return *job.spec.stop ? **job.spec.stop : job.spec.stop->emplace();
+  };
   const bool read =
       each("time-limit", parse_duration, [&](auto limit) { job.spec.time_limit = limit; }) &&
+      each("grace", parse_duration, [&](auto grace) { stop_options().grace = grace; }) &&
+      each("signal", parse_warning_signal,
+           [&](auto warning) { std::tie(stop_options().signal, stop_options().lead) = warning; }) &&
       each("checkpoint-every", parse_duration,
            [&](auto every) { job.checkpoint->every = every; }) &&
       each("retries", parse_retries, [&](auto number) { job.retries = number; }) &&
@@ -409,6 +431,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.attachments = asked.attachments;
   request.source = here;
   request.cache_folder = folders.state + "/stat-cache";
+  request.follows_links = asked.options.has("follow-links");
   if (!asked.options.has("no-git")) request.git_folder = folders.state + "/git";
   return request;
 }

@@ -111,6 +111,10 @@ void add_description(const JobDescription& job, Json& json) {
       list_of(spec.env, [](const EnvironmentVariable& variable) { return variable.name; });
   json["secrets"] = spec.secrets;
   json["time_limit_ms"] = or_null(spec.time_limit);
+  const StopOptions stop = *spec.stop ? **spec.stop : StopOptions();
+  json["grace_ms"] = or_null(stop.grace);
+  json["signal"] = stop.signal == 0 ? Json() : Json(stop.signal);
+  json["signal_lead_ms"] = stop.signal == 0 ? Json() : Json(stop.lead.count_ms);
   json["checkpoint"] = or_null(job.checkpoint ? job.checkpoint->folder : std::string());
   json["retries"] = job.retries;
   json["preemptible"] = *job.preemptible;

@@ -19,12 +19,13 @@ constexpr OptionRow rerun_rows[] = {
     {"missing", Kind::flag, "", "Options:",
      "rerun only the jobs and array tasks whose output files are lost, deleted or damaged. With "
      "--failed, rerun both kinds"},
+    {"resume", Kind::flag, "", "Options:",
+     "continue from the job's --checkpoint, or from the newest one of the jobs that it reran"},
     {"as-it-was", Kind::flag, "", "Options:", "use the original files and Python environment"},
     {"stage", Kind::list, "PATH",
      "Options:", "also upload PATH, even if it is ignored (repeatable)"},
-    {"data", Kind::list, "PATH[=NAME]", "Options:",
-     "add or replace input data, as in 'gpl run' (repeatable). To resume job 12 from its "
-     "checkpoint directory ckpt, pass --data 12:ckpt"},
+    {"data", Kind::list, "PATH[=NAME]",
+     "Options:", "add or replace input data, as in 'gpl run' (repeatable)"},
     {"time-limit", Kind::value, "DUR", "Options:", "replace the time limit, as in 90s or 1h30m"},
     everyone_row,
     {"json", Kind::flag, "", "Options:", "print the new job numbers as JSON"},
@@ -38,6 +39,7 @@ constexpr const char* rerun_help_head =
   gpl rerun 14.17                   only task 17 of array job 14
   gpl rerun --failed 14             only its failed tasks
   gpl rerun --missing 14            only the tasks whose files are gone
+  gpl rerun --resume 12             continue job 12 from its checkpoint
   gpl rerun $(gpl status -q --failed --since 1h)
 
 Usage: gpl rerun [OPTIONS] JOB...
@@ -78,6 +80,7 @@ struct Again {
   const wire::JobSummary& job;
   std::vector<TaskRange> tasks;  ///< none: all of it
   std::vector<Dependency> after;
+  bool resumes = false;
 };
 
 /// What was typed for it, as far as its description tells: without all that was found then.
@@ -85,6 +88,10 @@ Result<JobRequest> request_again(client::Session& session, const Again& chosen) 
   JobRequest asked;
   JobDescription& job = asked.job = *chosen.job.description;
   job.after = chosen.after;
+  if (job.checkpoint) {
+    job.checkpoint->rerun_of = chosen.job.id;
+    job.checkpoint->resumes = chosen.resumes;
+  }
   if (const Status some = chosen.tasks.empty() ? success() : narrow_to(job, chosen.tasks);
       !some.ok())
     return some.error();
@@ -144,9 +151,9 @@ Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen,
                               const client::Voice& voice) {
   const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
-  const auto made = id.ok() ? session.ask_for<wire::Submitted>(
-                                  wire::RerunJob{id.value(), chosen.job.id, false, chosen.tasks,
-                                                 chosen.after, client::enclosing_job()})
+  const auto made = id.ok() ? session.ask_for<wire::Submitted>(wire::RerunJob{
+                                  id.value(), chosen.job.id, false, chosen.tasks, chosen.after,
+                                  client::enclosing_job(), chosen.resumes})
                             : id.error();
   if (!made.ok()) return made.error();
   return made.value().job;
@@ -174,13 +181,23 @@ void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_
         "resubmitted " + named(as_then) + " with the original files" +
         (is_from_here(first, folder) ? ". To use the current files, rerun from " + folder : ""));
   }
-  for (const auto& [job, tasks] : as_now)
-    if (status_of(job).checkpoint == CheckpointState::saved && job.tasks == 1 &&
-        !call.options.has("data"))
-      return call.voice.say(
-          "the new job starts without the checkpoint. To resume from it, rerun with --data " +
-          std::to_string(job.id.value) + ":" + job.description->checkpoint->folder + "=" +
-          job.description->checkpoint->folder);
+}
+
+void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
+  if (call.options.has("resume")) {
+    const auto job =
+        client::choose_job(*call.session, std::to_string(rerun.value), {.details = true});
+    if (!job.ok()) return;
+    call.voice.say(status_of(job.value().job).checkpoint == CheckpointState::saved
+                       ? name_of_job(rerun) + " resumes from the checkpoint " +
+                             job.value().job.checkpoint
+                       : name_of_job(old.id) + " saved no checkpoint, so " + name_of_job(rerun) +
+                             " starts as it did");
+  } else if (status_of(old).checkpoint == CheckpointState::saved && !call.options.has("data")) {
+    call.voice.say(
+        "the new job starts without the checkpoint. To continue from it, run 'gpl rerun --resume " +
+        std::to_string(old.id.value) + "'");
+  }
 }
 
 /// A rerun keeps its inputs, which surprises a user who reruns a whole pipeline.
@@ -222,6 +239,9 @@ int rerun(Call& call) {
         "rerun",
         "--stage, --data and --time-limit need the current files. Use them without --as-it-was, on "
         "your own command jobs, in the directory where you submitted them");
+  for (const auto& [job, tasks] : call.jobs)
+    if (call.options.has("resume") && job.description && !job.description->checkpoint)
+      return usage_error("rerun", "--resume: " + name_of_job(job.id) + " has no --checkpoint");
   std::vector<client::ChosenJob> as_now;
   std::vector<client::ChosenJob> as_then;
   Reruns reruns;
@@ -232,7 +252,10 @@ int rerun(Call& call) {
     const auto first = next;
     const client::ChosenJob& old = *first;
     const Result<std::vector<Dependency>> after = dependencies_of_rerun(old.job, reruns);
-    Again again{old.job, {}, after.ok() ? after.value() : std::vector<Dependency>()};
+    Again again{old.job,
+                {},
+                after.ok() ? after.value() : std::vector<Dependency>(),
+                call.options.has("resume")};
     for (; next != call.jobs.end() && next->job.id == old.job.id &&
            again.tasks.size() <= Array::most_gaps;
          ++next)
@@ -253,6 +276,7 @@ int rerun(Call& call) {
       continue;
     }
     std::copy(first, next, std::back_inserter(is_anew ? as_now : as_then));
+    report_checkpoint(call, old.job, job.value());
     warn_of_old_inputs(call, old.job, reruns);
     warn_of_dropped_dependency(*call.session, old.job, reruns, call.voice);
     reruns[old.job.id].push_back(job.value());

@@ -75,6 +75,7 @@ Exit code: 0 queued; 125 job rejected or cluster unreachable; 2 usage error.
 )";
 
 constexpr OptionRow attach_rows[] = {
+    follow_links_row,
     {"everyone", Kind::flag, "", "Options:", "make 'last' include other users' jobs"},
     {"json", Kind::flag, "", "Options:",
      "print a JSON report to stdout when the job ends. The job's own stdout is redirected to "
@@ -142,6 +143,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
   attachment.is_retried = job.retries > 0;
+  attachment.follows_links = options.has("follow-links");
   attachment.on_loss = job.on_loss;
   if (const auto* array = std::get_if<Array>(&job.shape)) attachment.array = *array;
   attachment.targets.task_folder = options.last("output-dir");
@@ -319,6 +321,7 @@ int attach(Call& call) {
                                                 std::move(here).value(), call, call.options);
   attachment.taken_at = job.submitted_at;
   attachment.only_looks = true;
+  attachment.is_own = job.is_own;
   // Who began it has the input; but anybody may type at a terminal.
   attachment.spec.pass_stdin =
       attachment.spec.terminal && !job.ended_at && ::isatty(STDIN_FILENO) != 0;

@@ -18,6 +18,10 @@
 
 namespace gpl::cmd {
 
+inline constexpr OptionRow follow_links_row = {
+    "follow-links", OptionRow::Kind::flag, "",
+    "Options:", "download through any symbolic link that leads out of the destination directory"};
+
 /// The rows of the options that say which cluster: for the tables of commands that ask one.
 inline constexpr OptionRow peers_row = {
     "peers", OptionRow::Kind::value, "HOST[:PORT],...", "Connection:",

@@ -21,6 +21,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/job_files.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/record.h"
 #include "gpl/wire/codec.h"
@@ -250,6 +251,45 @@ Result<std::optional<CollectedMark>> AttemptFolder::collected() const {
   if (!record.value()->get("uptime_ms").empty())
     mark.uptime = milliseconds(record.value()->number("uptime_ms"));
   return std::optional<CollectedMark>(std::move(mark));
+}
+
+Status AttemptFolder::write_interrupted(const std::vector<std::string>& paths) const {
+  posix::Record record;
+  for (const std::string& path : paths) record.add("path", path);
+  return posix::replace_file_at(folder_.get(), "interrupted", record.encode(),
+                                posix::Durability::synced);
+}
+
+Result<bool> AttemptFolder::set_aside_interrupted() const {
+  constexpr std::size_t max_record_bytes = std::size_t{512} << 20U;
+  const Result<std::string> bytes =
+      posix::read_file_at(folder_.get(), "interrupted", max_record_bytes);
+  if (!bytes.ok() && bytes.error().code == Code::not_found) return false;
+  const Result<posix::Record> record =
+      bytes.ok() ? posix::Record::decode(bytes.value()) : bytes.error();
+  if (!record.ok()) return record.error();
+  const Result<posix::Fd> work = posix::open_folder(work_path());
+  if (!work.ok()) return work.error();
+  const int root = work.value().get();
+  const auto open_directory = [](int at, const std::string& name) {
+    ::mkdirat(at, name.c_str(), 0777);
+    return posix::Fd(::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  };
+  for (std::string path : record.value().all("path")) {
+    std::vector<std::string_view> parts = split(path, '/');
+    const std::string name(parts.back());
+    parts.pop_back();
+    posix::Fd parent = open_directory(root, interrupted_directory);
+    for (const std::string_view part : parts)
+      parent = open_directory(parent.get(), std::string(part));
+    if (!posix::rename_job_path(root, path, parent.get(), name) && errno != ENOENT)
+      return posix::io_error("cannot move " + path + ", which may be incomplete");
+    for (bool is_removed = true; is_removed && path.find('/') != std::string::npos;) {
+      path.resize(path.rfind('/'));
+      is_removed = posix::unlink_job_path(root, path, AT_REMOVEDIR);
+    }
+  }
+  return true;
 }
 
 Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {

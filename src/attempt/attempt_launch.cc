@@ -346,6 +346,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (found.has_travelled)
     source.asked = variables_of_travelled(order.allocation.environment, folder);
   source.asked.insert(source.asked.end(), spec.env.begin(), spec.env.end());
+  if (const Boxed<JobPython>& own = order.description.requirement.python;
+      own && *own->has_import_hook && !found.has_travelled)
+    source.import_hook = folder + "/" + std::string(import_hook_directory);
   if (port != 0) {
     for (EnvironmentVariable& each : source.asked) each.value = with_port(each.value, port);
     // Last, because a .env file often sets PORT.
@@ -423,6 +426,10 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   if (source.cpus) variables["OMP_NUM_THREADS"] = std::to_string(*source.cpus);
   choose_python(source, variables);
   for (const EnvironmentVariable& asked : source.asked) variables[asked.name] = asked.value;
+  if (!source.import_hook.empty()) {
+    std::string& path = variables["PYTHONPATH"];
+    path.insert(0, source.import_hook + (path.empty() ? "" : ":"));
+  }
   if (!driver_path.empty()) append_directories(driver_path, variables["LD_LIBRARY_PATH"]);
 
   std::vector<std::string> entries;

@@ -50,6 +50,7 @@ struct EnvironmentSource {
   std::optional<std::string> line;  ///< the task's, of --each-line
   std::uint32_t try_number = 1;
   std::string peer;
+  std::string import_hook = {};  ///< a directory that comes first on PYTHONPATH
 };
 
 /// The attempt's environment as "NAME=VALUE", ordered by name, each name once. PATH, LANG and

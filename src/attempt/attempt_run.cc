@@ -13,11 +13,14 @@
 #include "attempt/isolated_files.h"
 #include "attempt/mount_view.h"
 #include "gpl/attempt/job_port.h"
+#include "gpl/attempt/output_links.h"
 #include "gpl/attempt/terminal.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/service.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/signal_numbers.h"
+#include "gpl/wire/gang_message.h"
 
 namespace gpl::attempt {
 namespace {
@@ -151,7 +154,48 @@ void AttemptRun::end(Duration grace) {
   grace_ = grace;
   if (phase_ == Phase::preparing || phase_ == Phase::placing)
     return finish(decided_.value_or(Cancelled{}));
-  if (phase_ == Phase::running) runner_->end(grace.count_ms);
+  terminate_at_.reset();
+  warn_at_.reset();
+  if (phase_ != Phase::running) return;
+  runner_->end(grace.count_ms);
+  if (ended()) return;
+  const Moment now = site_.loop.now();
+  stopping_since_ = stopping_since_.value_or(now);
+  kill_at_ = std::min(kill_at_.value_or(now + grace), now + grace);
+}
+
+Duration AttemptRun::grace_period() const {
+  const StopOptions* options = order_.description.spec.stop->get();
+  const Duration usual = site_.options.times.grace;
+  return std::min(options != nullptr ? options->grace.value_or(usual) : usual,
+                  limits_.max_grace->value_or(StopOptions::max_grace));
+}
+
+void AttemptRun::stop(StopKind kind) {
+  const Duration grace = grace_period();
+  if (kind == StopKind::prompt) return end(std::min(grace, site_.options.times.grace));
+  const StopOptions* options = order_.description.spec.stop->get();
+  if (kind == StopKind::with_grace || options == nullptr || options->signal == 0 || pid_ == 0 ||
+      ending_ || ended())
+    return end(grace);
+  if (!warned_at_) send_warning();
+  const Duration cap = limits_.max_grace->value_or(StopOptions::max_grace);
+  terminate_at_ = std::min(*warned_at_ + options->lead,
+                           site_.loop.now() + milliseconds(cap.count_ms - grace.count_ms));
+}
+
+void AttemptRun::send_warning() {
+  warn_at_.reset();
+  warned_at_ = site_.loop.now();
+  stopping_since_ = stopping_since_.value_or(*warned_at_);
+  // Each node passes a signal on to all nodes.
+  if (!is_gang(order_.description) || order_.fence.task == TaskId{})
+    signal(posix::to_local_signal((*order_.description.spec.stop)->signal));
+}
+
+bool AttemptRun::has_killed_ranks() const {
+  return is_gang(order_.description) &&
+         ::access((temp_folder_ + wire::ranks_killed_marker).c_str(), F_OK) == 0;
 }
 
 void AttemptRun::end_as(Outcome outcome, Duration grace) {
@@ -165,19 +209,29 @@ void AttemptRun::signal(int number) {
 
 void AttemptRun::limit_to(std::optional<Duration> limit) {
   order_.description.spec.time_limit = limit;
-  if (pid_ != 0 && running() && !timed_out())
-    limit_at_ = limit ? std::optional(started_ + *limit) : std::nullopt;
+  if (pid_ == 0 || !running() || timed_out()) return;
+  limit_at_ = limit ? std::optional(started_ + *limit) : std::nullopt;
+  warn_at_.reset();
+  const StopOptions* options = order_.description.spec.stop->get();
+  if (options == nullptr || options->signal == 0 || ending_ || terminate_at_) return;
+  if (limit_at_) warn_at_ = *limit_at_ + milliseconds(-options->lead.count_ms);
+  // A limit that was raised after its warning gets another.
+  if (warned_at_ && warn_at_ && *warn_at_ <= site_.loop.now()) return warn_at_.reset();
+  warned_at_.reset();
+  stopping_since_.reset();
 }
 
 void AttemptRun::step(Moment now) {
   if (phase_ == Phase::following) take_turn(now);
   if (phase_ == Phase::placing && place_at_ <= now) place(now);
   if (phase_ == Phase::running && runner_->wait_ms() >= 0) take_events(now);
+  if (phase_ == Phase::running && warn_at_ && *warn_at_ <= now) send_warning();
+  if (phase_ == Phase::running && terminate_at_ && *terminate_at_ <= now) end(grace_period());
   if (phase_ == Phase::running && limit_at_ && *limit_at_ <= now) {
     limit_at_.reset();
     // If only leftover processes exceed the limit, the command's own outcome stands.
     if (!ended()) decided_ = decided_.value_or(TimedOut{});
-    end(site_.options.times.grace);
+    end(grace_period());
   }
   carry(now);
   if (phase_ != Phase::closing || !take_rest(now)) return;
@@ -189,9 +243,12 @@ void AttemptRun::step(Moment now) {
 
 std::optional<Moment> AttemptRun::wake_at(Moment now) const {
   if (phase_ == Phase::placing) return place_at_;
-  if (phase_ != Phase::running || runner_->wait_ms() < 0) return limit_at_;
-  const Moment look = now + milliseconds(runner_->wait_ms());
-  return std::min(limit_at_.value_or(look), look);
+  if (phase_ != Phase::running) return limit_at_;
+  std::optional<Moment> wake;
+  if (runner_->wait_ms() >= 0) wake = now + milliseconds(runner_->wait_ms());
+  for (const std::optional<Moment>& due : {limit_at_, warn_at_, terminate_at_})
+    if (due) wake = std::min(wake.value_or(*due), *due);
+  return wake;
 }
 
 /// Whoever holds a device may hold it for long: the attempt waits, and holds nothing meanwhile.
@@ -311,6 +368,8 @@ Status AttemptRun::prepare_command() {
   if (Status chosen = choose_port(); !chosen.ok()) return chosen;
   if (!view_) mount("");
   if (!isolated_.ok()) return isolated_;
+  if (!order_.description.spec.outputs.empty())
+    remove_dangling_output_links(order_.description.spec, visible_work_path());
   Result<posix::Command> command =
       command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,
                  view_ ? view_->holder().pid : 0, other_cards_, port_,
@@ -335,6 +394,10 @@ Status AttemptRun::prepare_command() {
   command_ = std::move(command).value();
   has_command_ = true;
   return success();
+}
+
+std::string AttemptRun::visible_work_path() const {
+  return posix::seen_in(view_ ? view_->holder().pid : 0, folder_.work_path());
 }
 
 Status AttemptRun::choose_port() {
@@ -429,6 +492,8 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
                  },
                  [&](const FirstProcessEnded& ended) {
                    usage_ = ended;
+                   // A shell reports the death of its child with this code too.
+                   was_killed_ = exit_status(outcome_of(ended.wait_status)) == 128 + SIGKILL;
                    outcome_ = settled(outcome_of(ended.wait_status));
                  },
                  [&](const LimitExceeded& exceeded) {
@@ -452,6 +517,9 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
 void AttemptRun::none_is_left(int survivors, const char* why) {
   limit_at_.reset();
   phase_ = Phase::closing;
+  constexpr Duration clock_slack = milliseconds(20);
+  was_killed_ = was_killed_ || exceeded_ || has_killed_ranks() ||
+                (kill_at_ && site_.loop.now() + clock_slack >= *kill_at_);
   if (!outcome_) outcome_ = decided_.value_or(Lost{why});
   if (survivors == 0) confirm_loss();
   if (survivors > 0)

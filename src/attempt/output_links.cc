@@ -11,7 +11,9 @@
 #include <system_error>
 #include <utility>
 
+#include "gpl/artifact/folder.h"
 #include "gpl/artifact/manifest.h"
+#include "gpl/artifact/path_patterns.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -94,6 +96,27 @@ Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::E
     if (Status replaced = replace_link(attempt, entry); !replaced.ok()) return replaced;
   }
   return success();
+}
+
+void remove_dangling_output_links(const JobSpec& spec, const std::string& work) {
+  const artifact::PathPatterns patterns(spec.outputs);
+  if (spec.staging != StagingMode::copy || patterns.literal_paths().empty()) return;
+  const Result<posix::Fd> root = posix::open_folder(work);
+  if (!root.ok()) return;
+  for (const std::string& literal : patterns.literal_paths()) {
+    std::optional<std::string> target;
+    std::string path;
+    for (std::size_t end = 0; !target && end != std::string::npos;) {
+      end = literal.find('/', end + 1);
+      path = literal.substr(0, end);
+      target = artifact::read_link(root.value().get(), path.c_str());
+    }
+    if (target &&
+        !lies_in_a_folder(
+            (std::filesystem::path(path).parent_path() / *target).lexically_normal().string()) &&
+        ::faccessat(root.value().get(), path.c_str(), F_OK, 0) != 0 && errno == ENOENT)
+      posix::unlink_job_path(root.value().get(), path);
+  }
 }
 
 }  // namespace gpl::attempt

@@ -99,6 +99,8 @@ class Node {
     }
     if (!stops_) posix::signal_all(posix::descendants(false), SIGTERM);
     wait_for_processes(stops_ ? kill_at_ : loop_.now() + posix::LeftoverProcesses::kill_grace);
+    if (const char* temp = std::getenv("TMPDIR"); temp != nullptr && stops_ && has_processes())
+      (void)posix::replace_file_at(AT_FDCWD, temp + std::string(wire::ranks_killed_marker), "");
     posix::signal_all(posix::descendants(false), SIGKILL);
     advise(notice);
   }
@@ -292,7 +294,7 @@ class Node {
     if (std::exchange(stops_, true)) return;
     status_ = status;
     if (signals) posix::signal_all(posix::descendants(false), SIGTERM);
-    kill_at_ = loop_.now() + ranks_grace;
+    kill_at_ = loop_.now() + plan_.grace->value_or(ranks_grace);
     timer_ = loop_.at(kill_at_, [this] { loop_.stop(); });
     look();
   }

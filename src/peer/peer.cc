@@ -108,10 +108,17 @@ Status Peer::State::build() {
                                               .roster = std::move(roster).value()});
   if (!opened_cluster.ok()) return std::move(opened_cluster).error();
   cluster = std::move(opened_cluster).value();
-  auto opened_storage = Storage::open(local, *cluster, own.value());
+  auto opened_storage =
+      Storage::open(local, *cluster, own.value(), options.configuration.evict_inputs);
   if (!opened_storage.ok()) return std::move(opened_storage).error();
   storage = std::move(opened_storage).value();
   results.emplace(local, *cluster, *storage);
+  if (options.ephemeral) {
+    // Half of the time for a hand-back is left for the transfer of checkpoints and results.
+    const Duration time = handover_time(options.ephemeral->time_limit.value_or(longest_duration));
+    const Duration cap = std::max(KeepingTimes{}.grace, milliseconds(time.count_ms / 2));
+    options.configuration.max_grace = std::min(options.configuration.max_grace.value_or(cap), cap);
+  }
   execution = std::make_unique<Execution>(local, *cluster, *storage, *results,
                                           ExecutionOptions{.program = options.program,
                                                            .configuration = options.configuration,

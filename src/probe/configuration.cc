@@ -112,6 +112,8 @@ void read_job_limits(TomlTable& table, Configuration& configuration) {
     take("limits", parse_limit_mode(*mode), configuration.enforce_limits);
   if (const auto count = table.integer("max_processes", "for example, 4096"))
     take("max_processes", parse_process_limit(std::to_string(*count)), configuration.max_processes);
+  if (const auto time = table.string("max_grace", "for example, \"2m\""))
+    take("max_grace", parse_duration(*time), configuration.max_grace);
 }
 
 void read_busy_gpus(TomlTable& table, Configuration& configuration) {
@@ -196,6 +198,7 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   configuration.overlay = table.boolean("overlay").value_or(true);
   configuration.hide_other_gpus = table.boolean("hide_other_gpus");
   configuration.isolate_jobs = table.boolean("isolate_jobs");
+  configuration.evict_inputs = table.boolean("evict_inputs").value_or(false);
   read_job_limits(table, configuration);
   read_sampling(table, configuration);
   read_devices(table, configuration);

@@ -53,4 +53,10 @@ Result<std::string> package_site(const std::string& state_folder) {
   return site;
 }
 
+std::string_view package_file(std::string_view name) {
+  for (const auto& [each, text] : package_files)
+    if (each == name) return text;
+  return {};
+}
+
 }  // namespace gpl::python

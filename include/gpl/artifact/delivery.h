@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/artifact/destination_links.h"
 #include "gpl/artifact/entry.h"
 #include "gpl/core/result.h"
 #include "gpl/posix/file.h"
@@ -37,12 +38,13 @@ struct Sparing {
   /// still ran: who changes it gives it another, and until then it is replaced.
   std::int64_t provisional(std::int64_t mtime_ns) const;
   bool is_provisional = false;  ///< what is delivered now gets that time
+  LinkRules links = {};
 };
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,
 /// making folders as needed and replacing files that are there, each in one step. Never writes
-/// outside `to`: a link in it that leads out is not followed. With `Durability::synced`, the
-/// delivered files survive a power loss, and a moved file is never lost by one.
+/// outside `to`, unless `sparing.links` allows a link that leads out. With `Durability::synced`,
+/// the delivered files survive a power loss, and a moved file is never lost by one.
 Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
                           const std::string& to, Handover handover, const Sparing& sparing = {},
                           posix::Durability durability = posix::Durability::synced,

@@ -17,9 +17,14 @@ class PathPatterns {
 
   /// Whether any pattern matches the relative path.
   bool matches(const std::string& path) const;
+  /// Whether a pattern spells out this path, or one below it, before its first wildcard.
+  bool names_literally(const std::string& path) const;
+  /// The leading names of each pattern that have no wildcard, if there are any.
+  const std::vector<std::string>& literal_paths() const { return literal_paths_; }
 
  private:
   std::vector<std::shared_ptr<const Glob>> globs_;
+  std::vector<std::string> literal_paths_;
   bool matches_all_ = false;
 };
 

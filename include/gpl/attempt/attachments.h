@@ -16,6 +16,8 @@ namespace gpl::attempt {
 inline constexpr std::string_view script_path = ".gpl/script";
 /// Each argument is followed by a NUL byte.
 inline constexpr std::string_view command_path = ".gpl/command";
+/// Not an attachment: the client adds it for each submission. See JobPython::has_import_hook.
+inline constexpr std::string_view import_hook_directory = ".gpl/python";
 /// More than execve(2) accepts.
 inline constexpr std::size_t max_command_bytes = std::size_t{8} << 20U;
 

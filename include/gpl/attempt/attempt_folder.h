@@ -56,6 +56,7 @@ struct CollectedMark {
 ///   stdout, stderr  what it wrote: a byte's place in the file is its place in the stream
 ///   skipped         what of that was given up (kept_output.h)
 ///   times           when it was written, and in which order (the same)
+///   interrupted     a Record with one `path` for each file of a save that SIGKILL cut short
 ///   files/          what the command made
 ///   left_out        a Record with one `message` for each output that could not be collected
 ///   collected       written when all of it is there
@@ -83,6 +84,8 @@ class AttemptFolder {
   static constexpr std::string_view staged_prefix = ".staged-";
   static constexpr const char* overlay_name = "overlay";
   static constexpr const char* synced_name = "synced";
+  /// In the job's directory. See `set_aside_interrupted`.
+  static constexpr const char* interrupted_directory = "gpl-interrupted";
 
   /// A new one with an empty `work`, mode 0700, locked. Code::busy when something is there.
   static Result<AttemptFolder> make(std::string path);
@@ -127,6 +130,11 @@ class AttemptFolder {
   Status write_collected(const CollectedMark& mark) const;
   /// Nothing while it is not written, or when a power loss has taken its content.
   Result<std::optional<CollectedMark>> collected() const;
+
+  Status write_interrupted(const std::vector<std::string>& paths) const;
+  /// Moves those files below `interrupted_directory`, where they remain output files, and removes
+  /// the directories that this leaves empty. It may be repeated. Returns whether there are any.
+  Result<bool> set_aside_interrupted() const;
 
   /// Moves what is new or changed in `work` since the mark to `files`; what cannot be moved is an
   /// error, and stays. `work` may have gone: then it was moved before. True when `work` is again as

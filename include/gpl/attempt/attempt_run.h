@@ -29,6 +29,7 @@ namespace gpl::attempt {
 
 class ContainerLaunch;
 class MountView;
+class SaveEvents;
 class WriteSignals;
 
 /// A file in a Python environment that has travelled.
@@ -80,6 +81,7 @@ struct AttemptSite {
       {};  ///< given to attempts, which may not have bound them yet
   std::vector<EnvironmentVariable> job_variables = {};  ///< see probe::worker_variables
   HidingState hiding = {};
+  std::shared_ptr<SaveEvents> save_events = {};  ///< once a job with a checkpoint has started
   /// The latest warnings about GPUs that a task of an array has printed.
   std::set<std::pair<JobId, std::string>> gpu_warnings = {};
 };
@@ -111,6 +113,9 @@ class AttemptRun {
   /// The same, and this is its outcome unless its first process has ended before, or something else
   /// was decided.
   void end_as(Outcome outcome, Duration grace);
+  /// Ends it as the job's StopOptions and the worker's cap allow. A later call can only hasten
+  /// that.
+  void stop(StopKind kind);
   void signal(int number);
   /// In place of the time limit of its order.
   void limit_to(std::optional<Duration> limit);
@@ -168,12 +173,20 @@ class AttemptRun {
 
   AttemptSite& site() const { return site_; }
   const posix::Command& command() const { return command_; }
+  /// The path by which this process reaches the job's directory, through its overlay if it has one.
+  std::string visible_work_path() const;
   /// Null unless the job has an image.
   const ContainerLaunch* container() const { return container_.get(); }
   bool running() const { return phase_ == Phase::running; }
   bool closing() const { return phase_ == Phase::closing; }
   /// Somebody has ended it.
   bool ending() const { return ending_; }
+  /// The time between SIGTERM and SIGKILL at the time limit.
+  Duration grace_period() const;
+  /// Once no process is left: whether SIGKILL ended the command or a process that it waited for.
+  bool was_killed() const { return was_killed_; }
+  /// When the first signal to stop was sent.
+  const std::optional<Moment>& stopping_since() const { return stopping_since_; }
   /// Returns AllGone::kill_notice, once. The job's user should see it.
   std::string take_kill_notice() { return std::exchange(kill_notice_, {}); }
   const ResourceLimits& limits() const { return limits_; }
@@ -213,6 +226,8 @@ class AttemptRun {
   void follow(AttemptRun& before, Moment until);
   void take_turn(Moment now);
   void begin_anew();
+  void send_warning();
+  bool has_killed_ranks() const;
   void leave_link();
   void take_events(Moment now);
   void take_event(Moment now, const RunnerEvent& event);
@@ -253,6 +268,12 @@ class AttemptRun {
   std::string obstacle_;
   Moment started_;
   std::optional<Moment> limit_at_;
+  std::optional<Moment> warn_at_;  ///< before `limit_at_`
+  std::optional<Moment> warned_at_;
+  std::optional<Moment> terminate_at_;  ///< after a warning that was not for the time limit
+  std::optional<Moment> stopping_since_;
+  std::optional<Moment> kill_at_;
+  bool was_killed_ = false;
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
   std::optional<Outcome> outcome_;
   FirstProcessEnded usage_;

@@ -22,4 +22,8 @@ std::optional<std::string> relative_link_target(const std::string& attempt_path,
 /// read-only directory changes only in the list. Fails with Code::io.
 Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::Entry>& entries);
 
+/// A staged link that `--out` names may lead to a disk of the submitter's machine. If it leads
+/// nowhere on this one, it is removed from `work`, so that the job can create its output there.
+void remove_dangling_output_links(const JobSpec& spec, const std::string& work);
+
 }  // namespace gpl::attempt

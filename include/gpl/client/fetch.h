@@ -32,6 +32,8 @@ class JobFiles {
   /// The tasks whose files are missing. Empty if the peer is gpl 0.1.0.
   const std::vector<wire::MissingFiles>& missing() const { return *results_.missing; }
 
+  /// Whether `--out` names any of the files.
+  bool has_declared() const;
   /// Whether `--out` has delivered any of the files.
   bool has_delivered() const;
   /// Removes from the list the files that `--out` delivered and that are intact in `directory`.

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ struct Results {
   std::vector<artifact::Entry> brought;  ///< written to the caller's folder
   std::vector<artifact::Entry> kept;     ///< where it ran, for `gpl get`
   bool complete = true;                  ///< false: something asked for could not be brought back
+  std::set<std::string> environments =
+      {};  ///< that the job built; they are stored, but not in `kept`
 };
 
 /// How a run went, by whomever it was run.
@@ -63,6 +66,12 @@ std::string name_some(const std::vector<artifact::Entry>& files);
 /// What was changed here since the job's files were taken stays, and its result becomes
 /// NAME.gpl-JOB.
 artifact::Sparing sparing_of(JobId job, Instant taken_at);
+/// The same for `--out`. `selector` names the job for `gpl get`.
+artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
+                                  bool follows_links, std::vector<std::string> own_patterns);
+/// Says how to download the environments that the job has built.
+void report_environments(const std::set<std::string>& roots, const std::string& selector,
+                         const Voice& voice);
 std::string spared_words(const std::string& path, const std::string& beside);
 
 }  // namespace gpl::client

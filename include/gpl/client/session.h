@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -153,6 +154,8 @@ class Session {
   void received(std::string_view payload);
   void greet(wire::Answer& answer);
   void deliver(std::uint32_t question, wire::Answer&& answer);
+  bool may_change_peer();
+  void change_peer(const wire::Answer& cluster);
   void ask_anew(std::uint32_t question);
   void put_off(std::uint32_t question, const std::string& why);
   void listen();
@@ -187,6 +190,10 @@ class Session {
   std::uint32_t next_question_ = 1;
   std::optional<JobId> job_;
   Asked cluster_;  ///< of learn_peers
+  /// Refusals for a full disk, by request. They are delivered only if no other peer can take over.
+  std::map<std::uint32_t, wire::Refused> held_refusals_;
+  std::set<PeerId> tried_peers_;
+  Asked alternatives_;
 };
 
 }  // namespace gpl::client

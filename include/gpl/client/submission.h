@@ -50,6 +50,7 @@ struct SubmissionRequest {
   std::optional<net::PeerAddress> forward;  ///< the local address of --forward
   /// The command line up to its --, without --environment. Empty if it cannot be repeated that way.
   std::vector<std::string> invocation;
+  bool follows_links = false;  ///< when a local run delivers its --out files
   // Set by PreparedCalls:
   std::optional<Instant> selected_at;  ///< when the files were read
   std::uint32_t connection = 0;        ///< on which they were uploaded; it keeps them stored
@@ -86,6 +87,7 @@ class Submission {
   Status attach_long_command(Session& session);
   Status make_temp_folder();
   Status take_python();
+  Status take_editable_sources(const Voice& voice);
   struct Tree {
     ContentId id;
     artifact::Manifest manifest;

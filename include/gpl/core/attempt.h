@@ -97,6 +97,13 @@ constexpr Duration across_clocks(Duration d) {
   return milliseconds(d.count_ms + (d.count_ms + clock_rate_parts - 1) / clock_rate_parts + 2);
 }
 
+/// How much of a job's StopOptions applies when the cluster ends an attempt.
+enum class StopKind : std::uint8_t {
+  prompt = 0,        ///< SIGTERM, and at most the default grace period
+  with_grace = 1,    ///< SIGTERM, and the job's grace period
+  with_warning = 2,  ///< the job's warning signal comes before that
+};
+
 /// What a machine's clocks say as an event comes in.
 struct Clocks {
   Moment now;  ///< the steady one

@@ -204,6 +204,8 @@ struct Checkpoint {
   std::vector<PeerId> holders;
   Instant at;
   Hint<4, bool> is_deleted = {};  ///< only in the state: its last holder no longer has it
+  /// Only in the state: an earlier job saved it, so the rest of `tree` is that job's.
+  Hint<4, bool> is_inherited = {};
 
   friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
 };

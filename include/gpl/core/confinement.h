@@ -1,8 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
+
+#include "gpl/core/feature_level.h"
+#include "gpl/core/time.h"
 
 /// The account and the limits under which a worker runs a job.
 namespace gpl {
@@ -29,6 +33,8 @@ struct ResourceLimits {
   std::uint64_t memory_bytes = 0;
   std::uint32_t processes = 0;  ///< each thread counts
   bool is_enforced = false;     ///< otherwise the job only gets a warning
+  /// The longest grace period, and the longest that a preempted attempt may take to stop.
+  Hint<4, std::optional<Duration>> max_grace = {};
   friend bool operator==(const ResourceLimits&, const ResourceLimits&) = default;
 };
 

@@ -67,6 +67,8 @@ struct JobPython {
   /// Shell code that runs after a conda environment's own activation: pixi's activation tables.
   Hint<3, std::string> activation = {};
   Hint<3, std::string> os = {};  ///< that goes with `arch`; "": Linux
+  /// The job's tree has attempt::import_hook_directory, for the environment that is used in place.
+  Hint<4, bool> has_import_hook = {};
   static constexpr std::size_t max_activation_bytes = 16384;
   friend bool operator==(const JobPython&, const JobPython&) = default;
 };

@@ -92,7 +92,10 @@ class HeldAttempts {
     bool needs_mark = false;
     bool begun = false;
     Ending ending = Ending::no;
-    bool outlived = false;  ///< it was here when its lease was over
+    bool outlived = false;         ///< it was here when its lease was over
+    bool may_stop_slowly = false;  ///< so its lease can expire while it is being ended
+
+    bool needs_lease_check() const { return ending == Ending::no || may_stop_slowly; }
   };
 
   /// Of a placing whose tasks need a mark.

@@ -74,6 +74,16 @@ enum class CallFormat : std::uint8_t {
   actor = 2,   ///< also, its one call constructs an object and serves method calls on a socket
 };
 
+/// How a job is stopped at its time limit, by preemption and by a hand-back.
+struct StopOptions {
+  static constexpr Duration max_grace = seconds(3600);
+  static constexpr Duration max_lead = seconds(86400);
+  std::optional<Duration> grace;  ///< between SIGTERM and SIGKILL; unset: KeepingTimes::grace
+  std::int32_t signal = 0;        ///< is sent before SIGTERM, by its number on Linux; 0: none
+  Duration lead;                  ///< between `signal` and SIGTERM
+  friend bool operator==(const StopOptions&, const StopOptions&) = default;
+};
+
 /// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
 /// bytes as the submitter gave them.
 struct JobSpec {
@@ -105,6 +115,7 @@ struct JobSpec {
   Since<3, bool> skips_empty_lines = {};
   Since<3, std::optional<JobPort>> port = {};  ///< set for services and for --forward
   Since<3, CallFormat> call_format = {};       ///< requires `calls`
+  Since<4, Boxed<StopOptions>> stop = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 
@@ -237,6 +248,11 @@ struct CheckpointWish {
   static constexpr std::uint64_t most_tasks = 1000;  ///< the state has a row for each
   std::string folder;                                ///< relative to the job's
   Duration every = seconds(300);
+  Hint<4, JobId> rerun_of = {};  ///< the job that this one repeats
+  /// Each task starts from its newest checkpoint along the chain of `rerun_of`.
+  Since<4, bool> resumes = {};
+  /// Another job's files fill the directory at the start. The peer that admits the job sets it.
+  Hint<4, bool> is_given = {};
 
   bool covers(std::string_view path) const {
     return path.starts_with(folder) && (path.size() == folder.size() || path[folder.size()] == '/');

@@ -93,8 +93,9 @@ struct HandBack {
 /// What a worker wants done: to be performed whole, in the order of the members.
 struct WorkerOutput {
   std::vector<Fence> end;
-  std::vector<Fence> end_waiting;  ///< only if they have not begun
-  std::vector<Fence> forget;       ///< outcomes that the cluster has
+  std::map<Fence, StopKind> stop_kinds;  ///< of those in `end` that are not StopKind::prompt
+  std::vector<Fence> end_waiting;        ///< only if they have not begun
+  std::vector<Fence> forget;             ///< outcomes that the cluster has
   std::vector<TasksOrder> start;
   std::vector<std::pair<Fence, std::optional<Duration>>> limit;  ///< of time, where it may be new
   std::vector<Fence> save;  ///< they have ended, which is told once their checkpoints are `saved`
@@ -179,8 +180,9 @@ class Worker {
     Moment seen_at;  ///< that it had started
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
-    std::optional<Moment> held_until;  ///< see `awaits_signal`
-    Moment ask_back_at;                ///< again
+    StopKind stop_kind = StopKind::prompt;  ///< with `told_to_end`
+    std::optional<Moment> held_until;       ///< see `awaits_signal`
+    Moment ask_back_at;                     ///< again
     std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
     std::uint64_t placed_at_look = 0;  ///< the last one at which the state had it
     enum class Save { not_asked, asked, over } save = Save::not_asked;
@@ -225,7 +227,7 @@ class Worker {
              std::size_t under_way);
   /// True when nothing of it is left to be done.
   bool settle_unplaced(const WorkerView& view, const Fence& fence, Known& known);
-  void end(Moment now, const Fence& fence, Known& known);
+  void end(Moment now, const Fence& fence, Known& known, StopKind kind = StopKind::prompt);
   bool awaits_saving(const Fence& fence, Known& known, bool has_checkpoint);
   const PeerOffer& offer_for_log(const ClusterState& state);
   void report_self(const WorkerView& view);

@@ -150,7 +150,8 @@ struct RerunJob {
   std::vector<TaskRange> tasks = {};  ///< of an array: only these, by the same numbers; none: all
   /// Its dependencies on the jobs that are rerun together with it.
   Hint<3, std::vector<Dependency>> after = {};
-  Hint<4, JobId> parent = {};  ///< as in JobDescription
+  Hint<4, JobId> parent = {};   ///< as in JobDescription
+  Since<4, bool> resumes = {};  ///< as in CheckpointWish
 };
 /// To the process group of a task that runs.
 struct SignalTask {
@@ -321,7 +322,10 @@ struct AskTransfers {
 struct AskData {
   enum class Action : std::uint8_t { list = 0, remove = 1, pin = 2, unpin = 3 };
   Action action = Action::list;
-  ContentId tree;  ///< but for a list
+  ContentId tree;                 ///< but for a list
+  Hint<4, bool> with_usage = {};  ///< for a list: each peer also measures its state directory
+  /// With `remove`, instead of `tree`: the inputs of all ended jobs, unless they are pinned.
+  Since<4, bool> all_unused = {};
 };
 /// Whether there is a Python environment in that folder. Answered with EnvironmentFound.
 struct FindEnvironment {
@@ -394,6 +398,8 @@ struct Refused {
   std::optional<Explanation> explanation;
   /// In place of a Hello: the other peers will refuse this client too.
   Hint<3, bool> is_final = {};
+  /// This peer, if its disk is full. Another one may accept the upload or the job.
+  Hint<4, PeerId> full_peer = {};
 };
 struct TreeKept {
   ContentId tree;
@@ -640,9 +646,20 @@ struct HeldData {
   Instant used_at;
   bool pinned = false;
 };
+/// The space that a peer's state directory takes on its disk.
+struct DiskUsage {
+  std::string peer;
+  std::uint64_t inputs_bytes = 0;  ///< trees and checkpoints, stored and unpacked
+  std::uint64_t jobs_bytes = 0;    ///< private copies, and the output and files of ended attempts
+  std::uint64_t copies_bytes = 0;  ///< second copies of other peers' results
+  std::uint64_t other_bytes = 0;
+  std::uint64_t free_bytes = 0;
+  bool is_complete = true;  ///< otherwise measuring took too long, and the sizes are lower bounds
+};
 struct DataSets {
   std::vector<HeldData> held;
   std::vector<std::string> problems;  ///< for a person: what was not done, and why
+  Hint<4, std::vector<DiskUsage>> usage = {};
 };
 struct EnvironmentFound {
   std::string peer;        ///< the id of one that has it; "": none

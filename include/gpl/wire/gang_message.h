@@ -24,7 +24,10 @@ struct GangPlan {
   std::uint32_t cpus = 1;
   bool needs_jax = false;
   bool is_restarted = false;
+  Hint<4, std::optional<Duration>> grace = {};  ///< of the ranks, if the job has its own
 };
+/// A node creates this file in its TMPDIR if it kills processes at the end of their grace period.
+inline constexpr const char* ranks_killed_marker = "/.gpl-killed";
 
 /// A node on the network that leads to node 0.
 struct NodeSite {

@@ -82,6 +82,7 @@ struct TakeCopy {
 struct End {
   Fence attempt;
   bool only_waiting = false;  ///< not if it has begun, or may at any moment
+  Hint<4, StopKind> kind = {};
   friend bool operator==(const End&, const End&) = default;
 };
 /// The cluster has its outcome, or does not want it: it need not be told again.

@@ -7,6 +7,7 @@
 #include <array>
 #include <climits>
 #include <cstdlib>
+#include <filesystem>
 #include <map>
 #include <numeric>
 #include <optional>
@@ -293,9 +294,16 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
     targets.back().source = at;
     return targets;
   }
+  // A link in the root, such as one to a larger disk, becomes a directory with the named part.
+  const std::filesystem::path named = std::filesystem::path(root) / path;
+  if (std::optional<std::string> as_named = path_below(root, named.lexically_normal());
+      !inside && as_named && std::ranges::count(named, "..") == 0) {
+    if (as_named->ends_with('/')) as_named->pop_back();
+    return std::vector<AlwaysTarget>{{std::move(*as_named), at}};
+  }
   if (!inside)
     return Error{Code::invalid, "--stage " + path + " is outside the staged directory " + root +
-                                    ". Run gpl from a directory that contains both"};
+                                    ". Run gpl from a directory that contains both, or use --data"};
   if (::lstat(at.c_str(), &status) == 0 && !S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode))
     return Error{Code::invalid,
                  "--stage " + path + " is not a regular file or a directory, and cannot be staged"};

@@ -76,8 +76,12 @@ Status Walk::take(const AlwaysTarget& target) {
        slash = target.path.find('/', slash + 1)) {
     struct stat status {};
     const std::string parent = target.path.substr(0, slash);
-    if (::lstat(below(root_, parent).c_str(), &status) == 0 && S_ISDIR(status.st_mode))
+    const std::string place = below(root_, parent);
+    if (::lstat(place.c_str(), &status) == 0 && S_ISDIR(status.st_mode))
       add_folder(status, parent, "");
+    else if (!target.source.empty() && ::stat(place.c_str(), &status) == 0 &&
+             S_ISDIR(status.st_mode))
+      add_folder(status, parent, place + "/.");
   }
   Rules rules;
   rules.all = true;

@@ -6,11 +6,15 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <iterator>
+#include <map>
 #include <optional>
 
+#include "gpl/artifact/folder.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/name_collisions.h"
 #include "gpl/artifact/sync_batch.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -68,13 +72,20 @@ bool has_same_content(int folder, int other_folder, const std::string& path) {
 
 class Delivery {
  public:
-  Delivery(posix::Fd from, posix::Fd to, Handover handover)
-      : from_(std::move(from)), to_(std::move(to)), handover_(handover), copy_(nullptr) {}
+  Delivery(posix::Fd from, posix::Fd to, Handover handover, bool marks_links)
+      : from_(std::move(from)),
+        to_(std::move(to)),
+        handover_(handover),
+        marks_links_(marks_links),
+        copy_(nullptr) {}
 
   bool would_undo_change(const Entry& entry, const Sparing& sparing) const {
     struct stat status;
     if (::fstatat(to_.get(), entry.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
         S_ISDIR(status.st_mode))
+      return false;
+    // The time of a link holds its mark, so it cannot be a provisional one.
+    if (S_ISLNK(status.st_mode) && entry.type == EntryType::symlink && is_downloaded_link(status))
       return false;
     const std::int64_t mtime_ns = posix::mtime_ns(status);
     return posix::ctime_ns(status) / 1'000'000 > sparing.since.since_epoch_ms &&
@@ -92,6 +103,8 @@ class Delivery {
     if (!parent.valid()) return refuse_parent();
     const std::string name = last_name(entry.path) + suffix;
     if (handover_ == Handover::move) {
+      if (marks_links_ && entry.type == EntryType::symlink)
+        mark_downloaded_link(from_.get(), entry.path);
       if (posix::rename_job_path(from_.get(), entry.path, parent.get(), name)) {
         return success();
       }
@@ -145,11 +158,16 @@ class Delivery {
     return error;
   }
 
-  static Status put_link(const Entry& entry, int parent, const std::string& name) {
+  Status put_link(const Entry& entry, int parent, const std::string& name) const {
     const std::string part = part_name(name);
-    if (::symlinkat(entry.link_target.c_str(), parent, part.c_str()) != 0) {
+    // The entries of a download do not have their targets.
+    const std::string target = !entry.link_target.empty()
+                                   ? entry.link_target
+                                   : read_link(from_.get(), entry.path.c_str()).value_or("");
+    if (::symlinkat(target.c_str(), parent, part.c_str()) != 0) {
       return posix::io_error("cannot be written");
     }
+    if (marks_links_) mark_downloaded_link(parent, part);
     return take_place(parent, part, name);
   }
 
@@ -177,23 +195,14 @@ class Delivery {
   posix::Fd from_;
   posix::Fd to_;
   Handover handover_;
+  bool marks_links_;
   FileCopy copy_;
   std::vector<std::pair<std::string, std::string>> copied_;  ///< source and target paths
 };
 
-}  // namespace
-
-std::int64_t Sparing::provisional(std::int64_t mtime_ns) const {
-  constexpr std::int64_t second_ns = 1'000'000'000;
-  constexpr std::int64_t step_ns = 100;  // NTFS has no finer times
-  const std::int64_t second = mtime_ns / second_ns;
-  const auto drawn = static_cast<std::int64_t>(quick_sum(std::to_string(second) + suffix) >> 1U);
-  return second * second_ns + drawn % (second_ns / step_ns) * step_ns;
-}
-
-Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
-                          const std::string& to, Handover handover, const Sparing& sparing,
-                          posix::Durability durability, NameCheck name_check) {
+Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Entry>& entries,
+                                  const std::string& to, Handover handover, const Sparing& sparing,
+                                  posix::Durability durability, NameCheck name_check) {
   Result<posix::Fd> source = posix::open_folder(from);
   if (!source.ok()) return std::move(source).error();
   Result<posix::Fd> target = posix::open_folder(to);
@@ -202,7 +211,8 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
   if (name_check == NameCheck::needed && !entries.empty() &&
       posix::may_fold_names(target.value().get()))
     guard.emplace(target.value().get());
-  Delivery delivery(std::move(source).value(), std::move(target).value(), handover);
+  Delivery delivery(std::move(source).value(), std::move(target).value(), handover,
+                    name_check == NameCheck::needed);
   const bool syncs = durability == posix::Durability::synced;
   if (syncs && handover == Handover::move) {
     // Otherwise a power loss could leave an empty file in place of the one that it replaced.
@@ -218,7 +228,7 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
     if (put.ok()) put = delivery.put(entry, spares ? sparing.suffix : "");
     if (put.ok()) {
       delivered.done.push_back(entry);
-      if (!spares && sparing.is_provisional)
+      if (!spares && sparing.is_provisional && entry.type != EntryType::symlink)
         delivery.set_time(entry.path, sparing.provisional(entry.mtime_ns));
       if (!spares) continue;
       delivered.done.back().path += sparing.suffix;
@@ -232,6 +242,62 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
       return std::move(synced).error();
   delivery.remove_copied();
   return delivered;
+}
+
+void add_below(const std::string& link, Delivered part, Delivered& all) {
+  for (Entry& entry : part.done) all.done.emplace_back(std::move(entry)).path.insert(0, link + "/");
+  for (Undelivered& each : part.failed)
+    all.failed.emplace_back(std::move(each)).entry.path.insert(0, link + "/");
+  for (const auto& [path, beside] : part.spared)
+    all.spared.emplace_back(joined({link, path}, "/"), joined({link, beside}, "/"));
+}
+
+}  // namespace
+
+std::int64_t Sparing::provisional(std::int64_t mtime_ns) const {
+  constexpr std::int64_t second_ns = 1'000'000'000;
+  constexpr std::int64_t step_ns = 100;  // NTFS has no finer times
+  const std::int64_t second = mtime_ns / second_ns;
+  const auto drawn = static_cast<std::int64_t>(quick_sum(std::to_string(second) + suffix) >> 1U);
+  return second * second_ns + drawn % (second_ns / step_ns) * step_ns;
+}
+
+Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
+                          const std::string& to, Handover handover, const Sparing& sparing,
+                          posix::Durability durability, NameCheck name_check) {
+  if (name_check == NameCheck::skipped)
+    return deliver_beneath(from, entries, to, handover, sparing, durability, name_check);
+  Delivered all;
+  std::vector<Entry> direct;
+  std::map<std::string, std::vector<Entry>> by_link;
+  DestinationLinks links(to, sparing.links);
+  for (const Entry& entry : entries) {
+    if (const std::optional<DestinationLinks::Link>& link = links.on_way_to(entry.path); !link)
+      direct.push_back(entry);
+    else if (link->refusal.empty())
+      by_link[link->path].emplace_back(entry).path.erase(0, link->path.size() + 1);
+    else
+      all.failed.push_back({entry, link->refusal});
+  }
+  for (const auto& [link, below] : by_link) {
+    Sparing inner = sparing;
+    inner.links = sparing.links.below(link);
+    Result<Delivered> part = deliver(joined({from, link}, "/"), below, joined({to, link}, "/"),
+                                     handover, inner, durability);
+    Delivered failed;
+    if (!part.ok())
+      for (const Entry& entry : below)
+        failed.failed.push_back({entry, "cannot be written: " + part.error().message});
+    add_below(link, std::move(part).value_or(std::move(failed)), all);
+  }
+  Result<Delivered> rest =
+      deliver_beneath(from, direct, to, handover, sparing, durability, name_check);
+  if (!rest.ok() || direct.size() == entries.size()) return rest;
+  std::ranges::move(rest.value().done, std::back_inserter(all.done));
+  std::ranges::move(rest.value().failed, std::back_inserter(all.failed));
+  std::ranges::move(rest.value().spared, std::back_inserter(all.spared));
+  std::ranges::stable_sort(all.done, {}, &Entry::path);
+  return all;
 }
 
 }  // namespace gpl::artifact

@@ -105,11 +105,14 @@ struct Interpreters::Interpreter {
     socket.reset(ends[0]);
     const posix::Fd its(ends[1]);
     launch.command.argv.emplace_back("--warm");
-    launch.command.working_folder = folder.work_path();
+    const std::string first_path =
+        "PYTHONPATH=" + std::exchange(launch.command.working_folder, folder.work_path());
     std::erase_if(launch.command.environment, is_of_task);
     for (std::string& variable : launch.command.environment) {
       if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
       if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + folder.work_path();
+      if (variable.starts_with(first_path + "/"))
+        variable.replace(0, first_path.size(), "PYTHONPATH=" + folder.work_path());
     }
     launch.stdio = {its.get(), launch.stdio.err, launch.stdio.err};
     launch.locks.erase(launch.locks.begin());

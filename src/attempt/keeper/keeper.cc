@@ -576,7 +576,8 @@ void Keeper::end_attempt(const wire::to_keeper::End& end) {
     return ends_.has_ended(queued.mapped().start->order.job, end.attempt, Cancelled{}, true);
   KeptAttempt* run = find(end.attempt);
   if (run == nullptr || (end.only_waiting && (run->has_begun() || run->follows()))) return;
-  if (held_.end(end.attempt)) run->end(options_.times.grace);
+  if (held_.end(end.attempt) || (*end.kind == StopKind::prompt && !end.only_waiting))
+    run->stop(*end.kind);
 }
 
 void Keeper::watch_output(const wire::to_keeper::Watch& watch) {

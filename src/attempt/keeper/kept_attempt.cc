@@ -124,6 +124,8 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
   const JobDescription& job = order().description;
   if (site().write_signals != nullptr && !job.spec.calls && !job.spec.terminal && !is_gang(job))
     write_order_.emplace(*site().write_signals, out, err);
+  if (job.checkpoint && !save_watch_)
+    save_watch_ = std::make_unique<SaveWatch>(site(), visible_work_path(), *job.checkpoint);
 }
 
 void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
@@ -253,7 +255,8 @@ void KeptAttempt::carry_input(Moment now) {
 
 void KeptAttempt::carry_execs() {
   if (ending() || ended()) {
-    const Duration grace = ended() ? exec_grace : site().options.times.grace;
+    const Duration grace =
+        ended() ? exec_grace : std::min(grace_period(), site().options.times.grace);
     if (!execs_end_in_ || grace < *execs_end_in_)
       for (auto& [number, exec] : execs_) exec->end(grace);
     execs_end_in_ = grace;
@@ -272,8 +275,28 @@ bool KeptAttempt::take_rest(Moment now) {
     if (!output_.finish(now, give_up)) return false;
   }
   if (const std::string notice = take_kill_notice(); !notice.empty()) tell_user(notice);
+  if (save_watch_) record_unfinished_save();
   for (const std::string& notice : take_limit_notices()) tell_user(notice);
   return execs_.empty();
+}
+
+/// The peer saves the last checkpoint, unless the attempt is lost.
+void KeptAttempt::record_unfinished_save() {
+  const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
+  if (!was_killed() || std::holds_alternative<Lost>(outcome())) return;
+  const std::vector<std::string> paths = watch->unfinished_files(stopping_since());
+  if (paths.empty()) return;
+  Status recorded = folder().write_interrupted(paths);
+  if (!recorded.ok() && site().wants_last_room) {
+    site().wants_last_room();
+    recorded = folder().write_interrupted(paths);
+  }
+  if (!recorded.ok()) note(recorded.error().message);
+  tell_user("the job was killed while it may have been saving " + printable(paths.front()) +
+            (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") +
+            ". The checkpoint keeps its earlier content, and the unfinished save is moved to " +
+            AttemptFolder::interrupted_directory +
+            "/. Save under a temporary name and rename, or allow more time with --grace");
 }
 
 std::string KeptAttempt::sole_error_output() {

@@ -12,6 +12,7 @@
 
 #include "attempt/attempt_exec.h"
 #include "attempt/keeper/readiness_probe.h"
+#include "attempt/keeper/save_watch.h"
 #include "attempt/write_order.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/attempt/kept_output.h"
@@ -65,6 +66,7 @@ class KeptAttempt : public AttemptRun {
   void carry_input(Moment now);
   void carry_execs();
   void supervise_replica(const ServiceOptions& service);
+  void record_unfinished_save();
   void tell_user(const std::string& message);
   void read(std::size_t stream);
   void write_input();
@@ -84,6 +86,7 @@ class KeptAttempt : public AttemptRun {
   std::map<std::uint64_t, std::unique_ptr<AttemptExec>> execs_;
   std::optional<Duration> execs_end_in_;
   std::optional<ReadinessProbe> probe_;
+  std::unique_ptr<SaveWatch> save_watch_;
   std::optional<wire::ReplicaHealth> health_;
   std::set<std::uint16_t> exposed_ports_;
   std::vector<wire::KeeperToPeer> news_;

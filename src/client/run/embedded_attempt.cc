@@ -147,8 +147,8 @@ void EmbeddedAttempt::say_news() {
     voice_.say("waiting for " + obstacle());
   if (timed_out() && !std::exchange(said_limit_, true))
     voice_.say("the time limit of " + format_duration(*order().description.spec.time_limit) +
-               " was reached. The job gets SIGKILL in " +
-               format_duration(site().options.times.grace) + " unless it exits");
+               " was reached. The job gets SIGKILL in " + format_duration(grace_period()) +
+               " unless it exits");
   for (const std::string& warning : take_warnings()) voice_.say(warning);
   for (const std::string& note : take_notes()) voice_.complain(note);
   if (!ended() || std::exchange(said_failure_, true)) return;

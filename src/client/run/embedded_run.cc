@@ -324,7 +324,9 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     if (!files.ok()) return fail(files.error());
     const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
       return artifact::deliver(run.folder.files_path(), wanted, request.source,
-                               artifact::Handover::move, sparing_of(run.job, taken_at));
+                               artifact::Handover::move,
+                               sparing_for_out(run.job, local_name(run.job), taken_at,
+                                               request.follows_links, spec.outputs));
     };
     const Result<std::vector<std::string>> left_out = run.folder.left_out();
     if (!left_out.ok()) return fail(left_out.error());
@@ -338,12 +340,14 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
   for (const artifact::Entry& entry : staged) paths.push_back(entry.path);
   std::string words = made > 0 ? count_kept(results.kept, &paths) : "undelivered output";
   keep_output(run, results.kept);
-  if (results.kept.empty()) {
+  if (results.kept.empty() && results.environments.empty()) {
     if (Status gone = runs.remove(run.job); !gone.ok()) voice.complain(gone.error().message);
     return results;
   }
   if (Status kept = runs.commit_files(run, outcome_word(outcome)); !kept.ok())
     voice.complain(kept.error().message);
+  report_environments(results.environments, local_name(run.job), voice);
+  if (results.kept.empty()) return results;
   words += results.kept.size() == 1 ? " was kept (" : " were kept (";
   const char* advice = spec.outputs.empty() && made > 0 ? ", or pass --out next time" : "";
   voice.say(words + name_some(results.kept) + "). Fetch with 'gpl get " + local_name(run.job) +

@@ -93,6 +93,12 @@ std::vector<artifact::Entry> JobFiles::entries() const {
   return entries;
 }
 
+bool JobFiles::has_declared() const {
+  return has_delivered() || std::ranges::any_of(results_.files, [](const wire::ResultFile& file) {
+           return *file.stored && file.stored->value().is_declared;
+         });
+}
+
 bool JobFiles::has_delivered() const {
   return std::ranges::any_of(results_.files, [](const wire::ResultFile& file) {
     return *file.stored && file.stored->value().use == wire::FileUse::delivered;
@@ -184,7 +190,7 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
     if (*file->stored) verified.push_back(*file);
     paths.insert(file->path);
   }
-  Result<Landing> landing = Landing::open(target, job_, paths);
+  Result<Landing> landing = Landing::open(target, job_, paths, sparing.links);
   if (!landing.ok()) return std::move(landing).error();
 
   TransferLine line(shows_progress);

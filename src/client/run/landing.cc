@@ -42,14 +42,27 @@ std::optional<std::string> top_directory(const std::string& path) {
   return slash == std::string::npos ? std::nullopt : std::optional(path.substr(0, slash));
 }
 
+/// Files that all go through a link to another disk need no room on the target's own disk.
+std::string landing_place(const std::string& target, const std::set<std::string>& paths,
+                          const artifact::LinkRules& rules) {
+  if (paths.empty()) return target;
+  const auto link = artifact::DestinationLinks(target, rules).on_way_to(*paths.begin());
+  if (!link || !link->refusal.empty() || !paths.rbegin()->starts_with(link->path + "/"))
+    return target;
+  const std::string place = target + "/" + link->path;
+  return ::access(place.c_str(), W_OK) == 0 ? place : target;
+}
+
 }  // namespace
 
 Result<Landing> Landing::open(const std::string& target, JobId job,
-                              const std::set<std::string>& paths) {
+                              const std::set<std::string>& paths,
+                              const artifact::LinkRules& links) {
   const auto check_names = [&](const Landing& landing) {
     return artifact::check_distinct_names(landing.directory_.get(), {paths.begin(), paths.end()});
   };
-  const std::string prefix = target + "/" + std::string(artifact::partial_prefix);
+  const std::string prefix =
+      landing_place(target, paths, links) + "/" + std::string(artifact::partial_prefix);
   std::string path = prefix + "job" + std::to_string(job.value);
   const bool is_new = ::mkdir(path.c_str(), 0700) == 0;
   if (posix::Fd directory = lock_own_directory(path); directory.valid()) {
@@ -98,6 +111,9 @@ std::set<std::string> Landing::move_new_directories(const std::vector<artifact::
 Result<artifact::Delivered> Landing::deliver(const std::vector<artifact::Entry>& entries,
                                              const std::vector<std::string>& failed,
                                              const artifact::Sparing& sparing) const {
+  for (const artifact::Entry& entry : entries)
+    if (entry.type == artifact::EntryType::symlink)
+      artifact::mark_downloaded_link(directory_.get(), entry.path);
   std::set<std::string> moved;
   if (!is_resumed_ && !sparing.is_provisional && entries.size() > 1) {
     artifact::SyncBatch content;

@@ -20,7 +20,8 @@ class Landing {
   /// Takes over the directory that an interrupted download of `job` left, or creates one. Anything
   /// in it but the regular files `paths` is removed.
   static Result<Landing> open(const std::string& target, JobId job,
-                              const std::set<std::string>& paths);
+                              const std::set<std::string>& paths,
+                              const artifact::LinkRules& links = {});
 
   Landing(Landing&&) noexcept = default;
   Landing& operator=(Landing&&) = delete;

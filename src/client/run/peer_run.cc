@@ -565,9 +565,11 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     return results;
   }
   const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-    Result<artifact::Delivered> brought =
-        made.value().bring(wanted, attachment.target_folder, attachment.on_terminal,
-                           sparing_of(report.job, attachment.taken_at));
+    Result<artifact::Delivered> brought = made.value().bring(
+        wanted, attachment.target_folder, attachment.on_terminal,
+        sparing_for_out(report.job, std::to_string(report.job.value), attachment.taken_at,
+                        attachment.follows_links,
+                        attachment.is_own ? spec.outputs : std::vector<std::string>()));
     for (const std::string& warning : made.value().take_warnings()) voice.complain(warning);
     if (attachment.only_looks) return brought;
     if (const Status reported = made.value().report_use(wire::FileUse::delivered); !reported.ok())
@@ -590,6 +592,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     voice.complain(made.value().lacking());
     results.complete = results.complete && spec.outputs.empty();
   }
+  report_environments(results.environments, std::to_string(report.job.value), voice);
   if (results.kept.empty()) return results;
   std::string words =
       count_kept(results.kept, staged) + (results.kept.size() == 1 ? " was kept" : " were kept");

@@ -64,11 +64,8 @@ class PythonFiles {
     Status done = add_environment();
     for (std::size_t i = 0; done.ok() && i < python_.sources.size(); ++i) {
       const std::string& source = python_.sources[i];
-      const bool is_left_out =
-          std::any_of(ignored.begin(), ignored.end(), [&](const artifact::Ignored& each) {
-            return path_inside(project + "/" + each.path, source).has_value();
-          });
-      done = add_source(source, project, is_left_out, "sources/" + std::to_string(i));
+      done = add_source(source, project, is_ignored_source(source, project, ignored),
+                        "sources/" + std::to_string(i));
     }
     for (auto& [path, entry] : entries_)
       if (done.ok() && entry.type == artifact::EntryType::file) done = make_movable(entry);
@@ -181,17 +178,8 @@ class PythonFiles {
           "__import__('os').environ.get('GPL_FOLDER', '.') + " + python_literal(*below);
       return success();
     }
-    if (is_home_or_root(real))
-      return Error{Code::too_large, "sys.path contains " + real +
-                                        ", and a home or root directory is never uploaded"};
     moved_[source] = "__import__('sys').prefix + '/" + place + "'";
-    artifact::SelectionOptions options;
-    if (const auto below = path_inside(real, root_); below && !below->empty())
-      options.never = {below->substr(1)};
-    if (is_left_out || path_inside(root_, real)) options.always = {"."};
-    Result<artifact::Selection> files = artifact::select(real, options);
-    if (files.ok() && !(options.always = built_in_place(files.value())).empty())
-      files = artifact::select(real, options);
+    Result<artifact::Selection> files = select_source(real, root_, is_left_out);
     if (!files.ok()) return files.error();
     add_folders_of(place + "/");
     for (artifact::Entry& entry : files.value().entries) {
@@ -275,6 +263,28 @@ class PythonFiles {
 std::optional<std::string> path_inside(const std::string& folder, const std::string& path) {
   if (folder.empty() || !(path + "/").starts_with(folder + "/")) return std::nullopt;
   return path.substr(folder.size());
+}
+
+bool is_ignored_source(const std::string& source, const std::string& project,
+                       const std::vector<artifact::Ignored>& ignored) {
+  return std::ranges::any_of(ignored, [&](const artifact::Ignored& each) {
+    return path_inside(project + "/" + each.path, source).has_value();
+  });
+}
+
+Result<artifact::Selection> select_source(const std::string& real_path,
+                                          const std::string& environment, bool is_ignored) {
+  if (is_home_or_root(real_path))
+    return Error{Code::too_large, "sys.path contains " + real_path +
+                                      ", and a home or root directory is never uploaded"};
+  artifact::SelectionOptions options;
+  if (const auto below = path_inside(real_path, environment); below && !below->empty())
+    options.never = {below->substr(1)};
+  if (is_ignored || path_inside(environment, real_path)) options.always = {"."};
+  Result<artifact::Selection> files = artifact::select(real_path, options);
+  if (files.ok() && !(options.always = built_in_place(files.value())).empty())
+    files = artifact::select(real_path, options);
+  return files;
 }
 
 std::vector<std::string> built_in_place(const artifact::Selection& selection) {

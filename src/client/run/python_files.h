@@ -24,6 +24,13 @@ Result<std::vector<artifact::Entry>> python_files(const probe::LocalPython& pyth
                                                   const std::vector<artifact::Ignored>& ignored,
                                                   const std::string& temp_folder);
 
+/// Whether the source of an editable install lies in a part of the project that is not staged.
+bool is_ignored_source(const std::string& source, const std::string& project,
+                       const std::vector<artifact::Ignored>& ignored);
+/// The files of such a source, by its own ignore rules unless the project ignores all of it.
+Result<artifact::Selection> select_source(const std::string& real_path,
+                                          const std::string& environment, bool is_ignored);
+
 /// Of what is ignored, that without which an editable install does not work: extensions, metadata,
 /// its version.
 std::vector<std::string> built_in_place(const artifact::Selection& selection);

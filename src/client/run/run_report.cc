@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "gpl/artifact/path_patterns.h"
+#include "gpl/artifact/unnamed_environments.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 
@@ -62,7 +63,10 @@ Results bring_results(
     const Voice& voice) {
   Results results;
   std::vector<artifact::Entry> wanted;
+  const artifact::UnnamedEnvironments environments(made, spec.outputs);
+  results.environments = environments.roots();
   for (artifact::Entry& entry : made) {
+    if (environments.contains(entry.path)) continue;
     const bool named = matches_any(spec.outputs, entry.path);
     (named ? wanted : results.kept).push_back(std::move(entry));
   }
@@ -121,6 +125,24 @@ std::string name_some(const std::vector<artifact::Entry>& files) {
 
 artifact::Sparing sparing_of(JobId job, Instant taken_at) {
   return {taken_at, ".gpl-" + std::to_string(job.value)};
+}
+
+artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
+                                  bool follows_links, std::vector<std::string> own_patterns) {
+  artifact::Sparing sparing = sparing_of(job, taken_at);
+  sparing.links = {follows_links, std::move(own_patterns),
+                   "run 'gpl get " + selector + " --follow-links'"};
+  return sparing;
+}
+
+void report_environments(const std::set<std::string>& roots, const std::string& selector,
+                         const Voice& voice) {
+  if (roots.empty()) return;
+  const std::string& first = *roots.begin();
+  voice.say("the job built the environment " + printable(first) +
+            (roots.size() > 1 ? " and " + counted(roots.size() - 1, "other") : "") +
+            ". An environment is downloaded only if you name it: " +
+            printable(shell_words({"gpl", "get", selector, "./" + first})));
 }
 
 std::string spared_words(const std::string& path, const std::string& beside) {

@@ -11,6 +11,8 @@
 #include <map>
 #include <utility>
 
+#include "client/run/editable_sources.h"
+#include "client/run/producer.h"
 #include "client/run/python_files.h"
 #include "client/run/tree_upload.h"
 #include "gpl/artifact/manifest.h"
@@ -181,6 +183,8 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();
   if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
+  if (Status taken = submission.take_editable_sources(voice); !taken.ok())
+    return std::move(taken).error();
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
   if (Status fitted = allow_for_older_peers(session, submission.request_.job.spec, voice);
@@ -207,11 +211,16 @@ Status Submission::take_data(Session& session, const Voice& voice) {
       if (Status added = add_data(selection_, wish.path, wish.name); !added.ok()) return added;
       continue;
     }
-    const Result<ChosenJob> chosen = choose_job(session, wish.job, {});
+    const Result<std::optional<wire::JobSummary>> chosen =
+        find_producer(session, request_.job, wish, voice);
     if (!chosen.ok())
       return Error{chosen.error().code,
                    "--data " + wish.job + ":" + wish.path + ": " + chosen.error().message};
-    const wire::JobSummary& producer = chosen.value().job;
+    if (!chosen.value()) {
+      request_.job.spec.data.pop_back();
+      continue;
+    }
+    const wire::JobSummary& producer = *chosen.value();
     noted.insert(0, std::to_string(producer.id.value) + ":");
     // The client downloads what a job description cannot name as an input. The files of a job of
     // an earlier release have no hashes, so a worker cannot fetch them.
@@ -326,6 +335,21 @@ Status Submission::take_python() {
   if (std::any_of(python_files_.begin(), python_files_.end(),
                   [](const artifact::Entry& entry) { return entry.path.ends_with(".so"); }))
     python->arch = probe::architecture();
+  return success();
+}
+
+/// Only the submitter's own machine uses an environment with editable installs in place.
+Status Submission::take_editable_sources(const Voice& voice) {
+  Boxed<JobPython>& python = request_.job.requirement.python;
+  if (!python || !python->has_sources || python->peer.empty() || !request_.python ||
+      request_.job.spec.staging == StagingMode::none)
+    return success();
+  if (Status made = make_temp_folder(); !made.ok()) return made;
+  const Result<bool> has_hook = add_editable_sources(
+      selection_, *request_.python, is_home_or_root(request_.source) ? "" : request_.source,
+      temp_->path(), voice);
+  if (!has_hook.ok()) return has_hook.error();
+  python->has_import_hook = has_hook.value();
   return success();
 }
 

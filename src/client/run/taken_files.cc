@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <climits>
 #include <cstdlib>
+#include <filesystem>
 #include <initializer_list>
 #include <map>
 #include <utility>
@@ -68,6 +69,13 @@ Status clear(Entries& entries, const std::string& name) {
        slash = name.find('/', slash + 1)) {
     const std::string above = name.substr(0, slash);
     const auto [at, fresh] = entries.try_emplace(above, folder_entry(above, 0755));
+    // Such a link would lead nowhere on another machine.
+    if (const std::string& target = at->second.link_target;
+        target.starts_with('/') || (std::filesystem::path(above).parent_path() / target)
+                                       .lexically_normal()
+                                       .string()
+                                       .starts_with("../"))
+      at->second = folder_entry(above, 0755);
     if (at->second.type != EntryType::directory) {
       std::string words = "--data: " + above;
       words += " is not a directory, so the data cannot be placed at " + name;
@@ -85,7 +93,10 @@ Entries take_entries(artifact::Selection& selection, const std::string& name) {
     entries.insert_or_assign(key, std::move(entry));
   }
   selection.entries.clear();
-  std::erase_if(selection.notes, [&](const artifact::Note& note) { return note.path == name; });
+  std::erase_if(selection.notes, [&](const artifact::Note& note) {
+    return note.path == name ||
+           (note.kind == artifact::Note::Kind::link && name.starts_with(note.path + "/"));
+  });
   std::erase_if(selection.ignored, [&](const artifact::Ignored& each) {
     return (each.path + "/").starts_with(name + "/");
   });

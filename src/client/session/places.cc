@@ -77,6 +77,7 @@ std::optional<Places::Place> Places::next() {
     tried_.clear();
     reasons_.clear();
     if (ssh_) return current_ = *ssh_;
+    if (preferred_) return current_ = *std::exchange(preferred_, std::nullopt);
   }
   if (next_socket_ < sockets_.size()) return current_ = sockets_[next_socket_++];
   while (numeric_.empty() && next_address_ < addresses_.size()) {
@@ -122,6 +123,7 @@ void Places::settled() {
     return;
   }
   sockets_.clear();
+  only_socket_ = false;
   const net::PeerAddress& address = std::get<net::PeerAddress>(current_);
   std::erase(addresses_, address);
   addresses_.insert(addresses_.begin(), address);

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -56,6 +57,8 @@ struct PeerPlace {
   /// A session over TCP that lasts longer asks its peer where else it could go on.
   Duration before_learning = seconds(2);
   std::optional<SshHost> ssh = {};  ///< instead of sockets and addresses
+  /// With `sockets`: provides the proof for another peer, in case this one's disk is full.
+  std::function<std::optional<Proof>()> find_proof = {};
 };
 
 /// The places of a PeerPlace in rounds, each tried once a round, and what came of each. Names are
@@ -76,6 +79,8 @@ class Places {
   /// It did. A socket is from now on the only place: another one has other jobs. An address is the
   /// first from now on.
   void settled();
+  /// The next round starts with this numeric address.
+  void prefer(net::PeerAddress address) { preferred_ = std::move(address); }
   /// More peers of the same cluster. Without effect once a socket has done.
   void learn(const std::vector<net::PeerAddress>& addresses);
   /// The addresses that need no lookup. They include every address that has been connected to.
@@ -101,6 +106,7 @@ class Places {
   std::vector<std::string> sockets_;
   std::vector<net::PeerAddress> addresses_;
   std::optional<SshAddress> ssh_;
+  std::optional<net::PeerAddress> preferred_;
   bool only_socket_ = false;
   Place current_;
   bool over_ = true;

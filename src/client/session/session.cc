@@ -425,6 +425,14 @@ void Session::deliver(std::uint32_t question, wire::Answer&& answer) {
     answer =
         wire::Refused{125, "the request may or may not have been carried out: " + again->why, {}};
   }
+  if (auto* full = std::get_if<wire::Refused>(&answer);
+      full != nullptr && !full->full_peer.is_default() && may_change_peer()) {
+    tried_peers_.insert(*std::exchange(full->full_peer, {}));
+    held_refusals_.insert_or_assign(question, std::move(*full));
+    alternatives_ =
+        ask(wire::AskCluster{}, [this](wire::Answer&& cluster) { change_peer(cluster); });
+    return;
+  }
   found->second.put_off = {};
   // Taken out for the call: what is told may forget the question, or ask another one.
   const bool last = found->second.course.is_last(answer);
@@ -436,7 +444,36 @@ void Session::deliver(std::uint32_t question, wire::Answer&& answer) {
   if (still != outstanding_.end()) still->second.told = std::move(told);
 }
 
+bool Session::may_change_peer() {
+  constexpr std::size_t max_changes = 3;
+  if (ssh() || tried_peers_.size() > max_changes) return false;
+  if (!place_.proof && place_.find_proof) place_.proof = place_.find_proof();
+  return place_.proof.has_value();
+}
+
+/// The open requests are repeated on the new connection, as after any loss of one.
+void Session::change_peer(const wire::Answer& cluster) {
+  const auto* status = std::get_if<wire::ClusterStatus>(&cluster);
+  for (std::size_t i = 0; status != nullptr && !held_refusals_.empty() && i < status->peers.size();
+       ++i) {
+    const wire::PeerSummary& peer = status->peers[i];
+    Result<net::PeerAddress> address = net::parse_peer_address(peer.address);
+    if (!address.ok() || peer.view.unreachable_since || *peer.is_ephemeral || peer.part.empty() ||
+        peer.view.closed == disk_full_word || !tried_peers_.insert(peer.id).second)
+      continue;
+    voice_.say(
+        "the peer's disk is full, so this command continues through " + printable(peer.view.name) +
+        (places_.at_socket() ? ". Refer to the job by its number, because 'last' will not select it"
+                             : ""));
+    places_.prefer(std::move(address).value());
+    return disconnected();
+  }
+  for (auto& [question, refused] : std::exchange(held_refusals_, {}))
+    deliver(question, std::move(refused));
+}
+
 void Session::disconnected() {
+  held_refusals_.clear();
   greeted_ = false;
   listening_.cancel();
   hello_deadline_.cancel();

@@ -28,8 +28,8 @@ namespace {
 std::string ended_by(int signal) {
   if (signal == 0) return "";
   if (signal != SIGKILL) return " (by " + signal_words(signal) + ")";
-  return " (killed by " + signal_words(signal) + ", because it was still running " +
-         std::to_string(KeepingTimes{}.grace.count_ms / 1000) + " s after SIGTERM)";
+  return " (killed by " + signal_words(signal) +
+         ", because it was still running at the end of its grace period)";
 }
 
 std::string device_words(const Requirement& asked) {
@@ -146,6 +146,12 @@ void add_description(const JobDescription& job, Lines& lines) {
                 (job.spec.staging == StagingMode::none ? " (in place, not copied)" : ""));
   lines.add("out", printable(joined(job.spec.outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
+  if (const StopOptions* stop = job.spec.stop->get()) {
+    if (stop->grace) lines.add("grace", format_duration(*stop->grace));
+    if (stop->signal != 0)
+      lines.add("signal", signal_words(stop->signal) + ", " + format_duration(stop->lead) +
+                              " before SIGTERM");
+  }
   if (job.retries > 0) lines.add("retries", std::to_string(job.retries));
   if (*job.preemptible) lines.add("kind", "preemptible");
   lines.add("notify", printable(*job.notify));

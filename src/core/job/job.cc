@@ -183,6 +183,31 @@ struct Shapes {
   }
 };
 
+Status validate_stop(const JobDescription& job) {
+  const StopOptions* stop = job.spec.stop->get();
+  if (stop == nullptr) return success();
+  if (stop->grace && (*stop->grace < Duration{} || *stop->grace > StopOptions::max_grace))
+    return invalid_description("grace: must be at most " + format_duration(StopOptions::max_grace));
+  if (stop->signal == 0) return success();
+  constexpr std::int32_t kill_signal = 9;
+  constexpr std::int32_t stop_signal = 19;
+  constexpr std::int32_t last_signal = 31;
+  // A node passes only these on to its ranks: HUP, INT, QUIT, USR1 and USR2.
+  constexpr std::int32_t gang_signals[] = {1, 2, 3, 10, 12};
+  if (stop->signal < 0 || stop->signal > last_signal || stop->signal == kill_signal ||
+      stop->signal == stop_signal)
+    return invalid_description("signal: must be one that a program can handle, such as USR1");
+  if (is_gang(job) && std::ranges::count(gang_signals, stop->signal) == 0)
+    return invalid_description("signal: with --nodes, use USR1, USR2, INT, HUP or QUIT");
+  if (stop->lead <= Duration{} || stop->lead > StopOptions::max_lead)
+    return invalid_description("signal: the time must be greater than zero and at most " +
+                               format_duration(StopOptions::max_lead));
+  if (job.spec.time_limit && stop->lead >= *job.spec.time_limit)
+    return invalid_description("signal: it is sent " + format_duration(stop->lead) +
+                               " before the time limit, so the limit must be longer than that");
+  return success();
+}
+
 Status validate_checkpoint(const JobDescription& job) {
   if (!job.checkpoint) return success();
   if (!lies_in_a_folder(job.checkpoint->folder))
@@ -417,6 +442,7 @@ Status validate(const JobDescription& job) {
   const bool is_array = std::holds_alternative<Array>(job.shape);
   if (Status served = validate_service_options(job); !served.ok()) return served;
   if (Status kept = validate_checkpoint(job); !kept.ok()) return kept;
+  if (Status stopped = validate_stop(job); !stopped.ok()) return stopped;
   if (job.spec.terminal && (is_spread(job) || !job.spec.pass_stdin))
     return invalid_description(
         "tty: a terminal requires a job with a single task that reads standard input");

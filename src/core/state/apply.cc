@@ -1,4 +1,5 @@
 #include "core/state/dependencies.h"
+#include "core/state/inherited_checkpoints.h"
 #include "core/state/state_change.h"
 
 #include <algorithm>
@@ -303,6 +304,7 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   job.description = std::make_shared<const JobDescription>(submit.job);
   job.submitted_at = submit.at;
   job.held = submit.job.held;
+  if (Status resumed = inherit_checkpoints(state, job); !resumed.ok()) return resumed;
   if (state.counters.feature_level >= decltype(job.submitted_at_level)::added_in)
     job.submitted_at_level = state.counters.feature_level;
   ++state.counters.next_job.value;
@@ -428,6 +430,7 @@ Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect
   std::vector<command::Checkpoint>& all = state.jobs.write(placed->job).checkpoints;
   std::erase_if(all, [&](const command::Checkpoint& each) { return each.attempt.task == task; });
   all.emplace_back(checkpoint).is_deleted = false;
+  all.back().is_inherited = false;
   return success();
 }
 

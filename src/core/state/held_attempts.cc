@@ -47,6 +47,7 @@ void HeldAttempts::inherit(const Fence& fence, const JobDescription& job,
                            std::optional<Instant> started_at) {
   Held held;
   if (job.on_loss == OnLoss::retry) held.lease = effective_lease(job.lease);
+  held.may_stop_slowly = job.spec.stop->has_value();
   held.started_at = started_at;
   held.begun = started_at.has_value();
   held_.insert_or_assign(fence, held);
@@ -92,10 +93,11 @@ std::vector<EndProcesses> HeldAttempts::end_leases(Moment now) {
     // What has not begun needs a word of the peer to begin.
     if (!over || !held.started_at) continue;
     // What was ended before has had its grace, and is gone in time.
-    if (held.ending != Ending::no) continue;
+    if (!held.needs_lease_check()) continue;
     const Moment kill_at = before(*over, times_.kill_time);
     if (now < before(kill_at, times_.grace)) continue;
-    held.ending = Ending::lease_over;
+    if (held.ending == Ending::no) held.ending = Ending::lease_over;
+    held.may_stop_slowly = false;
     due.push_back({fence, std::clamp(kill_at - now, milliseconds(0), times_.grace)});
   }
   return due;
@@ -168,7 +170,7 @@ std::optional<Moment> HeldAttempts::wake_at() const {
   std::optional<Moment> wake;
   for (const auto& [fence, held] : held_) {
     const std::optional<Moment> over = over_at(held);
-    if (!over || !held.started_at || held.ending != Ending::no) continue;
+    if (!over || !held.started_at || !held.needs_lease_check()) continue;
     const Moment at =
         before(*over, milliseconds(times_.grace.count_ms + times_.kill_time.count_ms));
     wake = std::min(wake.value_or(at), at);

@@ -44,6 +44,14 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
   return failed->errno_value != 0 ? TasksEnd::Refusal::not_now : TasksEnd::Refusal::cannot;
 }
 
+/// The cluster itself cancels the other nodes of a gang, and replicas that are no longer wanted.
+StopKind stop_kind_of(const JobRecord& job, const PlacedTasks& placed, TaskId task) {
+  if (has_task(placed.cancelled, task) &&
+      (job.cancelled || (!job.gang && !is_service(*job.description))))
+    return StopKind::prompt;
+  return *placed.is_preempted ? StopKind::with_warning : StopKind::with_grace;
+}
+
 /// The time that an engine may take to signal all processes of an allocation.
 constexpr Duration signal_spread = seconds(1);
 constexpr int exit_by_sigterm = 128 + 15;
@@ -200,7 +208,7 @@ void Worker::look(const WorkerView& view) {
   // Stopping cannot wait for the cluster, because the allocation does not.
   if (hand_back_ && listed_)
     for (auto& [fence, known] : known_)
-      if (!known.ended) end(now, fence, known);
+      if (!known.ended) end(now, fence, known, StopKind::with_warning);
   if (!listed_ || !is_current(now)) return;
   compare(view);
   if (told_current_ != current_) output_.current = told_current_ = current_;
@@ -414,7 +422,14 @@ bool Worker::awaits_saving(const Fence& fence, Known& known, bool has_checkpoint
 void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const Fence& fence,
                         Known& known, bool is_last) {
   const Moment now = view.clocks.now;
-  if (*placed.is_preempted || has_task(placed.cancelled, fence.task)) end(now, fence, known);
+  if (*placed.is_preempted || has_task(placed.cancelled, fence.task)) {
+    const JobRecord& job = *view.state.find_job(placed.job);
+    const StopKind kind = stop_kind_of(job, placed, fence.task);
+    // A cancellation cuts a slow stop short.
+    if (kind == StopKind::prompt && known.stop_kind != kind && *job.description->spec.stop)
+      known.told_to_end.reset();
+    end(now, fence, known, kind);
+  }
   if (!known.started_at) return;
   if (is_service(*view.state.find_job(placed.job)->description))
     look_after_replica(view, placed, known);
@@ -441,7 +456,7 @@ void Worker::look_after_replica(const WorkerView& view, const PlacedTasks& place
   if (placed.replica->is_draining) {
     if (!known.draining_since || !has_deadline) known.draining_since = now;
     const Moment deadline = *known.draining_since + options_.drain_timeout;
-    is_in_use&& now < deadline ? wake(deadline) : end(now, fence, known);
+    is_in_use&& now < deadline ? wake(deadline) : end(now, fence, known, StopKind::with_grace);
   } else {
     known.draining_since.reset();
   }
@@ -587,9 +602,11 @@ bool Worker::settle_unplaced(const WorkerView& view, const Fence& fence, Known& 
   return true;
 }
 
-void Worker::end(Moment now, const Fence& fence, Known& known) {
+void Worker::end(Moment now, const Fence& fence, Known& known, StopKind kind) {
   if (known.told_to_end) return;
   known.told_to_end = now;
+  known.stop_kind = kind;
+  if (kind != StopKind::prompt) output_.stop_kinds.emplace(fence, kind);
   output_.end.push_back(fence);
 }
 

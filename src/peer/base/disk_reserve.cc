@@ -34,15 +34,20 @@ std::optional<Error> DiskReserve::shortage() {
   return shortage_;
 }
 
+void DiskReserve::set_advice(std::string advice) {
+  advice_ = advice.empty() ? "" : ". " + std::move(advice);
+  shortage_ = look();
+}
+
 std::optional<Error> DiskReserve::look() const {
   struct statvfs status;
   if (total_bytes_ == 0 || ::statvfs(folder_.c_str(), &status) != 0) return std::nullopt;
   const std::uint64_t free_bytes = status.f_bavail * status.f_frsize;
   if (free_bytes >= reserve_bytes_) return std::nullopt;
-  return Error{Code::io, "the disk that holds " + folder_ + " is full (" +
-                             format_file_size(free_bytes) + " free, and " +
-                             format_file_size(reserve_bytes_) +
-                             " is reserved for running jobs). Free some space and submit again"};
+  return Error{Code::io,
+               "the disk that holds " + folder_ + " is full (" + format_file_size(free_bytes) +
+                   " free, and " + format_file_size(reserve_bytes_) +
+                   " is reserved for running jobs). Free some space and submit again" + advice_};
 }
 
 std::optional<Error> DiskReserve::lacks_room(std::uint64_t bytes) const {
@@ -50,10 +55,10 @@ std::optional<Error> DiskReserve::lacks_room(std::uint64_t bytes) const {
   if (total_bytes_ == 0 || ::statvfs(folder_.c_str(), &status) != 0) return std::nullopt;
   const std::uint64_t free_bytes = status.f_bavail * status.f_frsize;
   if (free_bytes >= reserve_bytes_ + bytes) return std::nullopt;
-  return Error{Code::io,
-               "the disk that holds " + folder_ + " does not have enough space for " +
-                   format_file_size(bytes) + " (" + format_file_size(free_bytes) +
-                   " free). Free some space there. 'gpl data ls' lists the stored data sets"};
+  return Error{Code::io, "the disk that holds " + folder_ + " does not have enough space for " +
+                             format_file_size(bytes) + " (" + format_file_size(free_bytes) +
+                             " free). Free some space there. 'gpl data ls' shows what uses it" +
+                             advice_};
 }
 
 }  // namespace gpl::peer

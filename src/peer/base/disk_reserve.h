@@ -19,6 +19,8 @@ class DiskReserve {
   std::optional<Error> shortage();
   /// The same, were so many bytes more on it.
   std::optional<Error> lacks_room(std::uint64_t bytes) const;
+  /// Sentences that follow the message of a shortage; "": none.
+  void set_advice(std::string advice);
   /// Of the whole disk; 0 when it does not say.
   std::uint64_t total_bytes() const { return total_bytes_; }
 
@@ -26,6 +28,7 @@ class DiskReserve {
   std::optional<Error> look() const;
 
   std::string folder_;
+  std::string advice_;
   std::uint64_t total_bytes_ = 0;
   std::uint64_t reserve_bytes_ = 0;
   Instant looked_at_;

@@ -55,6 +55,12 @@ wire::Refused refusal(const Error& error) {
   return {error.code == Code::invalid ? exit_usage : exit_failed, error.message, std::nullopt};
 }
 
+wire::Refused disk_full_refusal(const Identity& self, const Error& shortage) {
+  wire::Refused refused = refusal({shortage.code, "on " + self.name + ", " + shortage.message});
+  refused.full_peer = self.peer;
+  return refused;
+}
+
 std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
                                                    const wire::SubmitJob& asked,
                                                    const Submitter& submitter, bool all_reported,

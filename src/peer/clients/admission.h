@@ -9,6 +9,7 @@
 #include "gpl/core/command.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/time.h"
+#include "gpl/peer/identity.h"
 #include "gpl/wire/client_message.h"
 #include "peer/cluster/log/consensus.h"
 
@@ -31,6 +32,8 @@ bool all_have_reported(const Consensus& consensus);
 
 /// Of what was refused by the state machine, or could not be written.
 wire::Refused refusal(const Error& error);
+/// Lets the client try another peer. `shortage` comes from DiskReserve.
+wire::Refused disk_full_refusal(const Identity& self, const Error& shortage);
 
 /// Whether the job has all of these tasks.
 bool are_tasks_of(const JobRecord& job, TaskRange tasks);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "peer/clients/admission.h"
 #include "peer/clients/client_session.h"
 
 namespace gpl::peer {
@@ -15,10 +16,22 @@ TreeIntake& ClientTrees::intake() {
   return *intake_;
 }
 
+void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shortage) {
+  session_.answer(question, disk_full_refusal(session_.context().local.identity, shortage));
+}
+
 void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
+  InputEviction& eviction = session_.context().storage.eviction();
+  if (!eviction.is_due()) return find_missing(question, std::move(asked.chunks));
+  eviction.make_room(0, ticket_.guard([this, question, chunks = std::move(asked.chunks)] {
+    find_missing(question, chunks);
+  }));
+}
+
+void ClientTrees::find_missing(const OpenQuestion& question, std::vector<ContentId> chunks) {
   if (const auto full = session_.context().storage.disk().shortage())
-    return session_.refuse(question, *full);
-  intake().ask(std::move(asked.chunks),
+    return refuse_as_full(question, *full);
+  intake().ask(std::move(chunks),
                session_.guarded([this, question](Result<std::vector<ContentId>> missing) {
                  if (!missing.ok()) return session_.refuse(question, missing.error());
                  session_.answer(question, wire::ChunksMissing{std::move(missing).value()});
@@ -34,11 +47,13 @@ void ClientTrees::put(const wire::PutManifest& asked) { intake().put_manifest(as
 
 void ClientTrees::commit(const OpenQuestion& question) {
   if (failed_) {
-    session_.refuse(question, *std::exchange(failed_, std::nullopt));
+    refuse_as_full(question, *std::exchange(failed_, std::nullopt));
     kept_.clear();
     return intake_.reset();
   }
   intake().commit(session_.guarded([this, question](Result<TreeIntake::Answer> committed) {
+    if (const auto full = session_.context().storage.disk().shortage(); full && !committed.ok())
+      return refuse_as_full(question, *full);
     if (!committed.ok()) return session_.refuse(question, committed.error());
     if (const auto* kept = std::get_if<wire::TreeKept>(&committed.value()))
       kept_.insert(kept->tree);
@@ -101,7 +116,8 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
 void ClientTrees::look_for(const OpenQuestion& question, const wire::AskTree& asked) {
   ClientContext& context = session_.context();
   if (!context.storage.trees().is_pinned(asked.tree) ||
-      context.storage.store().has_missed_content())
+      context.storage.store().has_missed_content() ||
+      (session_.caller().is_peer && context.storage.eviction().is_running()))
     return session_.answer(question, wire::Done{});
   session_.answer(question, wire::TreeKept{asked.tree});
 }

@@ -35,6 +35,8 @@ class ClientTrees {
 
  private:
   TreeIntake& intake();
+  void find_missing(const OpenQuestion& question, std::vector<ContentId> chunks);
+  void refuse_as_full(const OpenQuestion& question, const Error& shortage);
 
   ClientSession& session_;
   std::unique_ptr<TreeIntake> intake_;

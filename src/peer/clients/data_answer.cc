@@ -22,15 +22,18 @@ class DataAnswer : public Answering {
                                       if (session().caller().is_peer)
                                         return answer(std::move(here));
                                       all_ = std::move(here);
-                                      const bool lists =
-                                          asked_.action == wire::AskData::Action::list;
-                                      ask_each(context().cluster.mesh().up(), asked_,
-                                               lists ? others_look_within : others_remove_within,
+                                      ask_each(context().cluster.mesh().up(), asked_, timeout(),
                                                [this](const Said& said) { add_up(said); });
                                     }));
   }
 
  private:
+  Duration timeout() const {
+    if (asked_.action != wire::AskData::Action::list) return others_remove_within;
+    return milliseconds(others_look_within.count_ms +
+                        (*asked_.with_usage ? DataSets::measuring_timeout.count_ms : 0));
+  }
+
   void add_up(const Said& said) {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
@@ -40,6 +43,7 @@ class DataAnswer : public Answering {
               found != said.end() ? std::get_if<wire::DataSets>(&found->second) : nullptr) {
         all_.held.insert(all_.held.end(), sets->held.begin(), sets->held.end());
         all_.problems.insert(all_.problems.end(), sets->problems.begin(), sets->problems.end());
+        all_.usage->insert(all_.usage->end(), sets->usage->begin(), sets->usage->end());
       } else if (peer != context().local.identity.peer && !state->roster().is_ephemeral(peer)) {
         all_.problems.push_back(context().cluster.names().of(peer) +
                                 " is unreachable, so its data is not included");

@@ -106,12 +106,30 @@ class SubmitAnswer : public Answering {
     }
     if (context().execution.lender().is_leaving())
       return refuse(Error{Code::busy, "this peer is leaving the cluster and accepts no new jobs"});
-    if (const auto full = context().storage.disk().shortage()) return refuse(*full);
+    if (const auto full = context().storage.disk().shortage()) {
+      if (std::exchange(has_made_room_, true))
+        return answer(disk_full_refusal(context().local.identity, *full));
+      return context().storage.eviction().make_room(0, guarded([this] { submit(); }));
+    }
     if (Status level = check_feature_level(*state, required_level(asked_.job)); !level.ok())
       return answer(not_applied(level.error()));
     if (Status fine = check_secrets(asked_); !fine.ok()) return refuse(fine.error());
     if (Status valid = validate(asked_.job.requirement); !valid.ok()) return refuse(valid.error());
-    if (may_use_inputs(*state)) find_trees();
+    if (may_use_inputs(*state) && check_checkpoint_origin(*state)) find_trees();
+  }
+
+  /// Refuses the request unless the submitter may read the checkpoints of the job that it repeats.
+  bool check_checkpoint_origin(const ClusterState& state) {
+    if (!asked_.job.checkpoint) return true;
+    CheckpointWish& wish = *asked_.job.checkpoint;
+    wish.is_given = std::ranges::any_of(*asked_.job.spec.inputs, [&](const JobInput& input) {
+      return wish.covers(input.name) || wish.folder.starts_with(input.name + "/");
+    });
+    if (!*wish.resumes && state.find_job(*wish.rerun_of) == nullptr) {
+      wish.rerun_of = JobId{};
+      return true;
+    }
+    return session().job_for(question(), *wish.rerun_of, true) != nullptr;
   }
 
   /// Refuses the request unless the submitter may read the files of every job that it takes from.
@@ -268,6 +286,7 @@ class SubmitAnswer : public Answering {
   }
 
   std::optional<Result<Applied>> applied_;
+  bool has_made_room_ = false;
   bool held_ = false;
   bool answered_ = false;
   posix::Timer held_limit_;
@@ -303,6 +322,12 @@ class RerunAnswer : public SubmitAnswer {
       // The old conditions applied to the first run. Inputs only need their jobs to have ended.
       job.after = *rerun_.after;
       job.parent = rerun_.parent;
+      if (job.checkpoint) {
+        job.checkpoint->rerun_of = rerun_.job;
+        job.checkpoint->resumes = rerun_.resumes;
+      } else if (*rerun_.resumes) {
+        return refuse(Error{Code::invalid, "cannot resume a job that has no --checkpoint"});
+      }
       for (const JobInput& input : *job.spec.inputs)
         if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
           job.after.push_back({input.job, After::any});

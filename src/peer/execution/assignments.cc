@@ -76,7 +76,7 @@ void Assignments::perform(WorkerOutput output) {
     if (deps_.preparation.stop(attempt))
       failed(attempt, Cancelled{});
     else
-      deps_.keeper.send(wire::to_keeper::End{attempt});
+      deps_.keeper.send(wire::to_keeper::End{attempt, false, output.stop_kinds[attempt]});
   }
   for (const Fence& attempt : output.end_waiting)
     deps_.keeper.send(wire::to_keeper::End{attempt, true});

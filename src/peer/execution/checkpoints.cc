@@ -1,58 +1,19 @@
 #include "peer/execution/checkpoints.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <filesystem>
-#include <set>
 #include <utility>
 #include <variant>
 
-#include "gpl/artifact/folder.h"
-#include "gpl/artifact/intake.h"
-#include "gpl/artifact/tree_snapshot.h"
 #include "gpl/attempt/attempt_folder.h"
-#include "gpl/attempt/output_links.h"
 #include "gpl/posix/clock.h"
-#include "gpl/posix/file.h"
-#include "gpl/posix/privileges.h"
-#include "gpl/posix/process_info.h"
+#include "peer/execution/checkpoint_snapshot.h"
 #include "peer/execution/handover/handover.h"
-#include "peer/storage/tree_intake.h"
 
 namespace gpl::peer {
 namespace {
 
 constexpr Duration save_again_after = seconds(1);
 constexpr int most_quick_saves = 120;
-/// A file that was being written in so many tries, and is no larger, is a log: no checkpoint half
-/// written.
-constexpr int most_waits_for_writers = 20;
-constexpr std::uint64_t most_log_bytes = std::uint64_t{256} << 20U;
-
-/// What some process has open for writing below this folder, by the paths in it.
-std::set<std::string> open_for_writing(const std::string& path) {
-  // The processes of an isolated job belong to another account.
-  const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
-  std::set<std::string> open;
-  std::error_code gone;
-  const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";
-  for (const pid_t pid : posix::inspectable_processes().value_or(std::vector<pid_t>{}))
-    for (const auto& file : posix::open_files_of(pid, SIZE_MAX, real).written)
-      open.insert(file.path.substr(real.size()));
-  return open;
-}
-
-/// Goes to the pool.
-struct CheckpointOrder {
-  JobId job;
-  std::shared_ptr<const JobDescription> description;
-  std::string attempt_folder;
-  std::shared_ptr<std::map<std::string, int>> written;
-  /// A node of a gang that has no checkpoint of its own, and therefore resumes from node 0's.
-  bool follows_first_node = false;
-};
 
 bool follows_first_node(const JobRecord& job, TaskId task) {
   const command::Checkpoint* latest = job.checkpoint_of(task);
@@ -60,108 +21,12 @@ bool follows_first_node(const JobRecord& job, TaskId task) {
          (latest == nullptr || latest->attempt.task != task);
 }
 
-/// Whether the checkpoint directory in `tree` is as it was staged. The rest of the staged tree can
-/// differ, because it has the job's inputs.
-bool is_as_staged(const artifact::ChunkStore& store, const CheckpointOrder& order,
-                  const ContentId& name, const artifact::Manifest& tree) {
-  const auto folder = attempt::AttemptFolder::open(order.attempt_folder);
-  const auto mark = folder.ok() ? folder.value().staged() : folder.error();
-  if (!mark.ok() || !mark.value() || !mark.value()->tree) return false;
-  // A checkpoint leaves the store once it is replaced. A tree with inputs stays until the job ends.
-  if (*mark.value()->tree == name) return true;
-  const auto id = artifact::Digest::from_bytes(*mark.value()->tree);
-  const Result<artifact::Manifest> staged = id ? store.tree(*id) : artifact::Manifest();
-  const auto checkpoint_of = [&](artifact::Manifest all) {
-    std::erase_if(all.entries, [&](const artifact::TreeEntry& entry) {
-      return !order.description->checkpoint->covers(entry.path);
-    });
-    return all;
-  };
-  return staged.ok() && checkpoint_of(staged.value()) == checkpoint_of(tree);
-}
-
-/// The job's own tree, with `taken` in place of what that has of the folder.
-Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
-                                           const JobDescription& job,
-                                           const artifact::Manifest& taken) {
-  const auto id = artifact::Digest::from_bytes(job.tree);
-  Result<artifact::Manifest> tree = id ? store.tree(*id) : artifact::Manifest();
-  if (!tree.ok()) return tree;
-  std::vector<artifact::TreeEntry>& all = tree.value().entries;
-  std::erase_if(all, [&](const auto& entry) {
-    return job.checkpoint->covers(entry.path) || taken.find(entry.path) != nullptr;
-  });
-  const auto added = all.insert(all.end(), taken.entries.begin(), taken.entries.end());
-  std::inplace_merge(all.begin(), added, all.end(),
-                     [](const auto& a, const auto& b) { return a.path < b.path; });
-  return tree;
-}
-
-/// Stores the checkpoint and pins it for the job. Returns "" if there is nothing to save: the
-/// directory has no file, or still has only what was restored from node 0. Fails with Code::busy if
-/// the job was writing.
-Result<ContentId> store_checkpoint(const artifact::ChunkStore& store, const CheckpointOrder& order,
-                                   const std::atomic<bool>& interrupted) {
-  const Error disturbed{Code::busy, "the job keeps writing to the checkpoint directory"};
-  const std::string work = order.attempt_folder + "/work";
-  const CheckpointWish& wish = *order.description->checkpoint;
-  artifact::SelectionOptions folder;
-  folder.always = {wish.folder};
-  folder.only_always = true;
-  const Result<artifact::Selection> before = artifact::select(work, folder);
-  if (before.ok() ? before.value().files == 0 : before.error().code == Code::not_found)
-    return ContentId();
-  if (!before.ok()) return before.error();
-  bool is_disturbed = false;
-  const auto note_writing = [&](const artifact::Entry& file) {
-    if (++(*order.written)[file.path] <= most_waits_for_writers || file.size_bytes > most_log_bytes)
-      is_disturbed = true;
-  };
-  const std::set<std::string> open = open_for_writing(work);
-  for (const artifact::Entry& file : before.value().entries)
-    if (open.contains(file.path)) note_writing(file);
-  if (is_disturbed) return disturbed;
-  Result<artifact::Intake> intake = store.intake();
-  if (!intake.ok()) return intake.error();
-  artifact::StatCache cache = artifact::StatCache::load(order.attempt_folder + "/checkpoint", work);
-  auto taken = artifact::snapshot_tree(work, before.value().entries, &cache, intake.value(),
-                                       posix::wall_clock(), [&] { return interrupted.load(); });
-  if (!taken.ok()) return taken.error();
-  const Result<artifact::Selection> after = artifact::select(work, folder);
-  (void)cache.save(posix::wall_clock());
-  if (!after.ok() || after.value().entries.size() != before.value().entries.size())
-    return disturbed;
-  for (auto was = before.value().entries.begin();
-       const artifact::Entry& is : after.value().entries) {
-    if (is.path != was->path || is.inode != was->inode) return disturbed;
-    if (is.size_bytes > was->size_bytes)
-      note_writing(is);
-    else if (is.ctime_ns != was->ctime_ns)
-      return disturbed;
-    ++was;
-  }
-  if (is_disturbed) return disturbed;
-  for (const artifact::Note& note : taken.value().notes)
-    if (note.kind == artifact::Note::Kind::left_out)
-      return Error{Code::io, note.path + " " + note.reason};
-  // The next attempt runs in another directory.
-  for (artifact::TreeEntry& entry : taken.value().manifest.entries)
-    if (auto target =
-            attempt::relative_link_target(order.attempt_folder, entry.path, entry.link_target))
-      entry.link_target = std::move(*target);
-  const Result<artifact::Manifest> tree =
-      with_checkpoint(store, *order.description, taken.value().manifest);
-  const Result<artifact::Digest> id =
-      tree.ok() ? intake.value().put_tree(tree.value()) : tree.error();
-  if (!id.ok()) return id.error();
-  const ContentId name(id.value().bytes());
-  // Saved as this node's own, the restored files would hide node 0's newer checkpoints from it.
-  if (order.follows_first_node && is_as_staged(store, order, name, tree.value()))
-    return ContentId();
-  if (const auto kept = intake.value().commit(); !kept.ok()) return kept.error();
-  if (Status pinned = store.pin(job_pin(order.job, name), posix::Durability::none); !pinned.ok())
-    return pinned.error();
-  return name;
+/// Whether the attempt has been signalled to stop, so that it may be saving for the last time.
+bool is_stopping(const JobDescription& job, const PlacedTasks& placed) {
+  if (*placed.is_preempted || !placed.cancelled.empty()) return true;
+  const Duration lead = *job.spec.stop ? (*job.spec.stop)->lead : Duration{};
+  return placed.begun && job.spec.time_limit &&
+         posix::wall_clock() + lead >= placed.begun->at + *job.spec.time_limit;
 }
 
 }  // namespace
@@ -178,11 +43,14 @@ void Checkpoints::look() {
   if (state == nullptr) return;
   for (const AttemptId id : state->placed_on(deps_.local.identity.peer)) {
     const PlacedTasks& placed = *state->find_placed(id);
-    const Boxed<CheckpointWish>& wish = state->find_job(placed.job)->description->checkpoint;
+    const JobRecord& job = *state->find_job(placed.job);
+    const Boxed<CheckpointWish>& wish = job.description->checkpoint;
     if (!wish || !placed.begun) continue;
     const Fence attempt = placed.attempt_at(placed.begun->task);
+    // A job that takes its checkpoint from this one must find it even if this attempt is lost.
+    const bool is_urgent = *wish->is_given && job.checkpoint_of(attempt.task) == nullptr;
     if (saving_.try_emplace(attempt, Saving{placed.job, {}}).second)
-      save_after(attempt, wish->every);
+      save_after(attempt, is_urgent ? Duration{} : wish->every);
   }
 }
 
@@ -207,10 +75,19 @@ void Checkpoints::take(const Fence& attempt) {
   if (saving.disturbed == 0) saving.written = std::make_shared<std::map<std::string, int>>();
   saving.is_last = saving.has_ended;
   const JobRecord& job = *state->find_job(saving.job);
+  const command::Checkpoint* latest = job.checkpoint_of(attempt.task);
   const CheckpointOrder order{
-      saving.job, job.description,
-      attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), attempt), saving.written,
-      follows_first_node(job, attempt.task)};
+      .job = saving.job,
+      .description = job.description,
+      .attempt = attempt,
+      .attempt_folder = attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), attempt),
+      .previous = latest != nullptr && latest->attempt.task == attempt.task ? latest->tree : "",
+      .written = saving.written,
+      .follows_first_node = follows_first_node(job, attempt.task),
+      .is_stopping =
+          !saving.has_ended && is_stopping(*job.description, *state->find_under_way(attempt)),
+      .saves_outputs = job.feature_level() >= decltype(JobRecord::earlier_attempts)::added_in &&
+                       !is_service(*job.description)};
   deps_.pool.ask(
       ticket_,
       [order, interrupted = interrupted_, &store = deps_.store] {

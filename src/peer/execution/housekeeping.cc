@@ -33,7 +33,9 @@ void Housekeeping::look() {
   }
   if (!made_room_.pending() && deps_.disk.shortage()) {
     made_room_ = deps_.local.loop.after(make_room_every, [] {});
-    deps_.data.collect(DataSets::Need::room);
+    deps_.input_eviction.make_room(0, ticket_.guard([this] {
+      if (!deps_.disk.shortage()) made_room_.cancel();
+    }));
   }
   deps_.eviction.check([this](JobId job) { return ages_.is_old(job); });
   prune();

@@ -17,6 +17,7 @@
 #include "peer/results/result_eviction.h"
 #include "peer/results/result_store.h"
 #include "peer/storage/data_sets.h"
+#include "peer/storage/input_eviction.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
 
@@ -39,6 +40,7 @@ class Housekeeping {
     const JobSecrets& secrets;
     JobTrees& trees;
     DataSets& data;
+    InputEviction& input_eviction;
   };
 
   Housekeeping(const Dependencies& deps, ClusterEvents& events);

@@ -11,6 +11,7 @@
 #include "gpl/core/text.h"
 #include "gpl/transfer/sink_target.h"
 #include "peer/base/task_ranges.h"
+#include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
 namespace {
@@ -31,6 +32,22 @@ std::uint64_t count_lacking_bytes(const artifact::ChunkStore& store, const Selec
   return bytes;
 }
 
+/// Whether the input is the checkpoint of a job that started from scratch and failed before saving.
+bool has_nothing_to_resume(const JobDescription& job, const JobInput& input,
+                           const JobRecord& producer, const wire::Results& results) {
+  const CheckpointWish* its = producer.description->checkpoint.get();
+  const auto is_harmless = [](const wire::MissingFiles& missing) {
+    return missing.message.empty() || missing.cause == wire::MissingFiles::Cause::interrupted;
+  };
+  return job.checkpoint && job.checkpoint->folder == input.name && its != nullptr &&
+         its->folder == input.path && producer.failed_count > 0 && producer.checkpoints.empty() &&
+         producer.feature_level() >= decltype(its->is_given)::added_in && !*its->is_given &&
+         std::ranges::all_of(*results.missing, is_harmless) &&
+         std::ranges::none_of(results.files, [&](const wire::ResultFile& file) {
+           return !file.is_folder && its->covers(file.path);
+         });
+}
+
 }  // namespace
 
 InputResolution::InputResolution(Dependencies deps, const JobRecord& job, InputTarget target,
@@ -41,10 +58,15 @@ InputResolution::InputResolution(Dependencies deps, const JobRecord& job, InputT
       target_(target),
       base_(std::move(base)),
       done_(std::move(done)) {
-  base_pin_ = deps_.trees.bring(job, base_.empty() ? std::vector<ContentId>() : std::vector{base_},
-                                again, ticket_.guard([this](const Status& brought) {
-                                  brought.ok() ? open_intake() : finish(brought.error());
-                                }));
+  is_inherited_ = std::ranges::any_of(job.checkpoints, [&](const command::Checkpoint& saved) {
+    return saved.tree == base_ && *saved.is_inherited;
+  });
+  std::vector<ContentId> trees = {base_};
+  if (is_inherited_ && job_->tree != base_) trees.push_back(job_->tree);
+  std::erase(trees, ContentId());
+  base_pin_ = deps_.trees.bring(job, trees, again, ticket_.guard([this](const Status& brought) {
+    brought.ok() ? open_intake() : finish(brought.error());
+  }));
 }
 
 InputResolution::~InputResolution() { deps_.pulls.release(base_pin_); }
@@ -120,6 +142,12 @@ void InputResolution::select() {
   const JobRecord* producer = deps_.replicated.known_job(input().job);
   if (producer == nullptr)
     return finish(input_error(Code::busy, input(), "the write-ahead log is not open"));
+  if (has_nothing_to_resume(*job_, input(), *producer, *listing_)) {
+    deps_.local.tell(name_of_job(id_) + " starts without a checkpoint, because " +
+                     name_of_job(producer->id) + " saved none");
+    ++next_;
+    return next_input();
+  }
   deps_.pool.ask(
       ticket_,
       [wanted = input(), job = *producer, listing = listing_,
@@ -164,10 +192,12 @@ void InputResolution::downloaded(SelectedInput selected, const transfer::Failure
 
 void InputResolution::store_tree() {
   const auto compose = [job = job_, checkpoint = restored_checkpoint(), base = base_,
-                        inputs = std::move(selected_), intake = intake_,
-                        &store = deps_.store]() -> Result<ContentId> {
+                        is_inherited = is_inherited_, inputs = std::move(selected_),
+                        intake = intake_, &store = deps_.store]() -> Result<ContentId> {
     const std::optional<artifact::Digest> base_id = artifact::Digest::from_bytes(base);
-    const Result<artifact::Manifest> own = base_id ? store.tree(*base_id) : artifact::Manifest();
+    Result<artifact::Manifest> own = base_id ? store.tree(*base_id) : artifact::Manifest();
+    if (own.ok() && is_inherited)
+      own = with_checkpoint(store, *job, saved_part_of(own.value(), *job->checkpoint));
     if (!own.ok()) return own.error();
     // `job` keeps `checkpoint` alive.
     const artifact::Manifest tree = compose_tree(own.value(), inputs, checkpoint);

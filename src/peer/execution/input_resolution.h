@@ -85,6 +85,7 @@ class InputResolution {
   InputTarget target_;
   ContentId base_;
   Done done_;
+  bool is_inherited_ = false;  ///< `base_` is the checkpoint of an earlier job
   std::uint64_t base_pin_ = 0;
   std::shared_ptr<artifact::Intake> intake_;  ///< protects the chunks until the tree is pinned
   std::size_t next_ = 0;                      ///< the input in progress

@@ -12,12 +12,12 @@
 
 #include "gpl/artifact/chunk.h"
 #include "gpl/core/text.h"
+#include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
 namespace {
 
 using FilesByPath = std::map<std::string, const wire::ResultFile*>;
-using EntriesByPath = std::map<std::string, artifact::TreeEntry>;
 
 constexpr int max_input_links = 8;
 
@@ -144,25 +144,6 @@ artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path
   for (std::size_t at = 0; at + hash_bytes <= hashes.size(); at += hash_bytes)
     entry.chunks.push_back(*artifact::Digest::from_bytes(hashes.substr(at, hash_bytes)));
   return entry;
-}
-
-void erase_below(EntriesByPath& entries, const std::string& path) {
-  entries.erase(entries.lower_bound(path + '/'), entries.lower_bound(path + char{'/' + 1}));
-}
-
-/// Adds the entry and the directories above it, in place of anything that is in their way.
-void place_entry(EntriesByPath& entries, const artifact::TreeEntry& entry) {
-  if (entry.type != artifact::EntryType::directory) erase_below(entries, entry.path);
-  entries.insert_or_assign(entry.path, entry);
-  for (std::string path = entry.path; path.find('/') != path.npos;) {
-    path.resize(path.rfind('/'));
-    artifact::TreeEntry& parent = entries[path];
-    if (parent.type == artifact::EntryType::directory) return;
-    parent = artifact::TreeEntry();
-    parent.path = path;
-    parent.type = artifact::EntryType::directory;
-    parent.mode = 0755;
-  }
 }
 
 }  // namespace

@@ -21,6 +21,13 @@ namespace {
 constexpr Duration prepare_again_after = seconds(2);
 constexpr Duration look_for_secrets = seconds(60);
 
+/// The job's --grace, as far as this worker allows it.
+std::optional<Duration> own_grace(const AttemptOrder& order, const ResourceLimits& limits) {
+  const StopOptions* stop = order.description.spec.stop->get();
+  if (stop == nullptr || !stop->grace) return std::nullopt;
+  return std::min(*stop->grace, limits.max_grace->value_or(*stop->grace));
+}
+
 /// Nothing while the peer of node 0 is out of reach.
 std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps, GangKeys& keys,
                                            const AttemptOrder& order) {
@@ -48,7 +55,8 @@ std::optional<wire::GangPlan> gang_plan_of(const Preparation::Dependencies& deps
       .cpus = static_cast<std::uint32_t>(std::max(order.allocation.cpus, 1)),
       .needs_jax = std::any_of(wishes.begin(), wishes.end(),
                                [](const FrameworkWish& wish) { return wish.name == "jax"; }),
-      .is_restarted = job->gang->number > 1};
+      .is_restarted = job->gang->number > 1,
+      .grace = own_grace(order, deps.limits)};
 }
 
 /// For an environment of this machine. The client warns about the submitter's own.
@@ -71,6 +79,23 @@ bool has_inputs_for(const JobSpec& spec, InputTarget target) {
   return std::ranges::any_of(*spec.inputs, [&](const JobInput& input) {
     return is_value_input(spec, input) == (target == InputTarget::arguments);
   });
+}
+
+/// Whether the task's tree must be composed with inputs, or with the checkpoint of another job.
+bool needs_composed_tree(const JobRecord& job, TaskId task) {
+  const command::Checkpoint* saved = job.checkpoint_of(task);
+  return has_inputs_for(job.description->spec, InputTarget::directory) ||
+         (saved != nullptr && *saved->is_inherited);
+}
+
+/// An estimate for the attempt's files in the store and in their unpacked form.
+std::uint64_t space_for(const ClusterState* state, const Fence& attempt) {
+  const PlacedTasks* placed = state != nullptr ? state->find_under_way(attempt) : nullptr;
+  std::uint64_t bytes = 0;
+  if (placed != nullptr)
+    for (const DataSet& set : state->find_job(placed->job)->description->requirement.data)
+      bytes += 2 * set.size_bytes;
+  return bytes;
 }
 
 }  // namespace
@@ -128,17 +153,22 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
 /// The keeper sees only the composed tree, so it reuses a private copy only for the same inputs.
 void Preparation::find_inputs(const Fence& attempt, Starting& starting) {
   const AttemptOrder& order = starting.order;
-  if (!has_inputs_for(order.description.spec, InputTarget::directory)) {
+  const JobRecord* job = deps_.replicated.known_job(order.job);
+  const bool may_need_tree =
+      has_inputs_for(order.description.spec, InputTarget::directory) ||
+      (order.description.checkpoint && *order.description.checkpoint->resumes);
+  if (starting.has_tree || !may_need_tree ||
+      (job != nullptr && !needs_composed_tree(*job, attempt.task))) {
     starting.order.description.spec.inputs->clear();
     return find_arguments(attempt, starting);
   }
-  const JobRecord* job = deps_.replicated.known_job(order.job);
   if (job == nullptr || job->has_ended()) return put_off(attempt);
   const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& tree) {
     JobDescription& description = asked.order.description;
     // An attempt that was stopped and assigned again may wait twice.
-    if (description.spec.inputs->empty()) return;
+    if (asked.has_tree) return;
     if (!tree.ok()) return fail_on_input(attempt, asked, "inputs", tree.error());
+    asked.has_tree = true;
     description.tree = tree.value();
     description.spec.inputs->clear();
     find_arguments(attempt, asked);
@@ -378,6 +408,10 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
                                                         : "job") +
                       " on " + deps_.local.identity.name + " (attempt " +
                       std::to_string(order.try_number) + ")\n" + starting.remark.value_or("");
+  if (const auto grace = own_grace(starting.order, deps_.limits);
+      grace && grace != (*starting.order.description.spec.stop)->grace)
+    starting.remark = starting.remark.value_or("") + "gpl: warning: " + deps_.local.identity.name +
+                      " limits --grace to " + format_duration(*grace) + "\n";
   wire::to_keeper::Start start{std::move(starting.order), std::move(secrets), followed,
                                starting.remark.value_or(""), starting.submitter};
   start.limits = deps_.limits;
@@ -421,8 +455,7 @@ void Preparation::add_inputs(const Fence& attempt, const Bringing& bringing, boo
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   if (job == nullptr || job->has_ended()) return put_off(attempt);
-  if (!has_inputs_for(job->description->spec, InputTarget::directory))
-    return stage(attempt, bringing, is_short);
+  if (!needs_composed_tree(*job, attempt.task)) return stage(attempt, bringing, is_short);
   const auto resolved = [this, attempt, is_short](Bringing& here, const Result<ContentId>& tree) {
     if (!tree.ok() && tree.error().code == Code::busy)
       return give_back(attempt, tree.error().message);
@@ -474,7 +507,8 @@ bool Preparation::tries_again(const Fence& attempt, const Error& why, bool& fail
       return false;
     deps_.local.note(why.message);
     if (why.code == Code::io) {
-      deps_.data.collect(DataSets::Need::room, [this, attempt] { put_off(attempt); });
+      deps_.eviction.make_room(space_for(deps_.replicated.known_state(), attempt),
+                               [this, attempt] { put_off(attempt); });
       return true;
     }
   }

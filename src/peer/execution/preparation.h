@@ -29,6 +29,7 @@
 #include "peer/execution/output/output_feed.h"
 #include "peer/execution/services/service_addresses.h"
 #include "peer/storage/data_sets.h"
+#include "peer/storage/input_eviction.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/staging.h"
@@ -53,6 +54,7 @@ class Preparation {
     TreePulls& pulls;
     JobTrees& trees;
     DataSets& data;
+    InputEviction& eviction;
     KeeperLink& keeper;
     OutputWatch& watch;
     Neighbours& neighbours;
@@ -92,6 +94,7 @@ class Preparation {
     Submitter submitter = {};  ///< of a function
     bool failed_once = false;
     std::optional<Isolation> isolation = {};
+    bool has_tree = false;  ///< the order names the composed one
   };
   struct Bringing {
     JobId job;

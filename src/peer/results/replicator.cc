@@ -145,7 +145,12 @@ void Replicator::fetch_failed(const CopyFetch& fetch, CopyFailure failure) {
   const ClusterState* state = deps_.replicated.known_state();
   const JobRecord* job = deps_.replicated.known_job(fetch.job);
   const PeerId self = deps_.local.identity.peer;
-  if (failure == CopyFailure::no_room && declined_.insert(fetch.job).second && job != nullptr &&
+  // A leaving peer cannot wait until this one tries again, so the next one must get its turn.
+  const PeerRecord* source = state != nullptr ? state->find_peer(fetch.source) : nullptr;
+  const bool declines =
+      failure == CopyFailure::no_room ||
+      (failure == CopyFailure::refused && source != nullptr && *source->offer.is_leaving);
+  if (declines && declined_.insert(fetch.job).second && job != nullptr &&
       state->feature_level() >= repair_level && std::ranges::count(*job->full_peers, self) == 0)
     records_.push_back({.job = fetch.job,
                         .placing = {},

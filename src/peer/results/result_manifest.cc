@@ -11,6 +11,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/path_patterns.h"
+#include "gpl/artifact/unnamed_environments.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/core/bytes.h"
 #include "gpl/core/text.h"
@@ -186,11 +187,12 @@ Result<AttemptResults> create_manifest(const std::string& directory, const Manif
   results.attempt = request.attempt;
   results.kept_until = posix::wall_clock() + min_retention;
   const artifact::PathPatterns declared(request.declared);
+  const artifact::UnnamedEnvironments environments(entries.value(), request.declared);
   for (std::size_t i = 0; i < entries.value().size(); ++i) {
     const artifact::Entry& entry = entries.value()[i];
     wire::StoredFile stored;
     stored.content = std::move(hashes.value()[i]);
-    stored.is_declared = declared.matches(entry.path);
+    stored.is_declared = declared.matches(entry.path) && !environments.contains(entry.path);
     results.files.push_back({task, entry.path, entry.size_bytes, entry.mode, entry.mtime_ns,
                              entry.type == artifact::EntryType::symlink, false, request.attempt,
                              std::optional(std::move(stored))});

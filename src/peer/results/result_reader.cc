@@ -14,6 +14,7 @@
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
 namespace {
@@ -35,7 +36,8 @@ std::string absence_reason(FilePresence presence, const std::string& peer) {
   return "";
 }
 
-/// The files in the checkpoint directory, except those that are as the job's input had them.
+/// The saved output files, and the files in the checkpoint directory that differ from the job's
+/// input.
 std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
                                               const JobDescription& job,
                                               const command::Checkpoint& checkpoint,
@@ -44,7 +46,10 @@ std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
   const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
   if (!tree.ok()) return files;  // a newer one has just replaced it
   for (const artifact::TreeEntry& entry : tree.value().entries) {
-    if (entry.type == artifact::EntryType::directory || !job.checkpoint->covers(entry.path))
+    const std::optional<SavedOutput> output = saved_output_at(entry.path);
+    if (entry.type == artifact::EntryType::directory ||
+        (output ? output->attempt.task != checkpoint.attempt.task
+                : !job.checkpoint->covers(entry.path)))
       continue;
     if (const artifact::TreeEntry* given = input.find(entry.path);
         given != nullptr && *given == entry)
@@ -54,9 +59,11 @@ std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
     for (const artifact::Digest& chunk : entry.chunks) stored.content += chunk.bytes();
     stored.holders = {self};
     stored.is_from_checkpoint = true;
-    files.push_back({checkpoint.attempt.task, entry.path, entry.size_bytes, entry.mode,
-                     entry.mtime_ns, entry.type == artifact::EntryType::symlink, false,
-                     checkpoint.attempt, std::optional(std::move(stored))});
+    stored.is_declared = output.has_value();
+    files.push_back({checkpoint.attempt.task, output ? output->path : entry.path, entry.size_bytes,
+                     entry.mode, entry.mtime_ns, entry.type == artifact::EntryType::symlink, false,
+                     output ? output->attempt : checkpoint.attempt,
+                     std::optional(std::move(stored))});
   }
   return files;
 }
@@ -67,6 +74,7 @@ struct ChunkSource {
   std::string directory;  ///< of the collected files; empty if the file is not among them
   std::uint64_t file_bytes = 0;
   ContentId checkpoint;
+  bool is_saved_output = false;  ///< it is not in the checkpoint directory
 };
 
 /// Reads the chunks of one request, on the pool.
@@ -138,7 +146,8 @@ class BundleReading {
       checkpoint_manifest = std::make_shared<const artifact::Manifest>(std::move(tree).value());
     }
     // The store also has the chunks of other users' jobs.
-    const artifact::TreeEntry* entry = checkpoint_manifest->find(location.path);
+    const artifact::TreeEntry* entry = checkpoint_manifest->find(
+        source.is_saved_output ? tree_path_of({location.attempt, location.path}) : location.path);
     if (entry == nullptr || location.index >= entry->chunks.size() ||
         entry->chunks[location.index] != source.id)
       return std::nullopt;
@@ -158,6 +167,7 @@ class BundleReading {
 void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& guard,
                         std::function<void(wire::Results)> done) {
   const PeerId self = deps_.local.identity.peer;
+  const ClusterState* state = deps_.replicated.known_state();
   wire::Results listing;
   for (const AttemptResults* results : deps_.results.of_job(id, tasks)) {
     for (std::size_t i = 0; i < results->files.size(); ++i) {
@@ -166,7 +176,9 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
       std::optional<wire::StoredFile>& stored =
           *listing.files.emplace_back(results->files[i]).stored;
       if (stored && is_here) stored->holders = {self};
-      if (stored && !results->is_copy())
+      // The fate of a copy matters only once the original is gone.
+      if (stored && (!results->is_copy() ||
+                     (state != nullptr && state->find_peer(results->worker) == nullptr)))
         stored->unavailable = absence_reason(results->presence[i], deps_.local.identity.name);
     }
     std::ranges::copy(results->problems, std::back_inserter(*listing.missing));
@@ -236,8 +248,9 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
     }
     bytes += source.directory.empty() ? artifact::chunk_size_bytes : source.file_bytes;
     const command::Checkpoint* saved = job != nullptr ? job->checkpoint_of(attempt.task) : nullptr;
-    if (saved != nullptr && job->description->checkpoint->covers(path))
-      source.checkpoint = saved->tree;
+    if (saved == nullptr) continue;
+    source.checkpoint = saved->tree;
+    source.is_saved_output = !job->description->checkpoint->covers(path);
   }
   const auto reading = std::make_shared<BundleReading>(deps_.store, cached_tree_, cached_manifest_);
   deps_.pool.ask(

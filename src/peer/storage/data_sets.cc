@@ -7,6 +7,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
+#include "peer/storage/disk_usage.h"
 
 namespace gpl::peer {
 namespace {
@@ -82,7 +83,9 @@ std::vector<ContentId> DataSets::latest() const {
 
 void DataSets::answer(const wire::AskData& asked, std::function<void(wire::DataSets)> told) {
   using Action = wire::AskData::Action;
-  if (asked.action == Action::list) return told({held_, {}});
+  if (asked.action == Action::list)
+    return *asked.with_usage ? list_with_usage(std::move(told)) : told({held_, {}});
+  if (asked.action == Action::remove && *asked.all_unused) return remove_unused(std::move(told));
   const auto found = std::find_if(held_.begin(), held_.end(),
                                   [&](const auto& each) { return each.set.tree == asked.tree; });
   if (found == held_.end()) return told({});
@@ -100,6 +103,32 @@ void DataSets::answer(const wire::AskData& asked, std::function<void(wire::DataS
         save();
         strand_.submit([] {}, [held, told] { told({{held}, {}}); });
       });
+}
+
+void DataSets::list_with_usage(std::function<void(wire::DataSets)> told) {
+  deps_.pool.ask(
+      ticket_,
+      [directory = deps_.local.state_folder, interrupted = interrupted_,
+       deadline = posix::awake_clock() + measuring_timeout] {
+        return measure_disk_usage(directory,
+                                  [&] { return *interrupted || posix::awake_clock() > deadline; });
+      },
+      [this, told = std::move(told)](wire::DiskUsage usage) {
+        usage.peer = deps_.local.identity.name;
+        told({held_, {}, std::vector{std::move(usage)}});
+      },
+      Pool::Length::lengthy);
+}
+
+void DataSets::remove_unused(std::function<void(wire::DataSets)> told) {
+  const auto unpin = [this](const JobRecord& job) {
+    if (job.has_ended()) deps_.trees.unpin_ended(job);
+  };
+  deps_.replicated.walk_jobs(ticket_, unpin, [this, told = std::move(told)](bool saw_all) {
+    if (!saw_all || !deps_.trees.is_restored() || !deps_.attempts.complete())
+      return told({{}, {deps_.local.identity.name + " is still starting. Try again in a moment"}});
+    collect(Need::room, [told] { told({}); });
+  });
 }
 
 /// With its earlier versions, and the folders of the ended jobs that had it in them.
@@ -172,20 +201,6 @@ std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state) con
 
 void DataSets::collect(Need need, std::function<void()> done, std::vector<ContentId> unwanted) {
   if (!done) done = [] {};
-  if (need != Need::room) return sweep(need, std::move(done), std::move(unwanted));
-  // The peer that took a job in keeps its files for gpl rerun, but not a whole Python.
-  const auto unpin = [this](const JobRecord& job) {
-    if (job.has_ended() && (job.submitter.peer != deps_.local.identity.peer ||
-                            !tree_of(*job.description, DataSet::Kind::python).empty()))
-      deps_.trees.unpin_ended(job);
-  };
-  deps_.replicated.walk_jobs(ticket_, unpin,
-                             [this, done = std::move(done), unwanted = std::move(unwanted)](bool) {
-                               sweep(Need::room, done, unwanted);
-                             });
-}
-
-void DataSets::sweep(Need need, std::function<void()> done, std::vector<ContentId> unwanted) {
   const ClusterState* state = deps_.replicated.known_state();
   if (state == nullptr || !deps_.trees.is_restored() || !deps_.attempts.complete())
     return deps_.local.loop.post(std::move(done));

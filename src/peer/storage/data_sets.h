@@ -1,6 +1,8 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
@@ -39,6 +41,12 @@ class DataSets {
 
   /// Reads the list (blocking).
   explicit DataSets(const Dependencies& deps);
+  ~DataSets() { *interrupted_ = true; }
+  DataSets(const DataSets&) = delete;
+  DataSets& operator=(const DataSets&) = delete;
+
+  /// Measuring a state directory stops after this long.
+  static constexpr Duration measuring_timeout = seconds(30);
 
   /// The list has changed.
   Event<> changed;
@@ -64,13 +72,15 @@ class DataSets {
  private:
   std::set<JobId> jobs_here(const ClusterState& state) const;
   void remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told);
+  void list_with_usage(std::function<void(wire::DataSets)> told);
+  void remove_unused(std::function<void(wire::DataSets)> told);
   std::set<artifact::Digest> trees_in_use(const ClusterState& state) const;
   void save();
-  void sweep(Need need, std::function<void()> done, std::vector<ContentId> unwanted);
 
   Dependencies deps_;
   std::vector<wire::HeldData> held_;  ///< the one used last comes last
   Strand strand_;
+  std::shared_ptr<std::atomic<bool>> interrupted_ = std::make_shared<std::atomic<bool>>(false);
   Ticket ticket_;
 };
 

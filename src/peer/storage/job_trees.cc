@@ -125,6 +125,8 @@ void JobTrees::submitted(const JobRecord& job) {
     if (job.submitter.peer == deps_.local.identity.peer || is_held || is_pinned(tree))
       pin(job.id, tree);
   }
+  for (const command::Checkpoint& inherited : job.checkpoints)
+    if (is_pinned(inherited.tree)) pin(job.id, inherited.tree);
   if (held == held_.end()) return;
   release_after_pins(held->second.pin);
   held_.erase(held);
@@ -158,10 +160,14 @@ void JobTrees::forgotten(JobId job) {
 }
 
 /// A checkpoint may be all that is left of its work.
+std::set<ContentId> JobTrees::pinned_inputs(const JobRecord& job) const {
+  std::set<ContentId> trees = pinned_for(job.id);
+  for (const command::Checkpoint& saved : job.checkpoints) trees.erase(saved.tree);
+  return trees;
+}
+
 void JobTrees::unpin_ended(const JobRecord& job) {
-  for (const ContentId& tree : pinned_for(job.id))
-    if (std::ranges::count(job.checkpoints, tree, &command::Checkpoint::tree) == 0)
-      unpin(job.id, tree);
+  for (const ContentId& tree : pinned_inputs(job)) unpin(job.id, tree);
 }
 
 void JobTrees::keep_copy(const wire::KeepCopy& asked, const std::function<void(Status)>& told) {

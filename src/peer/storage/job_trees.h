@@ -51,6 +51,9 @@ class JobTrees {
   bool is_pinned(const ContentId& tree) const { return pinned_.contains(tree); }
   bool is_pinned_for(JobId job, const ContentId& tree) const;
   void pin(JobId job, const ContentId& tree);
+  void unpin(JobId job, const ContentId& tree);
+  /// The trees that are pinned for the job, except its checkpoints.
+  std::set<ContentId> pinned_inputs(const JobRecord& job) const;
   /// The job needs these no more: what nobody else does leaves the disk, and then `done` is told.
   void free(JobId job, std::vector<ContentId> trees, std::function<void()> done);
   /// Sees to it that these of its trees are whole here and pinned for it. `again`: also those that
@@ -89,7 +92,6 @@ class JobTrees {
     Moment since;
     std::vector<ContentId> trees;
   };
-  void unpin(JobId job, const ContentId& tree);
   std::set<ContentId> pinned_for(JobId job) const;
   void keep_trees(const wire::KeepCopy& asked, const std::function<void(Status)>& told);
   void hold_until_submitted(const wire::KeepCopy& asked, std::uint64_t pin);

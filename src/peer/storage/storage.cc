@@ -11,14 +11,15 @@
 namespace gpl::peer {
 
 Result<std::unique_ptr<Storage>> Storage::open(const LocalPeer& local, Cluster& cluster,
-                                               const auth::KeyPair& own) {
+                                               const auth::KeyPair& own, bool evicts_inputs) {
   Result<artifact::ChunkStore> opened = artifact::ChunkStore::open(local.state_folder + "/store");
   if (!opened.ok()) return std::move(opened).error();
-  return std::unique_ptr<Storage>(new Storage(local, cluster, own, std::move(opened).value()));
+  return std::unique_ptr<Storage>(
+      new Storage(local, cluster, own, std::move(opened).value(), evicts_inputs));
 }
 
 Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& own,
-                 artifact::ChunkStore store)
+                 artifact::ChunkStore store, bool evicts_inputs)
     : local_(local),
       disk_(local.state_folder),
       store_(std::move(store)),
@@ -61,7 +62,15 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
              .attempts = attempts_,
              .pins = pins_,
              .input_pins = input_pins_,
-             .trees = trees_}) {
+             .trees = trees_}),
+      eviction_({.local = local,
+                 .disk = disk_,
+                 .replicated = cluster.replicated(),
+                 .mesh = cluster.mesh(),
+                 .far = cluster.far(),
+                 .trees = trees_,
+                 .data = data_,
+                 .evicts_last_copies = evicts_inputs}) {
   // Until the cluster has reached this level, the peer may be downgraded to gpl 0.1.0.
   const auto enable_file_objects = [this, &replicated = cluster.replicated()](const auto&...) {
     constexpr FeatureLevel file_objects_level = 3;

@@ -14,6 +14,7 @@
 #include "peer/cluster/cluster.h"
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/storage/data_sets.h"
+#include "peer/storage/input_eviction.h"
 #include "peer/storage/input_pins.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
@@ -30,7 +31,8 @@ class Storage {
  public:
   /// Opens the chunk store (blocking). Secrets are encrypted to `own`, this peer's static key pair.
   static Result<std::unique_ptr<Storage>> open(const LocalPeer& local, Cluster& cluster,
-                                               const auth::KeyPair& own);
+                                               const auth::KeyPair& own,
+                                               bool evicts_inputs = false);
 
   Storage(const Storage&) = delete;
   Storage& operator=(const Storage&) = delete;
@@ -51,10 +53,11 @@ class Storage {
   TreePulls& pulls() { return pulls_; }
   JobTrees& trees() { return trees_; }
   DataSets& data() { return data_; }
+  InputEviction& eviction() { return eviction_; }
 
  private:
   Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& own,
-          artifact::ChunkStore store);
+          artifact::ChunkStore store, bool evicts_inputs);
 
   const LocalPeer& local_;
   DiskReserve disk_;
@@ -75,6 +78,7 @@ class Storage {
   TreePulls pulls_;
   JobTrees trees_;
   DataSets data_;
+  InputEviction eviction_;
   Ticket ticket_;
 };
 

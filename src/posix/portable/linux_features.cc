@@ -1,5 +1,6 @@
 #include <cstdlib>
 
+#include "gpl/posix/file_events.h"
 #include "gpl/posix/job_cgroup.h"
 #include "gpl/posix/job_mounts.h"
 #include "gpl/posix/mount_namespace.h"
@@ -51,6 +52,11 @@ std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; 
 OomScore::OomScore() = default;
 void OomScore::raise() const {}
 void OomScore::set(int) const {}
+
+Fd open_file_events() { return {}; }
+int watch_file_events(int, int) { return -1; }
+void unwatch_file_events(int, int) {}
+std::vector<FileEvent> take_file_events(int) { return {}; }
 
 Fd open_write_notices() { return {}; }
 void take_write_notices(int, const std::function<void(int)>&) {}

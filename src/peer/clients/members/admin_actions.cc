@@ -65,7 +65,9 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
                    return data.action == wire::AskData::Action::list
                               ? Event()
                               : on_cluster(std::string(enumerator_name(data.action)),
-                                           "data " + hex_of_bytes(data.tree.substr(0, 6)));
+                                           *data.all_unused
+                                               ? "unused data"
+                                               : "data " + hex_of_bytes(data.tree.substr(0, 6)));
                  },
                  [&](const wire::CancelJob& cancel) { return on_job("cancel", cancel.job); },
                  [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gpl/posix/fd.h"
+
+/// Reports how the entries of directories come about. Only Linux can do this.
+namespace gpl::posix {
+
+struct FileEvent {
+  enum class Kind {
+    written,   ///< a descriptor that was open for writing was closed, possibly by a process's death
+    appeared,  ///< by creation or by a rename
+    gone,      ///< by removal or by a rename
+    overflow,  ///< events of all directories were lost
+  };
+  Kind kind = Kind::overflow;
+  int watch = -1;
+  std::string name;
+  bool is_directory = false;
+};
+
+/// The descriptor is readable while there are events. It is invalid if the system has none.
+Fd open_file_events();
+/// Returns the number of the watch, which is the same each time for one directory, or -1.
+int watch_file_events(int events, int directory);
+void unwatch_file_events(int events, int watch);
+/// Returns some of the waiting events in their order, and none only if there are none.
+std::vector<FileEvent> take_file_events(int events);
+
+}  // namespace gpl::posix

@@ -1,0 +1,155 @@
+#include "attempt/keeper/save_watch.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+#include "gpl/artifact/folder.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::attempt {
+namespace {
+
+/// A save of several files may pause between them, and a killed process takes time to disappear.
+constexpr Duration save_window = seconds(30);
+constexpr std::size_t max_watched_directories = 1024;
+constexpr std::size_t max_watched_files = 100'000;
+
+Result<artifact::Folder> read_directory(int work, const std::string& prefix) {
+  return artifact::Folder::read(work, prefix.empty() ? "." : prefix.substr(0, prefix.size() - 1));
+}
+
+}  // namespace
+
+SaveEvents::SaveEvents(posix::Loop& loop) {
+  if (!events_.valid()) return;
+  auto watch = loop.watch(events_.get(), posix::Ready::read, [this] { dispatch(); });
+  if (watch.ok())
+    readable_ = std::move(watch).value();
+  else
+    events_.reset();
+}
+
+bool SaveEvents::dispatch() {
+  const std::vector<posix::FileEvent> events = posix::take_file_events(events_.get());
+  for (const posix::FileEvent& event : events) {
+    if (event.kind == posix::FileEvent::Kind::overflow)
+      for (const auto& [watch, owner] : owners_) owner->is_complete_ = false;
+    else if (const auto owner = owners_.find(event.watch); owner != owners_.end())
+      owner->second->take(event);
+  }
+  return events.empty();
+}
+
+SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint)
+    : loop_(site.loop), checkpoint_(std::move(checkpoint)), started_at_(posix::wall_clock()) {
+  if (!site.save_events) site.save_events = std::make_shared<SaveEvents>(site.loop);
+  events_ = site.save_events;
+  if (Result<posix::Fd> opened = posix::open_folder(work); opened.ok())
+    work_ = std::move(opened).value();
+  watch_below("");
+}
+
+SaveWatch::~SaveWatch() {
+  while (!directories_.empty()) unwatch(directories_.begin()->first);
+}
+
+bool SaveWatch::is_relevant(const std::string& path) const {
+  return checkpoint_.covers(path) || checkpoint_.folder.starts_with(path + "/");
+}
+
+void SaveWatch::watch_below(const std::string& path) {
+  for (std::vector<std::string> pending = {path}; !pending.empty() && is_complete_;) {
+    const std::string prefix = std::move(pending.back());
+    pending.pop_back();
+    const Result<artifact::Folder> opened = read_directory(work_.get(), prefix);
+    if (!opened.ok() && opened.error().code == Code::not_found) continue;
+    const int watch =
+        opened.ok() && directories_.size() < max_watched_directories
+            ? posix::watch_file_events(events_->events_.get(), opened.value().fd.get())
+            : -1;
+    is_complete_ = watch >= 0 && events_->owners_.try_emplace(watch, this).first->second == this;
+    if (!is_complete_) return;
+    directories_[watch] = prefix;
+    // The first listing may lack a directory that was created before the watch.
+    if (const Result<artifact::Folder> listed = read_directory(work_.get(), prefix); listed.ok())
+      for (const posix::FolderName& child : listed.value().names)
+        if ((child.type == DT_DIR || child.type == DT_UNKNOWN) && is_relevant(prefix + child.name))
+          pending.push_back(prefix + child.name + "/");
+  }
+}
+
+void SaveWatch::unwatch(int watch) {
+  posix::unwatch_file_events(events_->events_.get(), watch);
+  events_->owners_.erase(watch);
+  directories_.erase(watch);
+}
+
+void SaveWatch::forget_below(const std::string& path) {
+  written_.erase(written_.lower_bound(path + '/'), written_.lower_bound(path + char{'/' + 1}));
+  std::vector<int> watches;
+  for (const auto& [watch, prefix] : directories_)
+    if (prefix.starts_with(path + '/')) watches.push_back(watch);
+  for (const int watch : watches) unwatch(watch);
+}
+
+void SaveWatch::take(const posix::FileEvent& event) {
+  using Kind = posix::FileEvent::Kind;
+  const std::string path = directories_.at(event.watch) + event.name;
+  if (!is_relevant(path) || !is_complete_) return;
+  if (event.kind == Kind::written) {
+    written_[path] = loop_.now();
+    is_complete_ = written_.size() <= max_watched_files;
+    return;
+  }
+  written_.erase(path);
+  if (event.is_directory) event.kind == Kind::gone ? forget_below(path) : watch_below(path + "/");
+}
+
+std::vector<std::string> SaveWatch::unfinished_files(std::optional<Moment> stopping_since) {
+  // Only other attempts can keep the queue filled.
+  constexpr int max_reads = 1000;
+  for (int reads = 0; reads < max_reads && !events_->dispatch();) ++reads;
+  const Moment now = loop_.now();
+  const Duration age = std::max(save_window, now - stopping_since.value_or(now));
+  if (!is_complete_) return unfinished_by_times(age);
+  std::vector<std::string> paths;
+  for (const auto& [path, at] : written_)
+    if (now - at <= age) paths.push_back(path);
+  return paths;
+}
+
+/// Without events: a rename changes the directory, so a file that is newer was written in place.
+std::vector<std::string> SaveWatch::unfinished_by_times(Duration age) const {
+  const std::int64_t since_ms =
+      std::max(started_at_.since_epoch_ms, posix::wall_clock().since_epoch_ms - age.count_ms);
+  std::vector<std::string> paths;
+  for (std::vector<std::string> pending = {""}; !pending.empty();) {
+    const std::string prefix = std::move(pending.back());
+    pending.pop_back();
+    const Result<artifact::Folder> directory = read_directory(work_.get(), prefix);
+    if (!directory.ok()) continue;
+    for (const posix::FolderName& child : directory.value().names) {
+      struct stat status = {};
+      if (!is_relevant(prefix + child.name) ||
+          ::fstatat(directory.value().fd.get(), child.name.c_str(), &status, AT_SYMLINK_NOFOLLOW) !=
+              0)
+        continue;
+      const std::int64_t written_ns = posix::mtime_ns(status);
+      if (S_ISDIR(status.st_mode))
+        pending.push_back(prefix + child.name + "/");
+      else if (S_ISREG(status.st_mode) && written_ns / 1'000'000 >= since_ms &&
+               (written_ns > posix::ctime_ns(directory.value().status) || status.st_size == 0))
+        paths.push_back(prefix + child.name);
+    }
+  }
+  return paths;
+}
+
+}  // namespace gpl::attempt

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/attempt/attempt_run.h"
+#include "gpl/core/job.h"
+#include "gpl/posix/file_events.h"
+
+namespace gpl::attempt {
+
+class SaveWatch;
+
+/// The file events of all attempts of a keeper, which share them because the system allows each
+/// user only a few queues.
+class SaveEvents {
+ public:
+  explicit SaveEvents(posix::Loop& loop);
+
+ private:
+  friend class SaveWatch;
+  /// Returns false if more events may be waiting.
+  bool dispatch();
+
+  posix::Fd events_ = posix::open_file_events();
+  posix::Watch readable_;
+  std::map<int, SaveWatch*> owners_;
+};
+
+/// Records which files in an attempt's checkpoint directory were written under their final names.
+/// After a SIGKILL, such a file may be part of an unfinished save. A renamed file is complete.
+class SaveWatch {
+ public:
+  /// Must be created before the command starts. `work` is the job's directory as the job sees it.
+  SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint);
+  ~SaveWatch();
+  SaveWatch(const SaveWatch&) = delete;
+  SaveWatch& operator=(const SaveWatch&) = delete;
+
+  /// Once the processes have been killed: the files that they wrote in place shortly before, or
+  /// since they were asked to stop. The paths are relative to `work`.
+  std::vector<std::string> unfinished_files(std::optional<Moment> stopping_since);
+
+ private:
+  friend class SaveEvents;
+  bool is_relevant(const std::string& path) const;
+  void watch_below(const std::string& path);
+  void forget_below(const std::string& path);
+  void unwatch(int watch);
+  void take(const posix::FileEvent& event);
+  std::vector<std::string> unfinished_by_times(Duration age) const;
+
+  posix::Loop& loop_;
+  std::shared_ptr<SaveEvents> events_;
+  CheckpointWish checkpoint_;
+  Instant started_at_;
+  posix::Fd work_;
+  std::map<int, std::string> directories_;  ///< by watch; each is "" or ends with a slash
+  std::map<std::string, Moment> written_;
+  bool is_complete_ = true;
+};
+
+}  // namespace gpl::attempt

@@ -1,0 +1,127 @@
+#include "client/run/editable_sources.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <map>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/run/python_files.h"
+#include "gpl/attempt/attachments.h"
+#include "gpl/client/taken_files.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/python/package.h"
+
+namespace gpl::client {
+namespace {
+
+/// Every attempt gets its own copy of these.
+constexpr std::uint64_t max_source_bytes = std::uint64_t{256} << 20U;
+
+using AddedEntries = std::map<std::string, artifact::Entry>;
+
+void add_with_parents(artifact::Entry entry, AddedEntries& entries) {
+  for (std::string path = entry.path; path.find('/') != std::string::npos;) {
+    path.resize(path.rfind('/'));
+    artifact::Entry directory;
+    directory.path = path;
+    directory.type = artifact::EntryType::directory;
+    directory.mode = 0755;
+    if (!entries.try_emplace(path, std::move(directory)).second) break;
+  }
+  artifact::Entry& place = entries[entry.path];
+  place = std::move(entry);
+}
+
+/// The time is fixed, so that the tree is the same each time.
+Status add_hook_file(const std::string& name, std::string_view text,
+                     const std::string& temp_directory, AddedEntries& entries) {
+  const std::string path = temp_directory + "/hook-" + name;
+  const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  const timespec times[] = {{0, UTIME_OMIT}, {1'000'000'000, 0}};
+  struct stat status = {};
+  if (!file.valid() || !posix::write_all(file.get(), text).ok() ||
+      ::futimens(file.get(), times) != 0 || ::fstat(file.get(), &status) != 0)
+    return posix::io_error("cannot write " + path);
+  artifact::Entry entry =
+      artifact::entry_of(std::string(attempt::import_hook_directory) + "/" + name, status);
+  entry.source = path;
+  add_with_parents(std::move(entry), entries);
+  return success();
+}
+
+Status add_outside_source(const std::string& real, const std::string& environment, bool is_ignored,
+                          const std::string& place, AddedEntries& entries) {
+  Result<artifact::Selection> files = select_source(real, environment, is_ignored);
+  if (!files.ok())
+    return Error{files.error().code, std::string(split(files.error().message, '\n').front())};
+  if (files.value().bytes > max_source_bytes)
+    return Error{Code::too_large, "it is larger than " + format_memory_size(max_source_bytes)};
+  for (artifact::Entry& entry : files.value().entries) {
+    if (entry.path.find("__pycache__") != std::string::npos) continue;
+    if (entry.source.empty()) entry.source = real + "/" + entry.path;
+    if (const std::string target =
+            (std::filesystem::path(entry.source).parent_path() / entry.link_target)
+                .lexically_normal();
+        entry.type == artifact::EntryType::symlink && !path_inside(real, target))
+      entry.link_target = target;
+    entry.path.insert(0, place + "/");
+    add_with_parents(std::move(entry), entries);
+  }
+  return success();
+}
+
+bool is_installed(const std::string& path, const std::string& environment) {
+  return path.find("site-packages") != std::string::npos ||
+         path.find("dist-packages") != std::string::npos || path.starts_with("/usr/lib/") ||
+         !path_inside(environment, path).value_or("").empty();
+}
+
+}  // namespace
+
+Result<bool> add_editable_sources(artifact::Selection& selection, const probe::LocalPython& python,
+                                  const std::string& project, const std::string& temp_directory,
+                                  const Voice& voice) {
+  AddedEntries added;
+  std::string pairs;
+  for (std::size_t i = 0; i < python.sources.size(); ++i) {
+    const std::string& source = python.sources[i];
+    std::error_code missing;
+    const std::string real = std::filesystem::canonical(source, missing);
+    if (missing || is_installed(source, python.environment.root)) continue;
+    const bool is_ignored = is_ignored_source(real, project, selection.ignored);
+    std::string place = ".gpl/sources/" + std::to_string(i);
+    if (const auto below = path_inside(project, real); below && !is_ignored) {
+      place = "." + *below;
+    } else if (const Status taken =
+                   add_outside_source(real, python.environment.root, is_ignored, place, added);
+               !taken.ok()) {
+      voice.say("warning: on this machine, the job will see later edits to " + printable(source) +
+                ", which cannot be copied: " + taken.error().message);
+      continue;
+    }
+    for (const std::string& name : {source, real})
+      pairs.append(name).append(1, '\0').append(place).append(1, '\0');
+  }
+  if (pairs.empty()) return false;
+  Status written = add_hook_file("sources", pairs, temp_directory, added);
+  if (written.ok())
+    written = add_hook_file("sitecustomize.py", python::package_file("_import_hook.py"),
+                            temp_directory, added);
+  if (!written.ok()) return written.error();
+  std::vector<artifact::Entry>& all = selection.entries;
+  std::erase_if(all, [&](const artifact::Entry& entry) { return added.contains(entry.path); });
+  const auto own = std::ssize(all);
+  for (auto& [path, entry] : added) all.push_back(std::move(entry));
+  std::ranges::inplace_merge(all, all.begin() + own, {}, &artifact::Entry::path);
+  return true;
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+
+#include "gpl/artifact/selection.h"
+#include "gpl/client/voice.h"
+#include "gpl/probe/python_env.h"
+
+namespace gpl::client {
+
+/// Prepares a job for using `python` in place, where its editable installs would otherwise see
+/// later edits. Adds the sources that `selection` lacks, and a hook that redirects imports to the
+/// copies. `project` is the directory that was selected, or "". The hook's files are written to
+/// `temp_directory`. Returns whether there is a hook.
+Result<bool> add_editable_sources(artifact::Selection& selection, const probe::LocalPython& python,
+                                  const std::string& project, const std::string& temp_directory,
+                                  const Voice& voice);
+
+}  // namespace gpl::client

@@ -1,0 +1,37 @@
+#include "core/state/inherited_checkpoints.h"
+
+#include <algorithm>
+#include <set>
+
+#include "gpl/core/text.h"
+
+namespace gpl {
+
+Status inherit_checkpoints(const State& state, JobRecord& job) {
+  const CheckpointWish* wish = job.description->checkpoint.get();
+  if (wish == nullptr || !*wish->resumes) return success();
+  const auto is_member = [&](PeerId peer) { return state.peers.find(peer) != nullptr; };
+  std::set<TaskId> found;
+  for (JobId later = job.id, id = *wish->rerun_of; id < later;) {
+    const JobRecord* earlier = state.jobs.find(id);
+    const CheckpointWish* its =
+        earlier != nullptr ? earlier->description->checkpoint.get() : nullptr;
+    if (its == nullptr || its->folder != wish->folder) break;
+    for (const command::Checkpoint& saved : earlier->checkpoints) {
+      const TaskId task = saved.attempt.task;
+      if (tasks_among(job.description->shape, {task, task}).empty() || !found.insert(task).second)
+        continue;
+      if (*saved.is_deleted || std::ranges::none_of(saved.holders, is_member))
+        return Error{Code::not_found, "the checkpoint of " + name_of_job(id) +
+                                          " was deleted or lost. To start over, omit --resume"};
+      job.checkpoints.emplace_back(saved).is_inherited = true;
+    }
+    // The nodes of a gang must all resume from the same run.
+    if (is_gang(*job.description) && !found.empty()) break;
+    later = id;
+    id = *its->rerun_of;
+  }
+  return success();
+}
+
+}  // namespace gpl

@@ -1,0 +1,259 @@
+#include "peer/execution/checkpoint_snapshot.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "gpl/artifact/intake.h"
+#include "gpl/artifact/made_files.h"
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/artifact/tree_snapshot.h"
+#include "gpl/artifact/unnamed_environments.h"
+#include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/output_links.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/privileges.h"
+#include "gpl/posix/process_info.h"
+#include "peer/storage/checkpoint_tree.h"
+#include "peer/storage/tree_intake.h"
+
+namespace gpl::peer {
+namespace {
+
+/// A file that the job was writing in this many tries, and that is no larger, is taken for a log.
+constexpr int max_waits_for_writers = 20;
+constexpr std::uint64_t max_log_bytes = std::uint64_t{256} << 20U;
+
+/// What some process has open for writing below this folder, by the paths in it.
+std::set<std::string> open_for_writing(const std::string& path) {
+  // The processes of an isolated job belong to another account.
+  const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
+  std::set<std::string> open;
+  std::error_code gone;
+  const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";
+  for (const pid_t pid : posix::inspectable_processes().value_or(std::vector<pid_t>{}))
+    for (const auto& file : posix::open_files_of(pid, SIZE_MAX, real).written)
+      open.insert(file.path.substr(real.size()));
+  return open;
+}
+
+Result<artifact::Manifest> load_or_empty(const artifact::ChunkStore& store, const ContentId& tree) {
+  const auto id = artifact::Digest::from_bytes(tree);
+  return id ? store.tree(*id) : artifact::Manifest();
+}
+
+/// Takes one checkpoint.
+class CheckpointSnapshot {
+ public:
+  CheckpointSnapshot(const artifact::ChunkStore& store, const CheckpointOrder& order,
+                     attempt::StagedMark staged, const std::atomic<bool>& interrupted)
+      : store_(store),
+        order_(order),
+        wish_(*order.description->checkpoint),
+        work_(order.attempt_folder + "/work"),
+        staged_(std::move(staged)),
+        interrupted_(interrupted) {}
+
+  /// `was_cut_short`: the files of an unfinished save have been removed from the directory.
+  Result<ContentId> run(bool was_cut_short) {
+    const Result<artifact::Selection> files = list();
+    if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
+      return ContentId();
+    if (!files.ok()) return files.error();
+    const std::set<std::string> open = open_for_writing(work_);
+    for (const artifact::Entry& file : files.value().entries)
+      if (open.contains(file.path)) note_writing(file);
+    if (is_disturbed_) return disturbed();
+    Result<artifact::Intake> intake = store_.intake();
+    if (!intake.ok()) return intake.error();
+    if (Status taken = take_directory(files.value().entries, intake.value()); !taken.ok())
+      return taken.error();
+    const Result<artifact::Manifest> previous = load_or_empty(
+        store_, order_.previous.empty() ? staged_.tree.value_or("") : order_.previous);
+    if (!previous.ok() && was_cut_short) return previous.error();
+    // Saved as this node's own, the restored files would hide node 0's newer checkpoints from it.
+    if (order_.follows_first_node && is_as_staged(previous)) return ContentId();
+    // The outputs come second, so that they are at least as new as the state that has produced
+    // them.
+    if (Status taken = take_outputs(intake.value()); !taken.ok()) return taken.error();
+    if (previous.ok()) keep_from(previous.value(), was_cut_short);
+    return commit(intake.value());
+  }
+
+ private:
+  static Error disturbed() {
+    return {Code::busy, "the job keeps writing to the checkpoint directory"};
+  }
+
+  Result<artifact::Selection> list() const {
+    artifact::SelectionOptions options;
+    options.always = {wish_.folder};
+    options.only_always = true;
+    return artifact::select(work_, options);
+  }
+
+  void note_writing(const artifact::Entry& file) {
+    logs_.insert(file.path);
+    if (++(*order_.written)[file.path] <= max_waits_for_writers ||
+        file.size_bytes > max_log_bytes || order_.is_stopping)
+      is_disturbed_ = true;
+  }
+
+  Result<artifact::TreeSnapshot> snapshot(const std::vector<artifact::Entry>& entries,
+                                          const std::string& cache_key,
+                                          artifact::Intake& intake) const {
+    auto cache = artifact::StatCache::load(order_.attempt_folder + "/checkpoint", cache_key);
+    auto taken = artifact::snapshot_tree(work_, entries, &cache, intake, posix::wall_clock(),
+                                         [&] { return interrupted_.load(); });
+    if (!taken.ok()) return taken;
+    (void)cache.save(posix::wall_clock());
+    // The next attempt runs in another directory.
+    for (artifact::TreeEntry& entry : taken.value().manifest.entries)
+      if (auto target =
+              attempt::relative_link_target(order_.attempt_folder, entry.path, entry.link_target))
+        entry.link_target = std::move(*target);
+    return taken;
+  }
+
+  Status take_directory(const std::vector<artifact::Entry>& before, artifact::Intake& intake) {
+    Result<artifact::TreeSnapshot> taken = snapshot(before, work_, intake);
+    if (!taken.ok()) return taken.error();
+    const Result<artifact::Selection> after = list();
+    if (!after.ok() || after.value().entries.size() != before.size()) return disturbed();
+    for (auto was = before.begin(); const artifact::Entry& is : after.value().entries) {
+      if (is.path != was->path || is.inode != was->inode) return disturbed();
+      if (is.size_bytes > was->size_bytes)
+        note_writing(is);
+      else if (is.ctime_ns != was->ctime_ns)
+        return disturbed();
+      ++was;
+    }
+    if (is_disturbed_) return disturbed();
+    for (const artifact::Note& note : taken.value().notes)
+      if (note.kind == artifact::Note::Kind::left_out)
+        return Error{Code::io, note.path + " " + note.reason};
+    for (const artifact::TreeEntry& entry : taken.value().manifest.entries)
+      saved_[entry.path] = entry;
+    return success();
+  }
+
+  /// Requires a follower of node 0. A checkpoint leaves the store once it is replaced, so the
+  /// staged tree may be known only by its name.
+  bool is_as_staged(const Result<artifact::Manifest>& staged) const {
+    if (!staged.ok()) return !has_changed_directory();
+    const auto directory_of = [&](EntriesByPath all) {
+      std::erase_if(all, [&](const auto& each) { return !wish_.covers(each.first); });
+      return all;
+    };
+    return directory_of(saved_part_of(staged.value(), wish_)) == directory_of(saved_);
+  }
+
+  bool has_changed_directory() const {
+    const Result<artifact::Selection> files = list();
+    return !files.ok() ||
+           std::ranges::any_of(files.value().entries, [&](const artifact::Entry& file) {
+             return file.ctime_ns >= staged_.changed_ns && file.mtime_ns >= staged_.changed_ns;
+           });
+  }
+
+  Status take_outputs(artifact::Intake& intake) {
+    const std::vector<std::string>& patterns = order_.description->spec.outputs;
+    if (!order_.saves_outputs || patterns.empty()) return success();
+    const Result<artifact::MadeFiles> made = artifact::made_files(work_, {staged_.changed_ns});
+    if (!made.ok()) return made.error();
+    const artifact::PathPatterns declared(patterns);
+    const artifact::UnnamedEnvironments environments(made.value().files, patterns);
+    std::map<std::string, artifact::Entry> wanted;
+    for (const artifact::Entry& file : made.value().files) {
+      if (wish_.covers(file.path) || !declared.matches(file.path) ||
+          environments.contains(file.path) ||
+          file.path.starts_with(attempt::AttemptFolder::interrupted_directory + std::string("/")) ||
+          tree_path_of({order_.attempt, file.path}).size() > artifact::max_path_bytes)
+        continue;
+      wanted[file.path] = file;
+      for (std::string path = file.path; path.find('/') != std::string::npos;) {
+        path.resize(path.rfind('/'));
+        wanted[path].path = path;
+        wanted[path].type = artifact::EntryType::directory;
+      }
+    }
+    std::vector<artifact::Entry> entries;
+    entries.reserve(wanted.size());
+    for (auto& [path, entry] : wanted) entries.push_back(std::move(entry));
+    Result<artifact::TreeSnapshot> taken = snapshot(entries, work_ + "/", intake);
+    if (!taken.ok()) return taken.error();
+    for (artifact::TreeEntry& entry : taken.value().manifest.entries) {
+      if (entry.type == artifact::EntryType::directory) continue;
+      entry.path = tree_path_of({order_.attempt, entry.path});
+      place_entry(saved_, entry);
+    }
+    return success();
+  }
+
+  void keep_from(const artifact::Manifest& previous, bool was_cut_short) {
+    for (const artifact::TreeEntry& entry : previous.entries) {
+      const auto current = saved_.find(entry.path);
+      if (const std::optional<SavedOutput> output = saved_output_at(entry.path)) {
+        if (entry.type != artifact::EntryType::directory && output->attempt != order_.attempt &&
+            output->attempt.task == order_.attempt.task &&
+            !saved_.contains(tree_path_of({order_.attempt, output->path})))
+          place_entry(saved_, entry);
+      } else if (current == saved_.end()) {
+        if (was_cut_short && wish_.covers(entry.path) && has_parent(entry.path))
+          saved_[entry.path] = entry;
+      } else if (logs_.contains(entry.path) && current->second.size_bytes < entry.size_bytes) {
+        // A log does not shrink, so this is a slow save over the old file.
+        current->second = entry;
+      }
+    }
+  }
+
+  bool has_parent(const std::string& path) const {
+    const auto parent = saved_.find(path.substr(0, path.rfind('/')));
+    return parent != saved_.end() && parent->second.type == artifact::EntryType::directory;
+  }
+
+  Result<ContentId> commit(artifact::Intake& intake) const {
+    const Result<artifact::Manifest> tree = with_checkpoint(store_, *order_.description, saved_);
+    const Result<artifact::Digest> id = tree.ok() ? intake.put_tree(tree.value()) : tree.error();
+    if (!id.ok()) return id.error();
+    const ContentId name(id.value().bytes());
+    if (const auto kept = intake.commit(); !kept.ok()) return kept.error();
+    if (Status pinned = store_.pin(job_pin(order_.job, name), posix::Durability::none);
+        !pinned.ok())
+      return pinned.error();
+    return name;
+  }
+
+  const artifact::ChunkStore& store_;
+  const CheckpointOrder& order_;
+  const CheckpointWish& wish_;
+  const std::string work_;
+  const attempt::StagedMark staged_;
+  const std::atomic<bool>& interrupted_;
+  EntriesByPath saved_;
+  std::set<std::string> logs_;  ///< the files that the job was writing
+  bool is_disturbed_ = false;
+};
+
+}  // namespace
+
+Result<ContentId> store_checkpoint(const artifact::ChunkStore& store, const CheckpointOrder& order,
+                                   const std::atomic<bool>& interrupted) {
+  const auto folder = attempt::AttemptFolder::open(order.attempt_folder);
+  const auto staged = folder.ok() ? folder.value().staged() : folder.error();
+  const Result<bool> was_cut_short =
+      staged.ok() ? folder.value().set_aside_interrupted() : staged.error();
+  if (!was_cut_short.ok())
+    return was_cut_short.error().code == Code::not_found ? Result<ContentId>(ContentId())
+                                                         : was_cut_short.error();
+  return CheckpointSnapshot(store, order, staged.value().value_or(attempt::StagedMark()),
+                            interrupted)
+      .run(was_cut_short.value());
+}
+
+}  // namespace gpl::peer

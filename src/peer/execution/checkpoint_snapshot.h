@@ -1,0 +1,35 @@
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "gpl/artifact/chunk_store.h"
+#include "gpl/core/attempt.h"
+#include "gpl/core/job.h"
+#include "gpl/core/result.h"
+
+namespace gpl::peer {
+
+struct CheckpointOrder {
+  JobId job;
+  std::shared_ptr<const JobDescription> description;
+  Fence attempt;
+  std::string attempt_folder;
+  ContentId previous;  ///< the task's own latest checkpoint, or ""
+  /// For each path, how many consecutive calls found that the job was writing it.
+  std::shared_ptr<std::map<std::string, int>> written;
+  /// A node of a gang that has no checkpoint of its own, and therefore resumes from node 0's.
+  bool follows_first_node = false;
+  bool is_stopping = false;  ///< an open file is then never taken for a log
+  bool saves_outputs = false;
+};
+
+/// Stores the checkpoint and pins it for the job (blocking). Returns "" if there is nothing to
+/// save: the directory has no file, or still has only what was restored from node 0. Fails with
+/// Code::busy if the job was writing.
+Result<ContentId> store_checkpoint(const artifact::ChunkStore& store, const CheckpointOrder& order,
+                                   const std::atomic<bool>& interrupted);
+
+}  // namespace gpl::peer

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "gpl/artifact/chunk_store.h"
+#include "gpl/artifact/manifest.h"
+#include "gpl/core/attempt.h"
+#include "gpl/core/job.h"
+
+/// A checkpoint is the job's own tree, with the current content of the checkpoint directory. It
+/// also has the files that `--out` names, because an attempt that resumes does not write them
+/// again.
+namespace gpl::peer {
+
+using EntriesByPath = std::map<std::string, artifact::TreeEntry>;
+
+void erase_below(EntriesByPath& entries, const std::string& path);
+/// Adds the entry and the directories above it, in place of anything that is in their way.
+void place_entry(EntriesByPath& entries, const artifact::TreeEntry& entry);
+
+struct SavedOutput {
+  Fence attempt;
+  std::string path;  ///< in the directory of that attempt
+};
+/// Where a checkpoint has an output file: .gpl/outputs/EPOCH.NUMBER.TASK/PATH.
+std::string tree_path_of(const SavedOutput& output);
+std::optional<SavedOutput> saved_output_at(std::string_view tree_path);
+
+/// Returns the job's own tree with `saved`, which replaces its checkpoint directory.
+Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
+                                           const JobDescription& job, const EntriesByPath& saved);
+/// The part of a checkpoint that does not come from its job's own tree.
+EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const CheckpointWish& wish);
+
+}  // namespace gpl::peer
