@@ -26,6 +26,10 @@ _JOB_ is a job number, a job name or *last*. See JOBS in *gpl*(1).
 
 # OPTIONS
 
+*--follow-links*
+	Download through any symbolic link; see OUTPUT FILES in *gpl-run*(1). Without it, the
+	patterns of another user's job allow no link.
+
 *--everyone*
 	Make *last* include other users' jobs.
 

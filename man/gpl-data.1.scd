@@ -6,7 +6,7 @@ gpl-data - list, pin or remove cached job inputs
 
 # SYNOPSIS
 
-*gpl data* [_OPTIONS_] [*ls*]++
+*gpl data* [_OPTIONS_] [*ls*|*prune*]++
 *gpl data* [_OPTIONS_] *rm*|*pin*|*unpin* _NAME_...
 
 # DESCRIPTION
@@ -16,11 +16,13 @@ machines that already have their files.
 
 A peer keeps a job's inputs while the cluster has a record of the job, which is a week. It
 evicts other data after 30 days without use, and evicts the oldest while it holds more
-than 10 GiB. When its disk is full, it keeps only:
+than 10 GiB.
 
-- pinned data;
-- the inputs of jobs that have not ended;
-- the inputs of jobs that were submitted to this peer and uploaded no Python environment.
+When its disk is nearly full, it deletes its caches, and then the unpinned inputs of ended
+jobs, oldest first. It keeps an input that no other reachable peer holds, unless
+*gpl.toml*(5) has *evict_inputs = true*, or it is a Python environment, or the machine has the
+role worker. If that frees too little, the peer refuses uploads and jobs. A client that connects
+over TCP then tries up to three other peers. On the full machine itself, the refusal names one for *--peers*.
 
 _NAME_ is a path, its last component, or an ID from the list. Names with the same ID refer
 to the same content. This command requires the cluster key; a client key is not
@@ -30,7 +32,13 @@ sufficient.
 
 *ls*
 	List the latest version of each path on each peer, and all pinned versions. This is
-	the default.
+	the default. A second table divides each state directory into INPUTS (all versions and
+	checkpoints, stored and unpacked), JOBS (private copies, output and output files), COPIES
+	(of other machines' results) and OTHER. Measuring stops after 30 seconds.
+
+*prune*
+	Delete from every peer all inputs that are not pinned and that no unfinished job needs.
+	Checkpoints stay. Ended jobs can then be rerun only with your current files.
 
 *rm*
 	Delete the data from every peer, including pinned and earlier versions. This fails
@@ -62,9 +70,10 @@ sufficient.
 # OPTIONS
 
 *--json*
-	With *ls*, print one object with *schema* and *data*. Each element of *data* has *id*,
+	With *ls*, print one object with *schema*, *data* and *disks*. Each element of *data* has *id*,
 	*kind*, *name*, *size_bytes*, *used_ms* (the time of last use, accurate to ten
-	minutes), *pinned* and *peers*.
+	minutes), *pinned* and *peers*. Each element of *disks* has *peer*, *inputs_bytes*,
+	*jobs_bytes*, *copies_bytes*, *other_bytes*, *free_bytes* and *complete*.
 
 *--quiet*
 	Print only IDs and errors.

@@ -47,7 +47,11 @@ downloaded and the other tasks are reported.
 A local file that changed after the job was submitted is not overwritten. The job's
 version is saved beside it as _NAME.gpl-JOB_, and the exit code is 1. A file that was
 downloaded earlier, even while the job was running, counts as unchanged. Each file is
-replaced atomically, and nothing is written outside the target directory.
+replaced atomically.
+
+A file is written outside the target directory only through your own symbolic link, if a
+_PATTERN_ or your job's *--out* names it. An environment that the job built is downloaded
+only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 
 # OPTIONS
 
@@ -56,6 +60,9 @@ replaced atomically, and nothing is written outside the target directory.
 
 *--force*
 	Overwrite local files even if they changed after the job was submitted.
+
+*--follow-links*
+	Download through any symbolic link that leads out of the target directory.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.

@@ -54,6 +54,12 @@ variables of *--env* and *--env-file*.
 *time_limit* = "_DUR_"
 	Same as *--time-limit*.
 
+*grace* = "_DUR_"
+	Same as *--grace*.
+
+*signal* = "_SIG_@_DUR_"
+	Same as *--signal*.
+
 *out* = [_PATTERN_, ...]
 	Same as *--out*.
 

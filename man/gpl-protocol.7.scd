@@ -447,10 +447,11 @@ Final response
 *14 release job* (job)
 	Response: done.
 
-*15 rerun job* (request, job, again, tasks..., after...@3, parent@4)
+*15 rerun job* (request, job, again, tasks..., after...@3, parent@4, resumes@4)
 	Submits a new job with the same description and tree, but with _after_ and _parent_
 	instead of its own. _Tasks_ limits an array to those ranges. A job that had
-	secrets is refused. _Again_ is as in submit job. Response: submitted.
+	secrets is refused. _Again_ is as in submit job, and _resumes_ as in checkpoint wish.
+	Response: submitted.
 
 *16 signal task* (job, task, signal)
 	Signals the process group of the running attempt. Here and in outcomes, signals have
@@ -560,9 +561,10 @@ Final response
 *37 ask transfers* (trees...)
 	Asks which peers are fetching these trees from the receiver. Response: transfers.
 
-*38 ask data* (action, tree)
+*38 ask data* (action, tree, with usage@4, all unused@4)
 	Acts on the data sets of all reachable peers. Actions: list, remove, pin, unpin.
-	Not permitted with a client key. Response: data sets.
+	_With usage_ adds each peer's disk usage to a list. _All unused_ removes the unpinned
+	inputs of all ended jobs. Not permitted with a client key. Response: data sets.
 
 *39 find environment* (folder, packages, contents@3)
 	Asks whether the receiver has a Python environment with _packages_ in that
@@ -682,7 +684,8 @@ Final response
 *1 done* ()
 	The request succeeded, or all its responses have been sent.
 
-*2 refused* (exit code, message, explanation?, is final@3)
+*2 refused* (exit code, message, explanation?, is final@3, full peer@4)
+	_Full peer_ is the responding peer if its disk is full, so that another may accept.
 	In place of a hello, _is final_ means that the other peers will refuse the client too.
 	_Exit code_ is the status that the command should exit with: 2 for an invalid
 	request, otherwise 125. _Message_ is for display.
@@ -779,7 +782,7 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 *24 transfers* (transfers...)
 	The transfers of the last 3 seconds.
 
-*25 data sets* (held..., problems...)
+*25 data sets* (held..., problems..., usage...@4)
 	_Held_ are the matching data sets. _Problems_ are messages about actions that were
 	not carried out.
 
@@ -937,8 +940,9 @@ as lost otherwise.
 	are further tasks of the same assignment, to be started in the same way. Those
 	that are not due to start soon are dropped when the connection ends.
 
-*2 end* (attempt, only waiting)
-	Terminates an attempt with SIGTERM, and with SIGKILL after 10 s. An attempt that
+*2 end* (attempt, only waiting, kind@4)
+	Terminates an attempt with SIGTERM and then SIGKILL. Kinds: prompt (at most 10 s
+	apart), with grace (the job's own time), with warning (its signal first). An attempt that
 	has not started never will. With _only waiting_, an attempt that has started or is
 	about to start is left alone.
 
@@ -1249,10 +1253,11 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Cancels the job with this request key, or refuses its submission if that arrives
 	later.
 
-*17 checkpoint* (attempt, tree, was, holders..., at, is deleted@4)
+*17 checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4)
 	The task's next attempt starts with _tree_. The command is refused unless the
-	attempt is in progress and the previous tree is _was_. _Is deleted_ is used only
-	in snapshots.
+	attempt is in progress and the previous tree is _was_. _Is deleted_ and _is inherited_
+	are used only in snapshots. With _has only outputs_, the task is a node that still
+	starts with the checkpoint of node 0.
 
 *18 give up peer* (peer, at)
 	Records a user's request to remove a peer. It is refused unless the peer is down.
@@ -1501,7 +1506,7 @@ submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, parent@4)
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
-batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3)
+batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4)
 	Staging: copy, none. Call format: plain, packed, actor; see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
@@ -1523,7 +1528,12 @@ batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3)
 	at most 100 inputs. The worker adds them to the tree, and sends its keeper a
 	description without inputs.
 
-*checkpoint wish* (folder, every)
+*checkpoint wish* (folder, every, rerun of@4, resumes@4, is given@4)
+	With _resumes_, the job inherits the newest checkpoints along the chain of _rerun of_.
+	_Is given_ means that an input from another job fills the directory.
+
+*stop options* (grace?, signal, lead)
+	_Signal_, unless it is 0, is sent _lead_ before SIGTERM.
 
 *terminal size* (rows, columns)
 
@@ -1553,7 +1563,7 @@ platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4)
 	A staged image is _.gpl/image.sif_ in the job's tree.
 
 *job python* (environment, peer, has sources, travels, has interpreter, arch, libc, libc
-for, serves uv@3, activation@3, os@3)
+for, serves uv@3, activation@3, os@3, has import hook@4)
 	The submitter's Python environment. _Peer_ is a peer that has it in the same
 	directory.
 
@@ -1561,6 +1571,8 @@ for, serves uv@3, activation@3, os@3)
 	Kinds: folder, data, python, arguments.
 
 *held data* (set, peer, used at, pinned)
+
+*disk usage* (peer, inputs bytes, jobs bytes, copies bytes, other bytes, free bytes, is complete)
 
 *transfer* (tree, peer, bytes here, all bytes)
 
@@ -1912,7 +1924,7 @@ warnings..., architectures...@3)
 *allocation* (cpus, memory, devices..., environment, unified bytes@4)
 	_Unified bytes_ is GPU memory that also counts against the host's memory.
 
-*resource limits* (memory bytes, processes, is enforced)
+*resource limits* (memory bytes, processes, is enforced, max grace?@4)
 
 *limit exceeded* (resource, limit, peak)
 	Resources: memory, processes. _Limit_ is 0 if the machine ran out.

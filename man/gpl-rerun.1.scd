@@ -16,7 +16,7 @@ its submitter and the owner of the peer can rerun it. Rerunning a service that h
 ended updates it, which replaces the original job; see *gpl-serve*(1).
 
 Jobs that are rerun together keep their dependencies (*--after*) on each other, and are
-submitted in that order. Other dependencies, and checkpoints, are not carried over. A
+submitted in that order. Other dependencies are not carried over. A
 peer that runs *gpl* 0.1.0 does not keep the order of jobs that get their original files.
 
 If a dropped dependency has not succeeded, *gpl rerun* prints a warning. With
@@ -60,6 +60,12 @@ files.
 	kinds. A job that was submitted while a peer still ran *gpl* 0.1.0 is skipped with a
 	warning.
 
+*--resume*
+	Start each task from its newest checkpoint: that of _JOB_, or else of the job that _JOB_
+	reran, and so on. The *--out* files that it holds become results of the new job too.
+	Without any checkpoint, the job starts as _JOB_ did. The rerun is rejected if the
+	checkpoint was lost. _JOB_ must have *--checkpoint*.
+
 *--as-it-was*
 	Use the original files and Python environment, even in the job's own directory.
 
@@ -67,8 +73,7 @@ files.
 	Also stage _PATH_. May be repeated.
 
 *--data* _PATH_[=_NAME_]
-	Add input data, or replace the data named _NAME_. _JOB_:_DIR_ resumes from that job's
-	checkpoint. May be repeated.
+	Add input data, or replace the data named _NAME_. May be repeated.
 
 *--time-limit* _DUR_
 	Replace the time limit.
@@ -116,6 +121,7 @@ gpl rerun 12
 gpl rerun $(gpl status -q --failed --since 1h)
 gpl wait $(gpl rerun last)
 gpl rerun --failed --missing 14
+gpl rerun --resume --time-limit 8h 12
 ```
 
 # SEE ALSO

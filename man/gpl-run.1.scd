@@ -74,9 +74,24 @@ the handling of signals.
 	with *--nodes*.
 
 *--time-limit* _DUR_
-	Send SIGTERM when the job has run for _DUR_, and SIGKILL 10 seconds later. The exit
+	Send SIGTERM when the job has run for _DUR_, and SIGKILL after *--grace*. The exit
 	code is 124. Time during which the machine is suspended counts, but staging does not.
 	Default: no limit.
+
+*--grace* _DUR_
+	The time between SIGTERM and SIGKILL at the time limit, in a preemption and in a
+	hand-back, at most 1h. It also applies when *gpl* stops a replica or the other nodes of
+	a failed job. *gpl cancel* and an expiring lease allow at most 10 seconds. A worker can
+	shorten it with *max_grace*; see *gpl.toml*(5). Default: 10s.
+
+*--signal* _SIG_[@_DUR_]
+	Send _SIG_ to the job _DUR_ before the time limit. A preemption or a
+	hand-back sends it at once, and SIGTERM _DUR_ later. _SIG_ is a name such as USR1, or its
+	number on Linux. _DUR_ defaults to 60s, and must be shorter than the time limit and at
+	most 24h. A job that exits between this signal and its time limit keeps its own exit code.
+	Only the processes that have a handler for _SIG_ get it, so a surrounding shell or launcher
+	survives. If there are none, in a container, and on macOS, the command's process group gets
+	it. With *--nodes*, _SIG_ must be USR1, USR2, INT, HUP or QUIT.
 
 *--retries* _N_
 	Restart the job up to _N_ times if it fails. A cancelled job is not restarted. Each
@@ -359,6 +374,10 @@ These options need a cluster. See *gpl-launcher*(5).
 	Unless you have set _ControlPath_, commands share a private connection that stays open
 	for 10 minutes after the last one. These entries are tried after the others.
 
+*--follow-links*
+	Download the *--out* files through any symbolic link. See OUTPUT FILES. A job file cannot
+	set this.
+
 *--explain*
 	Show where the job would run now, and why each machine can or cannot run it. Nothing
 	is run. The exit code is 0 if the job could start now, and 1 otherwise.
@@ -570,9 +589,17 @@ rejected if its environment has GPU builds of frameworks such as torch or JAX an
 them supports the GPUs. The message names an environment on the worker that does. A
 CPU-only build is rejected only if the job names it; otherwise *gpl* warns.
 
-An environment that needed no upload is used in place, including its editable installs. If
-its packages change before the job starts, the job starts with a warning on the submitting
-machine, and does not start on any other.
+An environment that needed no upload is used in place. If its packages change before the
+job starts, the job starts with a warning on the submitting machine, and does not start on
+any other.
+
+A queued job still imports the submitted copy of each editable install there, through the
+directory _.gpl/python_ at the front of its PYTHONPATH. A source outside the current
+directory is staged for this if it has at most 256 MiB; otherwise *gpl* warns. A module
+that ignore rules exclude is imported from the original package, but data files need *--stage*.
+Later edits
+are visible to a local run, to *python -I* and *-E*, and to a script that replaces
+PYTHONPATH.
 
 # STAGING
 
@@ -603,7 +630,7 @@ must be inside the current directory. If the other files exceed the default stag
 (see LIMITS in *gpl*(1)), *gpl run* lists the largest directories and exits with 125.
 
 A symbolic link that is given to *--stage* and points outside the directory is replaced by
-a copy of its target. Other links are staged as links, with a warning if the target is
+a copy of its target. If _PATH_ lies behind such a link, only that part is copied. Other links are staged as links, with a warning if the target is
 outside the copy or is excluded.
 
 Files keep their permission bits and modification times. A file that changes while it is
@@ -661,20 +688,39 @@ changes are transferred. The previous copy is kept until the new one is complete
 machines. An empty _DIR_ never replaces a checkpoint.
 
 The next attempt (*--retries*, *--on-loss*) finds the checkpoint in _DIR_ on any
-machine. *gpl get* downloads it, and *--data* _JOB_:_DIR_ passes it to a new job. *gpl
-status* _JOB_ shows when and where it was saved, or why saving failed.
+machine, and so does *gpl rerun --resume*. *gpl get* downloads it. *gpl status* _JOB_ shows
+when and where it was saved, or why saving failed.
+
+*--data* _JOB_:_DIR_ passes it to another job. If _JOB_ failed before it saved, the new job
+gets the checkpoint from which _JOB_ started. If there was none, a job with *--checkpoint*
+_DIR_ starts without one.
+
+A checkpoint also has the files that *--out* names, as far as they are written. They
+therefore remain results if the attempt is lost. The next attempt has them only below
+_.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
+which the job appends in _DIR_.
 
 Each copy represents one point in time. *gpl* waits for files that are open for writing,
 and starts over if a file changes. A file of up to 256 MiB that stays open or keeps
-growing for 20 seconds is treated as a log and copied as it is. Files left by a killed job
-are also copied as they are, so write each checkpoint under a temporary name and rename
-it.
+growing for 20 seconds is treated as a log and copied as it is, unless it has shrunk. No
+periodic copy is made once the job has been signalled to stop.
+
+A save that SIGKILL cuts short does not count, nor does one during which SIGTERM kills the
+command. Its files become output files below _gpl-interrupted_, and the checkpoint consists of the
+previous one and the remaining files. Such a save comprises the files that were written under
+their final names after the signal to stop and within 30 seconds of the kill, or within 10
+seconds of an unannounced kill, and
+those that preceded them by at most 5 seconds. A rename completes the renamed file, and the closed
+files beside and below it. Logs (_log_, _\*.log_, _\*.csv_, _\*.jsonl_, _\*tfevents\*_) always
+count. On macOS, and beyond 1,024 directories or 100,000 files, *gpl* uses modification times,
+which is less exact. A save that fails in any other way is copied as it is.
 
 If no second machine accepts the copy, the first checkpoint and the one at the end of an
 attempt are still saved, on one machine. Others are skipped.
 
 Each array task has its own checkpoint. So does each node of a multi-node job; a node
-without one gets that of node 0, and saves none of its own until it changes the directory.
+without one gets that of node 0, and saves only its *--out* files until it changes the
+directory.
 
 # OUTPUT FILES
 
@@ -700,8 +746,17 @@ two exceptions that are both reported:
 
 - If the local file changed while the job was queued or running, the job's version is
   saved beside it as _NAME.gpl-JOB_.
-- If the path leads outside the current directory through a symbolic link, the file is not
-  written. It remains available to *gpl get*.
+- If the path leads outside the current directory through a symbolic link that is not
+  allowed, the file is not written. It remains available to *gpl get*.
+
+A link is allowed if a pattern of your own names it before any wildcard, git does not track
+it, and *gpl* did not download it. *gpl* marks the links that it creates in the fraction of
+their modification time, so a link whose time has no fraction is not allowed. Links that
+*gpl* 0.2.0 downloaded have no mark. *--follow-links* allows every link. A staged link that
+*--out* names is removed from the job's copy if it leads nowhere on the worker.
+
+A virtual, conda or pixi environment that the job built is stored, but not listed. It is
+downloaded only by a pattern that names its directory, or a path in it, without a wildcard.
 
 If the local disk is full, *gpl run* waits up to 30 seconds for space to download the
 files.
@@ -807,8 +862,8 @@ job's standard error names them, and an output file that was still open. The exi
 remains that of the command. An interrupt, a cancellation or the time limit ends the wait
 immediately.
 
-At the time limit, every process receives SIGTERM, and SIGKILL 10 seconds later. The same
-happens when the reader of the job's output closes the pipe, as in *gpl run ... | head*,
+At the time limit, every process receives SIGTERM, and SIGKILL after *--grace*. They come 10
+seconds apart when the reader of the job's output closes the pipe, as in *gpl run ... | head*,
 and when a local run receives SIGHUP.
 
 If the *gpl* process of a local run is killed, even with SIGKILL, the guard sends the job

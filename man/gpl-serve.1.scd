@@ -68,7 +68,7 @@ restart one replica.
 
 ## Job
 
-*--env*, *--env-file*, *--secret*, *--priority*, *--after*, *--allow-pending*, *--service*, *--notify*
+*--env*, *--env-file*, *--secret*, *--priority*, *--after*, *--allow-pending*, *--service*, *--notify*, *--grace*, *--signal*
 	As in *gpl-run*(1).
 
 *--out*, *--stage*, *--data*, *--checkpoint*, *--checkpoint-every*, *--no-git*, *--no-stage*

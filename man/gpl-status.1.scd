@@ -279,7 +279,7 @@ has the list *jobs*. Otherwise it has these keys:
 
 With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_stage*,
 *stage*, *out*, *stdin*, *env* (names only), *secrets* (names only), *time_limit_ms*,
-*checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
+*grace_ms*, *signal* (a number), *signal_lead_ms* (each null unless given), *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
 *priority*, *notify* (the command, or null), *notifies* (the job that a notification is
 about, or null), *services* (the names given to
 *--service*), and *after*, a list of objects with *job* and *how* (ok, any, fail or each).

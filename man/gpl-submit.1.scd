@@ -51,6 +51,12 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 *--time-limit* _DUR_
 	Terminate the job after it has run for _DUR_.
 
+*--grace* _DUR_
+	Allow _DUR_ between SIGTERM and SIGKILL.
+
+*--signal* _SIG_[@_DUR_]
+	Send _SIG_ this long before SIGTERM.
+
 *--retries* _N_
 	Restart a failed job up to _N_ times.
 

@@ -21,8 +21,8 @@ override that file. Jobs run as the user who started the worker. The worker prin
 warning if that user is root. The system worker uses other accounts; see ISOLATION.
 
 Jobs and their outcomes are written to disk before they are acknowledged. A crash or power
-loss does not lose an acknowledged job or run it twice. If the disk is full, new jobs are
-rejected and running jobs continue.
+loss does not lose an acknowledged job or run it twice. If the disk is full, running jobs
+continue, and new ones are rejected unless *gpl* can make room; see *gpl-data*(1).
 
 # CREATING AND JOINING A CLUSTER
 

@@ -72,6 +72,15 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	The number of processes and threads that one task may have, at most 4194304. 0 means no
 	limit. Default: 16384.
 
+*max_grace* = "_DUR_"
+	The longest *--grace* on this worker. It also limits the whole time that a preempted job
+	may take to stop, including its *--signal*. An ephemeral worker allows at most half of
+	the time that it reserves for handing back, which is 10 to 150 seconds. Default: "1h".
+
+*evict_inputs* = *true*|*false*
+	Whether a full disk may cost the last copy of an ended job's inputs. The job can then be
+	rerun only with your current files. See *gpl-data*(1). Default: *false*.
+
 *isolate_jobs* = *true*|*false*
 	Whether each owner's jobs run under a separate account. Only the system worker can do
 	this, and does so by default. See ISOLATION in *gpl-worker*(1). A change needs

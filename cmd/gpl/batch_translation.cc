@@ -23,7 +23,7 @@ std::string advice_on(const std::string& name) {
   if (name == "wait") return "Remove it, and use 'gpl run', which waits";
   if (name == "input") return "Use 'exec < FILE' in the script instead";
   if (name == "signal")
-    return "Remove it, and pass gpl's own option, as in 'gpl submit --signal USR1@60s SCRIPT'";
+    return "Remove it, and pass gpl's own option --signal SIG@DUR before the script's name";
   return "Remove the line, or disable it by writing ##SBATCH";
 }
 

@@ -89,9 +89,9 @@ std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
            usage.is_complete ? "" : "at least; measuring took too long"};
   }
   return client::to_text(table, terminal_width()) +
-         "INPUTS includes earlier versions and checkpoints. 'gpl data prune' frees inputs, and "
-         "'gpl "
-         "forget JOB' the rest of a job.";
+         "INPUTS includes earlier versions and checkpoints.\n'gpl data prune' deletes unused "
+         "inputs. "
+         "'gpl forget JOB' deletes a job's checkpoint and output files.";
 }
 
 int list_data(const std::vector<KeptSet>& sets, std::vector<wire::DiskUsage> usage,
@@ -136,7 +136,7 @@ int prune_data(Call& call) {
   if (!done.ok()) return complain_of_answer(done.error(), *call.session);
   for (const std::string& problem : done.value().problems) call.voice.complain(problem);
   if (!done.value().problems.empty()) return 1;
-  call.voice.say("deleted the unpinned inputs of ended jobs. 'gpl data ls' shows the free space");
+  call.voice.say("no unpinned inputs of ended jobs are left. 'gpl data ls' shows the free space");
   return 0;
 }
 

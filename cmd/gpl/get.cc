@@ -6,6 +6,7 @@
 #include <iterator>
 #include <limits>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -119,17 +120,16 @@ class Getting {
     some_runs_ = some_runs_ || job.runs;
     std::vector<artifact::Entry> wanted;
     const artifact::UnnamedEnvironments environments(job.files, patterns_);
-    bool omits_environment = false;
+    std::set<std::string> omitted;
     for (const artifact::Entry& file : job.files) {
-      if (!patterns_.empty() && !client::matches_any(patterns_, file.path)) continue;
-      if (environments.contains(file.path))
-        omits_environment = true;
-      else
-        wanted.push_back(file);
+      const bool matches = patterns_.empty() || client::matches_any(patterns_, file.path);
+      const std::string environment = environments.root_of(file.path);
+      if (environment.empty() && !example_) example_ = file.path;
+      if (matches && environment.empty()) wanted.push_back(file);
+      if (matches && !environment.empty()) omitted.insert(environment);
     }
-    if (omits_environment)
-      client::report_environments(environments.roots(), job.name, client::Voice(quiet()));
-    if (!job.files.empty()) example_ = job.files.front().path;
+    client::report_environments(omitted, job.name, client::Voice(quiet()));
+    has_environment_ = has_environment_ || !environments.roots().empty();
     std::vector<artifact::Entry> done;
     if (!wanted.empty()) done = bring(job, wanted, target);
     if (!quiet() && !done.empty()) say_got(job, done, target);
@@ -142,9 +142,10 @@ class Getting {
     if (written_ == 0 && !failed_) {
       complain(std::string(patterns_.empty() ? "get: no" : "get: no matching") +
                " output files for " + (jobs_.size() == 1 ? "job " + last_ : "these jobs") +
-               (some_runs_ ? " yet. A job that has not ended may still create them"
-                : example_.has_value()
-                    ? ". One of the files is " + in_quotes(*example_)
+               (some_runs_             ? " yet. A job that has not ended may still create them"
+                : example_.has_value() ? ". One of the files is " + in_quotes(*example_)
+                : has_environment_
+                    ? ", apart from the environment that was built"
                     : ". Either none were created, --out already downloaded them, or 'gpl "
                       "forget' deleted them"));
       return 1;
@@ -184,6 +185,7 @@ class Getting {
   std::size_t written_ = 0;
   bool failed_ = false;
   bool some_runs_ = false;
+  bool has_environment_ = false;
   std::string last_;                    ///< job
   std::optional<std::string> example_;  ///< of a stored file
 };

@@ -37,11 +37,11 @@ constexpr OptionRow run_options_rows[] = {
      "(default: "
      "no limit)"},
     {"grace", Kind::value, "DUR", "Job:",
-     "time between SIGTERM and SIGKILL when the job reaches its time limit, is preempted or is "
-     "handed back (default: 10s)"},
+     "time between SIGTERM and SIGKILL when the job reaches its time limit, is preempted or loses "
+     "its pool worker (default: 10s, at most 1h)"},
     {"signal", Kind::value, "SIG@DUR", "Job:",
      "send the signal SIG this long before that SIGTERM, as in USR1@2m, so that the job can save "
-     "its state"},
+     "its state (default DUR: 60s)"},
     {"retries", Kind::value, "N", "Job:",
      "restart a failed job up to N times (default: 0). Reaching the time limit counts as a "
      "failure. For a lost machine, see --on-loss"},

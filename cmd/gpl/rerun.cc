@@ -189,10 +189,10 @@ void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
         client::choose_job(*call.session, std::to_string(rerun.value), {.details = true});
     if (!job.ok()) return;
     call.voice.say(status_of(job.value().job).checkpoint == CheckpointState::saved
-                       ? name_of_job(rerun) + " resumes from the checkpoint " +
-                             job.value().job.checkpoint
+                       ? name_of_job(rerun) + " resumes from the newest checkpoint (" +
+                             job.value().job.checkpoint + ")"
                        : name_of_job(old.id) + " saved no checkpoint, so " + name_of_job(rerun) +
-                             " starts as it did");
+                             " starts from the beginning");
   } else if (status_of(old).checkpoint == CheckpointState::saved && !call.options.has("data")) {
     call.voice.say(
         "the new job starts without the checkpoint. To continue from it, run 'gpl rerun --resume " +

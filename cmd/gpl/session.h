@@ -19,8 +19,9 @@
 namespace gpl::cmd {
 
 inline constexpr OptionRow follow_links_row = {
-    "follow-links", OptionRow::Kind::flag, "",
-    "Options:", "download through any symbolic link that leads out of the destination directory"};
+    "follow-links", OptionRow::Kind::flag, "", "Options:",
+    "download through any symbolic link that leads out of the destination directory. By default, "
+    "only your own links that a pattern names are followed"};
 
 /// The rows of the options that say which cluster: for the tables of commands that ask one.
 inline constexpr OptionRow peers_row = {

@@ -188,9 +188,8 @@ void AttemptRun::send_warning() {
   warn_at_.reset();
   warned_at_ = site_.loop.now();
   stopping_since_ = stopping_since_.value_or(*warned_at_);
-  // Each node passes a signal on to all nodes.
-  if (!is_gang(order_.description) || order_.fence.task == TaskId{})
-    signal(posix::to_local_signal((*order_.description.spec.stop)->signal));
+  runner_->warn(posix::to_local_signal((*order_.description.spec.stop)->signal),
+                is_gang(order_.description));
 }
 
 bool AttemptRun::has_killed_ranks() const {
@@ -481,36 +480,38 @@ void AttemptRun::leave_link() {
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
   std::visit(
-      Overloaded{[&](const Started& started) {
-                   pid_ = started.pid;
-                   started_ = now;
-                   limit_to(order_.description.spec.time_limit);
-                 },
-                 [&](const SpawnFailed& failed) {
-                   outcome_ = failure_of(command_.argv.front(), failed.failure);
-                   phase_ = Phase::closing;
-                 },
-                 [&](const FirstProcessEnded& ended) {
-                   usage_ = ended;
-                   // A shell reports the death of its child with this code too.
-                   was_killed_ = exit_status(outcome_of(ended.wait_status)) == 128 + SIGKILL;
-                   outcome_ = settled(outcome_of(ended.wait_status));
-                 },
-                 [&](const LimitExceeded& exceeded) {
-                   limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
-                   if (limits_.is_enforced) exceeded_ = exceeded;
-                 },
-                 [&](const AllGone& gone) {
-                   kill_notice_ = gone.kill_notice;
-                   none_is_left(gone.survivors,
-                                "its main process disappeared without an exit status");
-                 },
-                 [&](const GuardLost& lost) {
-                   // It ended, or was ended, before it came to the next one.
-                   if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
-                     return begin_anew();
-                   none_is_left(lost.survivors, "its guard process was killed");
-                 }},
+      Overloaded{
+          [&](const Started& started) {
+            pid_ = started.pid;
+            started_ = now;
+            limit_to(order_.description.spec.time_limit);
+          },
+          [&](const SpawnFailed& failed) {
+            outcome_ = failure_of(command_.argv.front(), failed.failure);
+            phase_ = Phase::closing;
+          },
+          [&](const FirstProcessEnded& ended) {
+            usage_ = ended;
+            // A shell reports the death of its child with such a code too.
+            if (const int code = exit_status(outcome_of(ended.wait_status)); code == 128 + SIGKILL)
+              interruption_ = {Interruption::Kind::killed, now, stopping_since_};
+            else if (code > 128 && stopping_since_)
+              interruption_ = {Interruption::Kind::terminated, now, stopping_since_};
+            outcome_ = settled(outcome_of(ended.wait_status));
+          },
+          [&](const LimitExceeded& exceeded) {
+            limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
+            if (limits_.is_enforced) exceeded_ = exceeded;
+          },
+          [&](const AllGone& gone) {
+            kill_notice_ = gone.kill_notice;
+            none_is_left(gone.survivors, "its main process disappeared without an exit status");
+          },
+          [&](const GuardLost& lost) {
+            // It ended, or was ended, before it came to the next one.
+            if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
+            none_is_left(lost.survivors, "its guard process was killed");
+          }},
       event);
 }
 
@@ -518,8 +519,12 @@ void AttemptRun::none_is_left(int survivors, const char* why) {
   limit_at_.reset();
   phase_ = Phase::closing;
   constexpr Duration clock_slack = milliseconds(20);
-  was_killed_ = was_killed_ || exceeded_ || has_killed_ranks() ||
-                (kill_at_ && site_.loop.now() + clock_slack >= *kill_at_);
+  const Moment now = site_.loop.now();
+  if (exceeded_ || has_killed_ranks())
+    interruption_ = {Interruption::Kind::killed, now, stopping_since_};
+  else if ((kill_at_ && now + clock_slack >= *kill_at_) ||
+           (stopping_since_ && !kill_notice_.empty()))
+    interruption_ = {Interruption::Kind::grace_expired, now, stopping_since_};
   if (!outcome_) outcome_ = decided_.value_or(Lost{why});
   if (survivors == 0) confirm_loss();
   if (survivors > 0)

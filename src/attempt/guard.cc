@@ -244,7 +244,7 @@ class GuardProcess {
           tell();
         }
         terminate(order_.grace_ms);
-      } else {
+      } else if (order_.kind == GuardOrder::Kind::signal || !signal_handlers()) {
         forward_signal(order_.signal_number);
       }
     }
@@ -252,6 +252,19 @@ class GuardProcess {
 
   bool signal_inside(int number, bool only_first_group) const {
     return launch_.is_container && !first_ended_ && signal_container(number, only_first_group);
+  }
+
+  /// Returns false if no process handles the order's signal.
+  bool signal_handlers() const {
+    if (launch_.is_container) return false;
+    const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
+    std::vector<pid_t> handlers = posix::descendants(false);
+    std::erase_if(handlers, [&](pid_t pid) {
+      return (pid == first_ && order_.kind == GuardOrder::Kind::warn_below_first) ||
+             !posix::handles_signal(pid, order_.signal_number);
+    });
+    for (const pid_t pid : handlers) ::kill(pid, order_.signal_number);
+    return !handlers.empty();
   }
 
   void forward_signal(int number) {

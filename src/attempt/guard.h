@@ -20,7 +20,7 @@ constexpr int could_not_mark = 125;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
-  enum class Kind : std::int32_t { signal, end, start };
+  enum class Kind : std::int32_t { signal, end, start, warn, warn_below_first };
   Kind kind = Kind::signal;
   std::uint32_t attempt = 0;  ///< its number: what comes too late is for none
   std::int32_t signal_number = 0;

@@ -162,6 +162,12 @@ void GuardRunner::signal(int signal_number) {
   send_order(link_->socket.get(), order);
 }
 
+void GuardRunner::warn(int signal_number, bool spares_first) {
+  if (!link_) return;
+  const auto kind = spares_first ? GuardOrder::Kind::warn_below_first : GuardOrder::Kind::warn;
+  send_order(link_->socket.get(), {kind, number_, signal_number, 0, 0, 0});
+}
+
 void GuardRunner::end(std::int64_t grace_ms) {
   if (!link_) return;
   const GuardOrder order{GuardOrder::Kind::end, number_, 0, 0, grace_ms, 0};

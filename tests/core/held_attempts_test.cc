@@ -98,6 +98,18 @@ TEST_CASE("an attempt with a lease is ended so that nothing is left of it when t
   CHECK_FALSE(ended.outlived_lease);
 }
 
+TEST_CASE("a long grace period does not outlast the lease") {
+  Scene scene;
+  JobDescription job = leased(seconds(60));
+  job.spec.stop->emplace().grace = seconds(600);
+  scene.run(first, job);
+  CHECK(scene.held.end(first));
+  CHECK(scene.held.wake_at() == start + seconds(45));
+  CHECK(scene.held.end_leases(start + seconds(45)) ==
+        std::vector<EndProcesses>{{first, seconds(10)}});
+  CHECK(scene.held.end_leases(start + seconds(46)).empty());
+}
+
 TEST_CASE("a lease is counted from the last word of the peer, and is never short") {
   Scene scene;
   scene.run(first, leased(seconds(1)));

@@ -230,7 +230,7 @@ def test_lines_that_follow_each_other_at_once_keep_their_order(peer, run):
 def test_rerun_takes_the_mend_that_was_advised(peer, run):
     script = "cat ckpt/n || { mkdir ckpt; echo one > ckpt/n; exit 1; }"
     said(run, "run", "--checkpoint", "ckpt", "--", "sh", "-c", script, code=1)
-    assert "--data 1:ckpt=ckpt" in said(run, "rerun", "1")
+    assert "gpl rerun --resume 1" in said(run, "rerun", "1")
     said(run, "rerun", "1", "--data", "1:ckpt=ckpt")
     assert "was not saved" in said(run, "run", "--after", "last", "--checkpoint", "typo", "--", "true")
     assert said(run, "logs", "3") == "one\n"

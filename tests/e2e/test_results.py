@@ -160,7 +160,7 @@ def test_a_removed_file_stays_in_the_callers_folder(run):
 def test_nothing_is_written_through_a_link_that_leads_out(run):
     (run.base / "elsewhere").mkdir()
     (run.work / "out").symlink_to(run.base / "elsewhere")
-    done = run("run", "--out", "out", "--", "sh", "-c", "rm -f out; mkdir out; echo x >out/file")
+    done = run("run", "--out", "o*", "--", "sh", "-c", "rm -f out; mkdir out; echo x >out/file")
     assert list((run.base / "elsewhere").iterdir()) == []
     assert done.returncode == 125
     assert b"out" in done.stderr and b"points outside the destination directory" in done.stderr

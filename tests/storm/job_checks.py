@@ -95,7 +95,9 @@ class JobCheck:
         if self.row["succeeded"] > codes.count(0) or self.is_whole and set(codes) != {self.job.exit_code}:
             self._defect("wrong-outcome", f"{self.outcome}, but the ledger has the exit codes {codes}")
         elif not self.is_whole and not self._is_failure_explained(codes):
-            self._defect(self._name_failure(), f"{self.outcome} at {self.row['where']}; the ledger has {codes}")
+            if self.job.upstream and self._was_named_by_leave(self.job.upstream, self.outcome["message"] or ""):
+                return
+            self._defect("unexplained-failure", f"{self.outcome} at {self.row['where']}; the ledger has {codes}")
 
     def _is_failure_explained(self, codes):
         job, kind = self.job, self.outcome["kind"]
@@ -112,28 +114,22 @@ class JobCheck:
             return job.stdin_bytes and self._had(["hand-back"], self.hosts or None)
         return kind == "cancelled" and self.row["job"] in self.lab.cancelled
 
-    def _name_failure(self):
-        if self.job.upstream and self._left_with_guest(self.job.upstream, self.outcome["message"] or ""):
-            return "known/leave-deletes-only-copy"
-        return "unexplained-failure"
-
-    def _left_with_guest(self, job, message):
-        """Whether gpl blames a machine that has left, and a fault can have prevented or evicted the second copy."""
-        history, blamed = self.lab.history, re.findall(r"lost with (?:machine )?(\w+)", message)
+    def _was_named_by_leave(self, job, message):
+        """Whether gpl leave warned before it deleted the last copy, and a fault kept the others from taking it."""
+        number, blamed = self.rows[job.key][0]["job"], re.findall(r"lost with (?:machine )?(\w+)", message)
         permanent = [host.name for host in self.lab.peers]
-        return not job.is_in_calm and any(
-            history.had(hosts=permanent, since=job.client.started - AFTERMATH_SECONDS, until=event.end)
-            or history.had(["cut", "oneway"], blamed) or history.had(["full"], since=event.end)
-            for event in history.events if event.kind == "leave" and event.host in blamed)
+        return any(
+            process.host_name in blamed and process.returncode == 0
+            and re.search(rf"could take .*(job {number}\b|older job)", process.error_output.decode())
+            and self.lab.history.had(hosts=[*permanent, process.host_name], since=process.started - AFTERMATH_SECONDS)
+            for process in self.lab.guest.processes)
 
     def _check_client(self):
         client = self.job.client
         if client.returncode == self.row["exit_status"]:
             self._check_output(client, self._whole_tasks())
             self._check_files(client, self.job.directory, self._whole_tasks())
-        elif client.returncode == GPL_FAILED and self._left_with_guest(self.job, client.error_output.decode()):
-            self._defect("known/leave-deletes-only-copy", client)
-        else:
+        elif client.returncode != GPL_FAILED or not self._was_named_by_leave(self.job, client.error_output.decode()):
             self._defect("run-gave-up" if client.returncode == GPL_FAILED else "wrong-exit-code",
                          f"{self.outcome}: {client}")
 
@@ -154,9 +150,9 @@ class JobCheck:
         for process in (logs, get):
             if process.returncode == 0 or not self.is_whole:
                 continue
-            if self._left_with_guest(self.job, process.error_output.decode()):
-                self._defect("known/leave-deletes-only-copy", process)
-            elif not self._evicted_files(process) and not self._is_documented_loss(process):
+            if self._was_named_by_leave(self.job, process.error_output.decode()):
+                continue
+            if not self._evicted_files(process) and not self._is_documented_loss(process):
                 self._defect("results-unavailable", process)
 
     def _is_documented_loss(self, process):
@@ -184,34 +180,10 @@ class JobCheck:
                     continue
                 if not self._is_documented_loss(process):
                     at = len(os.path.commonprefix([actual, expected]))
-                    self._defect(self._name_wrong_output(task, actual, expected),
-                                 f"task {task} has {len(actual)} bytes instead of {len(expected)}, with "
-                                 f"{actual[at:at + 60]!r} at {at}: {process}")
+                    self._defect("wrong-output", f"task {task} has {len(actual)} bytes instead of {len(expected)}, with "
+                                                 f"{actual[at:at + 60]!r} at {at}: {process}")
             if by_task:
                 self._defect("wrong-output", f"lines of no task: {str(by_task)[:200]}: {process}")
-
-    def _name_wrong_output(self, task, actual, expected):
-        attempts = self.attempts[task]
-        if self.job.upstream:
-            stranded = self._stranded_files(self.job.upstream, self.job.client.started)
-            absent = {name for name in stranded if f"/{name}\n".encode() not in actual}
-            if absent and is_output_of_attempts(actual, self.job.output(task, absent), len(attempts), True):
-                return "known/files-of-earlier-attempt-missing"
-        if attempts and (last := attempts[-1]).end and expected.startswith(actual):
-            if self.lab.history.had(["keeper"], [last.host], last.start, last.end + 2):
-                return "known/output-lost-with-keeper"
-        return "wrong-output"
-
-    def _stranded_files(self, job, since):
-        """The files of a resumed job's earlier attempts that were lost, or whose machines were away after `since`."""
-        history, attempts = self.lab.history, self.ledger[job.key][0]
-        permanent = [host.name for host in self.lab.peers]
-
-        def is_stranded(earlier, later):
-            return (earlier.host not in permanent or history.had(LOSSES, [earlier.host], earlier.start, later.start)
-                    or earlier.host != attempts[-1].host and history.had(hosts=permanent, since=since))
-        return {f"0.{step}" for earlier, later in zip(attempts, attempts[1:]) if is_stranded(earlier, later)
-                for step in range(earlier.first_step, later.first_step)}
 
     def _check_files(self, process, directory, whole_tasks):
         expected = self.job.files()
@@ -222,9 +194,7 @@ class JobCheck:
         if wrong:
             self._defect("wrong-file", f"{sorted(wrong)}: {process}")
         if absent := required - set(actual):
-            is_known = absent <= self._stranded_files(self.job, process.started)
-            self._defect("known/files-of-earlier-attempt-missing" if is_known else "files-missing",
-                         f"{sorted(absent)} of {len(expected)} files: {process}")
+            self._defect("files-missing", f"{sorted(absent)} of {len(expected)} files: {process}")
 
 
 def check_job(lab, job, rows, ledger, reader):

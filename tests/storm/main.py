@@ -15,7 +15,6 @@ import faults
 import membership
 import sandbox
 import serving
-import stranded_jobs
 import workloads
 from capabilities import missing
 from lab import Lab
@@ -83,7 +82,6 @@ def run_storm(lab, options):
     if "clock" in options.faults and not lab.clock_library:
         lab.report.skip("the storm's clock fault", "needs a dynamically linked gpl")
     threads = [lab.spawn(name, repeat_rounds, lab, options, name) for name in options.workloads]
-    lab.spawn("cluster", stranded_jobs.watch, lab)
     threads += faults.inject(lab, options.seed, options.faults, options.minutes * 60)
     lab.ending.set()
     lab.report.log("storm: waiting for the remaining work, and checking the results", show=True)

@@ -20,7 +20,8 @@ enum class NameCheck { needed, skipped };
 /// What became of each entry. An undelivered one is still where it was.
 struct Undelivered {
   Entry entry;
-  std::string reason;  ///< follows the path in a sentence: "cannot be written: ..."
+  std::string reason;           ///< follows the path in a sentence: "cannot be written: ..."
+  bool is_behind_link = false;  ///< LinkRules did not allow it
 };
 struct Delivered {
   std::vector<Entry> done;

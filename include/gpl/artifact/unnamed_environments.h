@@ -15,7 +15,9 @@ class UnnamedEnvironments {
   UnnamedEnvironments(const std::vector<Entry>& output_files,
                       const std::vector<std::string>& patterns);
 
-  bool contains(const std::string& path) const;
+  /// Returns the directory of the environment that has this file, or "".
+  std::string root_of(const std::string& path) const;
+  bool contains(const std::string& path) const { return !root_of(path).empty(); }
   /// Their directories. None is inside another.
   const std::set<std::string>& roots() const { return roots_; }
 

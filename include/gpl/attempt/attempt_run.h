@@ -52,6 +52,18 @@ struct HidingState {
   bool has_warned_job = false;
 };
 
+/// How signals ended the processes of an attempt.
+struct Interruption {
+  enum class Kind {
+    terminated,     ///< the command died of a signal that asked it to stop
+    grace_expired,  ///< gpl sent SIGKILL after asking
+    killed,         ///< SIGKILL came without warning
+  };
+  Kind kind = Kind::killed;
+  Moment at;
+  std::optional<Moment> stopping_since;  ///< when gpl first signalled it to stop
+};
+
 /// What all attempts of a process have in common; outlives them.
 struct AttemptSite {
   /// `task` runs whenever the descriptor is ready, and a step after it.
@@ -113,7 +125,7 @@ class AttemptRun {
   /// The same, and this is its outcome unless its first process has ended before, or something else
   /// was decided.
   void end_as(Outcome outcome, Duration grace);
-  /// Ends it as the job's StopOptions and the worker's cap allow. A later call can only hasten
+  /// Ends it as the job's StopOptions and the worker's cap allow. A later call can only advance
   /// that.
   void stop(StopKind kind);
   void signal(int number);
@@ -183,10 +195,8 @@ class AttemptRun {
   bool ending() const { return ending_; }
   /// The time between SIGTERM and SIGKILL at the time limit.
   Duration grace_period() const;
-  /// Once no process is left: whether SIGKILL ended the command or a process that it waited for.
-  bool was_killed() const { return was_killed_; }
-  /// When the first signal to stop was sent.
-  const std::optional<Moment>& stopping_since() const { return stopping_since_; }
+  /// Once no process is left. Unset if they all could finish what they were writing.
+  const std::optional<Interruption>& interruption() const { return interruption_; }
   /// Returns AllGone::kill_notice, once. The job's user should see it.
   std::string take_kill_notice() { return std::exchange(kill_notice_, {}); }
   const ResourceLimits& limits() const { return limits_; }
@@ -273,7 +283,7 @@ class AttemptRun {
   std::optional<Moment> terminate_at_;  ///< after a warning that was not for the time limit
   std::optional<Moment> stopping_since_;
   std::optional<Moment> kill_at_;
-  bool was_killed_ = false;
+  std::optional<Interruption> interruption_;
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
   std::optional<Outcome> outcome_;
   FirstProcessEnded usage_;

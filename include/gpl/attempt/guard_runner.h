@@ -76,6 +76,10 @@ class Runner {
 
   /// Sends a signal to the command's process group.
   virtual void signal(int signal_number) = 0;
+  /// Sends a signal to the processes that handle it, so that it spares a shell or launcher around
+  /// them. If none does, it acts like `signal`. With `spares_first`, the first process does not
+  /// count.
+  virtual void warn(int signal_number, bool spares_first) = 0;
 
   /// SIGTERM to every process of the attempt, SIGKILL to those left after `grace_ms`.
   virtual void end(std::int64_t grace_ms) = 0;
@@ -178,6 +182,7 @@ class GuardRunner : public Runner {
   Turn turn() const override;
   bool has_passed_on() const override { return passed_on_; }
   void signal(int signal_number) override;
+  void warn(int signal_number, bool spares_first) override;
   void end(std::int64_t grace_ms) override;
   int descriptor() const override { return link_ ? link_->socket.get() : -1; }
   int wait_ms() const override;

@@ -24,7 +24,8 @@ struct Results {
   std::vector<artifact::Entry> kept;     ///< where it ran, for `gpl get`
   bool complete = true;                  ///< false: something asked for could not be brought back
   std::set<std::string> environments =
-      {};  ///< that the job built; they are stored, but not in `kept`
+      {};                           ///< that the job built; they are stored, but not in `kept`
+  bool needs_follow_links = false;  ///< to download some of `kept`
 };
 
 /// How a run went, by whomever it was run.
@@ -69,7 +70,7 @@ artifact::Sparing sparing_of(JobId job, Instant taken_at);
 /// The same for `--out`. `selector` names the job for `gpl get`.
 artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
                                   bool follows_links, std::vector<std::string> own_patterns);
-/// Says how to download the environments that the job has built.
+/// Prints how to download the environments that the job has built.
 void report_environments(const std::set<std::string>& roots, const std::string& selector,
                          const Voice& voice);
 std::string spared_words(const std::string& path, const std::string& beside);

@@ -154,7 +154,7 @@ class Session {
   void received(std::string_view payload);
   void greet(wire::Answer& answer);
   void deliver(std::uint32_t question, wire::Answer&& answer);
-  bool may_change_peer();
+  bool may_change_peer() const;
   void change_peer(const wire::Answer& cluster);
   void ask_anew(std::uint32_t question);
   void put_off(std::uint32_t question, const std::string& why);

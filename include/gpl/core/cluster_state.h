@@ -158,6 +158,9 @@ struct JobRecord {
   bool has_ended() const { return ended_at.has_value(); }
   /// What its next try begins with, or null. A node without one of its own has that of node 0.
   const command::Checkpoint* checkpoint_of(TaskId task) const;
+  /// The row that the task's next checkpoint replaces, or else `checkpoint_of`. It differs from
+  /// that if the row has only output files.
+  const command::Checkpoint* latest_save_of(TaskId task) const;
   /// The files that it begins with.
   const ContentId& tree_of(TaskId task) const;
   /// Compares what the descriptions say.

@@ -206,6 +206,9 @@ struct Checkpoint {
   Hint<4, bool> is_deleted = {};  ///< only in the state: its last holder no longer has it
   /// Only in the state: an earlier job saved it, so the rest of `tree` is that job's.
   Hint<4, bool> is_inherited = {};
+  /// It holds just the output files of a node of a gang, which still resumes from node 0's.
+  Since<4, bool> has_only_outputs = {};
+  Hint<4, bool> has_outputs = {};  ///< it holds files that `--out` names
 
   friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
 };

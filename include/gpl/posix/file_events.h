@@ -5,13 +5,15 @@
 
 #include "gpl/posix/fd.h"
 
-/// Reports how the entries of directories come about. Only Linux can do this.
+/// Reports changes to the entries of directories. Only Linux can do this.
 namespace gpl::posix {
 
 struct FileEvent {
   enum class Kind {
-    written,   ///< a descriptor that was open for writing was closed, possibly by a process's death
-    appeared,  ///< by creation or by a rename
+    created,
+    modified,
+    closed,    ///< a descriptor that was open for writing, possibly by a process's death
+    renamed,   ///< to this name
     gone,      ///< by removal or by a rename
     overflow,  ///< events of all directories were lost
   };

@@ -277,7 +277,7 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
     else if (link->refusal.empty())
       by_link[link->path].emplace_back(entry).path.erase(0, link->path.size() + 1);
     else
-      all.failed.push_back({entry, link->refusal});
+      all.failed.push_back({entry, link->refusal, true});
   }
   for (const auto& [link, below] : by_link) {
     Sparing inner = sparing;

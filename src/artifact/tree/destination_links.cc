@@ -91,9 +91,9 @@ std::string DestinationLinks::objection_to(const std::string& link) const {
   if (is_downloaded_link(status)) return "was downloaded from a job";
   if (std::string objection = git_objection(path); !objection.empty()) return objection;
   if (!PathPatterns(rules_.own_patterns).names_literally(link))
-    return "is not named by a pattern of yours";
+    return "is not named by your --out or PATTERN";
   if (posix::mtime(status).tv_nsec == 0)
-    return "may have been downloaded, because its modification time is too coarse to tell";
+    return "may have been downloaded, because its modification time has no sub-second precision";
   // The user's link may lead on to one that a job or a repository has put there.
   for (fs::path at = path.parent_path(); const fs::path& name : fs::read_symlink(path, failed)) {
     at /= name;

@@ -31,11 +31,11 @@ UnnamedEnvironments::UnnamedEnvironments(const std::vector<Entry>& output_files,
   std::erase_if(roots_, [&](const std::string& root) { return named.names_literally(root); });
 }
 
-bool UnnamedEnvironments::contains(const std::string& path) const {
+std::string UnnamedEnvironments::root_of(const std::string& path) const {
   for (std::size_t end = path.find('/'); !roots_.empty() && end != std::string::npos;
        end = path.find('/', end + 1))
-    if (roots_.contains(path.substr(0, end))) return true;
-  return false;
+    if (roots_.contains(path.substr(0, end))) return path.substr(0, end);
+  return "";
 }
 
 }  // namespace gpl::artifact

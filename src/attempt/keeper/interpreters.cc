@@ -187,6 +187,7 @@ class Interpreters::CallRunner : public Runner {
     return success();
   }
 
+  void warn(int number, bool) override { signal(number); }
   void signal(int number) override {
     if (interpreter_) interpreter_->guard.signal(number);
   }

@@ -283,8 +283,8 @@ bool KeptAttempt::take_rest(Moment now) {
 /// The peer saves the last checkpoint, unless the attempt is lost.
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
-  if (!was_killed() || std::holds_alternative<Lost>(outcome())) return;
-  const std::vector<std::string> paths = watch->unfinished_files(stopping_since());
+  if (!interruption() || std::holds_alternative<Lost>(outcome())) return;
+  const std::vector<std::string> paths = watch->unfinished_files(*interruption());
   if (paths.empty()) return;
   Status recorded = folder().write_interrupted(paths);
   if (!recorded.ok() && site().wants_last_room) {
@@ -294,9 +294,9 @@ void KeptAttempt::record_unfinished_save() {
   if (!recorded.ok()) note(recorded.error().message);
   tell_user("the job was killed while it may have been saving " + printable(paths.front()) +
             (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") +
-            ". The checkpoint keeps its earlier content, and the unfinished save is moved to " +
+            ". That save is left out of the checkpoint, and moved to " +
             AttemptFolder::interrupted_directory +
-            "/. Save under a temporary name and rename, or allow more time with --grace");
+            "/. Save under a temporary name and rename, or exit within --grace");
 }
 
 std::string KeptAttempt::sole_error_output() {

@@ -1,6 +1,7 @@
 #include "attempt/keeper/private_copies.h"
 
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <limits>
@@ -12,6 +13,13 @@ namespace {
 constexpr int copies_a_row = 2;
 constexpr std::size_t most_idle = 16;
 constexpr Duration idle_for = seconds(10);
+
+bool is_short_of_space(const AttemptFolder& folder) {
+  constexpr std::uint64_t ample_bytes = std::uint64_t{4} << 30U;
+  struct statvfs disk = {};
+  return ::fstatvfs(folder.descriptor(), &disk) == 0 && disk.f_bavail < disk.f_blocks / 2 &&
+         disk.f_bavail * disk.f_frsize < ample_bytes;
+}
 
 }  // namespace
 
@@ -121,6 +129,9 @@ bool PrivateCopies::keep(Moment now, const AttemptFolder& folder, const ContentI
   if (idle_.size() >= most_idle) return false;
   std::optional<AttemptFolder> holder = folders_.take_spare();
   if (!holder) return false;
+  // The newest copies are the likeliest to be used again.
+  if (std::ssize(idle_) >= copies_a_row && is_short_of_space(folder))
+    for (auto old = idle_.begin(); old <= idle_.end() - copies_a_row; ++old) old->until = now;
   if (!folder.give_work(*holder)) {
     folders_.put_spare(std::move(*holder));
     return false;

@@ -16,8 +16,6 @@
 namespace gpl::attempt {
 namespace {
 
-/// A save of several files may pause between them, and a killed process takes time to disappear.
-constexpr Duration save_window = seconds(30);
 constexpr std::size_t max_watched_directories = 1024;
 constexpr std::size_t max_watched_files = 100'000;
 
@@ -53,7 +51,7 @@ SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish 
   events_ = site.save_events;
   if (Result<posix::Fd> opened = posix::open_folder(work); opened.ok())
     work_ = std::move(opened).value();
-  watch_below("");
+  watch_below("", false);
 }
 
 SaveWatch::~SaveWatch() {
@@ -64,7 +62,7 @@ bool SaveWatch::is_relevant(const std::string& path) const {
   return checkpoint_.covers(path) || checkpoint_.folder.starts_with(path + "/");
 }
 
-void SaveWatch::watch_below(const std::string& path) {
+void SaveWatch::watch_below(const std::string& path, bool is_new) {
   for (std::vector<std::string> pending = {path}; !pending.empty() && is_complete_;) {
     const std::string prefix = std::move(pending.back());
     pending.pop_back();
@@ -78,10 +76,14 @@ void SaveWatch::watch_below(const std::string& path) {
     if (!is_complete_) return;
     directories_[watch] = prefix;
     // The first listing may lack a directory that was created before the watch.
-    if (const Result<artifact::Folder> listed = read_directory(work_.get(), prefix); listed.ok())
-      for (const posix::FolderName& child : listed.value().names)
-        if ((child.type == DT_DIR || child.type == DT_UNKNOWN) && is_relevant(prefix + child.name))
-          pending.push_back(prefix + child.name + "/");
+    const Result<artifact::Folder> listed = read_directory(work_.get(), prefix);
+    if (!listed.ok()) continue;
+    for (const posix::FolderName& child : listed.value().names) {
+      if (!is_relevant(prefix + child.name)) continue;
+      if (child.type == DT_DIR || child.type == DT_UNKNOWN)
+        pending.push_back(prefix + child.name + "/");
+      if (child.type == DT_REG && is_new) history_.found(prefix + child.name, loop_.now());
+    }
   }
 }
 
@@ -92,7 +94,6 @@ void SaveWatch::unwatch(int watch) {
 }
 
 void SaveWatch::forget_below(const std::string& path) {
-  written_.erase(written_.lower_bound(path + '/'), written_.lower_bound(path + char{'/' + 1}));
   std::vector<int> watches;
   for (const auto& [watch, prefix] : directories_)
     if (prefix.starts_with(path + '/')) watches.push_back(watch);
@@ -103,30 +104,41 @@ void SaveWatch::take(const posix::FileEvent& event) {
   using Kind = posix::FileEvent::Kind;
   const std::string path = directories_.at(event.watch) + event.name;
   if (!is_relevant(path) || !is_complete_) return;
-  if (event.kind == Kind::written) {
-    written_[path] = loop_.now();
-    is_complete_ = written_.size() <= max_watched_files;
-    return;
+  switch (event.kind) {
+    case Kind::created:
+    case Kind::modified:
+      event.is_directory ? watch_below(path + "/", true) : history_.modified(path, loop_.now());
+      break;
+    case Kind::closed:
+      history_.closed(path, loop_.now());
+      break;
+    case Kind::renamed:
+      history_.renamed_to(path);
+      if (event.is_directory) watch_below(path + "/", false);
+      break;
+    case Kind::gone:
+      history_.removed(path);
+      if (event.is_directory) forget_below(path);
+      break;
+    case Kind::overflow:
+      break;
   }
-  written_.erase(path);
-  if (event.is_directory) event.kind == Kind::gone ? forget_below(path) : watch_below(path + "/");
+  is_complete_ = is_complete_ && history_.size() <= max_watched_files;
 }
 
-std::vector<std::string> SaveWatch::unfinished_files(std::optional<Moment> stopping_since) {
+std::vector<std::string> SaveWatch::unfinished_files(const Interruption& interruption) {
   // Only other attempts can keep the queue filled.
   constexpr int max_reads = 1000;
   for (int reads = 0; reads < max_reads && !events_->dispatch();) ++reads;
-  const Moment now = loop_.now();
-  const Duration age = std::max(save_window, now - stopping_since.value_or(now));
-  if (!is_complete_) return unfinished_by_times(age);
-  std::vector<std::string> paths;
-  for (const auto& [path, at] : written_)
-    if (now - at <= age) paths.push_back(path);
-  return paths;
+  return is_complete_ ? history_.unfinished_files(interruption) : unfinished_by_times(interruption);
 }
 
 /// Without events: a rename changes the directory, so a file that is newer was written in place.
-std::vector<std::string> SaveWatch::unfinished_by_times(Duration age) const {
+std::vector<std::string> SaveWatch::unfinished_by_times(const Interruption& interruption) const {
+  if (interruption.kind == Interruption::Kind::terminated) return {};
+  constexpr Duration save_window = seconds(30);
+  const Moment now = loop_.now();
+  const Duration age = std::max(save_window, now - interruption.stopping_since.value_or(now));
   const std::int64_t since_ms =
       std::max(started_at_.since_epoch_ms, posix::wall_clock().since_epoch_ms - age.count_ms);
   std::vector<std::string> paths;
@@ -144,7 +156,8 @@ std::vector<std::string> SaveWatch::unfinished_by_times(Duration age) const {
       const std::int64_t written_ns = posix::mtime_ns(status);
       if (S_ISDIR(status.st_mode))
         pending.push_back(prefix + child.name + "/");
-      else if (S_ISREG(status.st_mode) && written_ns / 1'000'000 >= since_ms &&
+      else if (S_ISREG(status.st_mode) && !is_log_name(child.name) &&
+               written_ns / 1'000'000 >= since_ms &&
                (written_ns > posix::ctime_ns(directory.value().status) || status.st_size == 0))
         paths.push_back(prefix + child.name);
     }

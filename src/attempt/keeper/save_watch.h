@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "attempt/keeper/save_history.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/core/job.h"
 #include "gpl/posix/file_events.h"
@@ -40,18 +41,17 @@ class SaveWatch {
   SaveWatch(const SaveWatch&) = delete;
   SaveWatch& operator=(const SaveWatch&) = delete;
 
-  /// Once the processes have been killed: the files that they wrote in place shortly before, or
-  /// since they were asked to stop. The paths are relative to `work`.
-  std::vector<std::string> unfinished_files(std::optional<Moment> stopping_since);
+  /// Once no process is left: the files of a save that was cut short, relative to `work`.
+  std::vector<std::string> unfinished_files(const Interruption& interruption);
 
  private:
   friend class SaveEvents;
   bool is_relevant(const std::string& path) const;
-  void watch_below(const std::string& path);
+  void watch_below(const std::string& path, bool is_new);
   void forget_below(const std::string& path);
   void unwatch(int watch);
   void take(const posix::FileEvent& event);
-  std::vector<std::string> unfinished_by_times(Duration age) const;
+  std::vector<std::string> unfinished_by_times(const Interruption& interruption) const;
 
   posix::Loop& loop_;
   std::shared_ptr<SaveEvents> events_;
@@ -59,7 +59,7 @@ class SaveWatch {
   Instant started_at_;
   posix::Fd work_;
   std::map<int, std::string> directories_;  ///< by watch; each is "" or ends with a slash
-  std::map<std::string, Moment> written_;
+  SaveHistory history_{checkpoint_.folder};
   bool is_complete_ = true;
 };
 

@@ -351,7 +351,7 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
   words += results.kept.size() == 1 ? " was kept (" : " were kept (";
   const char* advice = spec.outputs.empty() && made > 0 ? ", or pass --out next time" : "";
   voice.say(words + name_some(results.kept) + "). Fetch with 'gpl get " + local_name(run.job) +
-            "'" + advice);
+            (results.needs_follow_links ? " --follow-links'" : "'") + advice);
   return results;
 }
 

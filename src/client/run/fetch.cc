@@ -16,8 +16,10 @@
 #include "client/run/landing.h"
 #include "client/run/piece_download.h"
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/unnamed_environments.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/signals.h"
 
 namespace gpl::client {
@@ -132,10 +134,14 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
   for (const artifact::Entry& entry : wanted) paths.insert(entry.path);
   Selection selection;
   std::map<std::string, const wire::ResultFile*> by_path;
+  const artifact::UnnamedEnvironments environments(wanted, {});
   const auto conflict = [&](const wire::ResultFile& file, const std::string& reason) {
+    std::string pattern;
+    for (const std::string& root : environments.roots())
+      if (file.path.starts_with(root + "/")) pattern = " " + shell_words({"./" + root});
     selection.conflicts.push_back(
         {entry_of(file), reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) +
-                             "." + std::to_string(file.task.value) + " --into DIR'"});
+                             "." + std::to_string(file.task.value) + pattern + " --into DIR'"});
   };
   for (const wire::ResultFile& file : results_.files) {
     if (!paths.contains(file.path)) continue;

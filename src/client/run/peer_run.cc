@@ -598,7 +598,8 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
       count_kept(results.kept, staged) + (results.kept.size() == 1 ? " was kept" : " were kept");
   if (!report.peer.empty()) words += " on " + report.peer;
   words += " (" + name_some(results.kept) + "). Fetch with 'gpl get " +
-           std::to_string(report.job.value) + "'";
+           std::to_string(report.job.value) +
+           (results.needs_follow_links ? " --follow-links'" : "'");
   voice.say(words + (spec.outputs.empty() ? ", or pass --out next time" : ""));
   return results;
 }

@@ -53,7 +53,8 @@ Result<std::optional<wire::JobSummary>> find_producer(Session& session,
     const auto& inputs = *unsaved->spec.inputs;
     const auto given = std::ranges::find(inputs, path, &JobInput::name);
     if (given != inputs.end() && given->path == path) {
-      voice.say(problem + ". Using that of " + name_of_job(given->job) + ", from which it started");
+      voice.say(problem + ". Using the checkpoint of " + name_of_job(given->job) +
+                ", from which it started");
       selector = std::to_string(given->job.value);
     } else if (given == inputs.end() && consumer.checkpoint &&
                consumer.checkpoint->folder == wish.name) {

@@ -88,6 +88,7 @@ Results bring_results(
   for (artifact::Undelivered& failed : delivered.value().failed) {
     voice.complain("output file " + failed.entry.path + " " + failed.reason);
     results.complete = false;
+    results.needs_follow_links = results.needs_follow_links || failed.is_behind_link;
     results.kept.push_back(std::move(failed.entry));
   }
   for (const auto& [path, beside] : delivered.value().spared)
@@ -140,7 +141,7 @@ void report_environments(const std::set<std::string>& roots, const std::string& 
   if (roots.empty()) return;
   const std::string& first = *roots.begin();
   voice.say("the job built the environment " + printable(first) +
-            (roots.size() > 1 ? " and " + counted(roots.size() - 1, "other") : "") +
+            (roots.size() > 1 ? " and " + counted(roots.size() - 1, "other environment") : "") +
             ". An environment is downloaded only if you name it: " +
             printable(shell_words({"gpl", "get", selector, "./" + first})));
 }

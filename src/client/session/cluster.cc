@@ -307,7 +307,6 @@ class Search {
     if (!own.ok() && is_member_) return std::move(own).error();
     if (own.ok() && (is_member_ || path_exists(own.value()))) place.sockets.push_back(own.value());
     if (place.sockets.empty()) return std::unique_ptr<Session>();
-    place.find_proof = [folders = folders_] { return read_proof(folders).value_or(std::nullopt); };
     return noted(Session::connect(std::move(place), voice_));
   }
 

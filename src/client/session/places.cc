@@ -123,7 +123,6 @@ void Places::settled() {
     return;
   }
   sockets_.clear();
-  only_socket_ = false;
   const net::PeerAddress& address = std::get<net::PeerAddress>(current_);
   std::erase(addresses_, address);
   addresses_.insert(addresses_.begin(), address);

@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -57,8 +56,6 @@ struct PeerPlace {
   /// A session over TCP that lasts longer asks its peer where else it could go on.
   Duration before_learning = seconds(2);
   std::optional<SshHost> ssh = {};  ///< instead of sockets and addresses
-  /// With `sockets`: provides the proof for another peer, in case this one's disk is full.
-  std::function<std::optional<Proof>()> find_proof = {};
 };
 
 /// The places of a PeerPlace in rounds, each tried once a round, and what came of each. Names are

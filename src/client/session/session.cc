@@ -444,11 +444,9 @@ void Session::deliver(std::uint32_t question, wire::Answer&& answer) {
   if (still != outstanding_.end()) still->second.told = std::move(told);
 }
 
-bool Session::may_change_peer() {
+bool Session::may_change_peer() const {
   constexpr std::size_t max_changes = 3;
-  if (ssh() || tried_peers_.size() > max_changes) return false;
-  if (!place_.proof && place_.find_proof) place_.proof = place_.find_proof();
-  return place_.proof.has_value();
+  return !ssh() && tried_peers_.size() <= max_changes;
 }
 
 /// The open requests are repeated on the new connection, as after any loss of one.
@@ -461,10 +459,16 @@ void Session::change_peer(const wire::Answer& cluster) {
     if (!address.ok() || peer.view.unreachable_since || *peer.is_ephemeral || peer.part.empty() ||
         peer.view.closed == disk_full_word || !tried_peers_.insert(peer.id).second)
       continue;
-    voice_.say(
-        "the peer's disk is full, so this command continues through " + printable(peer.view.name) +
-        (places_.at_socket() ? ". Refer to the job by its number, because 'last' will not select it"
-                             : ""));
+    // Over the network this user is another submitter, so 'last' and 'all' would miss the job.
+    if (places_.at_socket()) {
+      for (auto& [question, refused] : held_refusals_)
+        refused.message += ". To use " + peer.view.name + " instead, pass --peers " + peer.address +
+                           " to this and later commands";
+      tried_peers_.clear();
+      break;
+    }
+    voice_.say("the peer's disk is full, so this command continues through " +
+               printable(peer.view.name));
     places_.prefer(std::move(address).value());
     return disconnected();
   }

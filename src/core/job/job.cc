@@ -183,8 +183,8 @@ struct Shapes {
   }
 };
 
-Status validate_stop(const JobDescription& job) {
-  const StopOptions* stop = job.spec.stop->get();
+Status validate_stop(const JobSpec& spec) {
+  const StopOptions* stop = spec.stop->get();
   if (stop == nullptr) return success();
   if (stop->grace && (*stop->grace < Duration{} || *stop->grace > StopOptions::max_grace))
     return invalid_description("grace: must be at most " + format_duration(StopOptions::max_grace));
@@ -192,17 +192,13 @@ Status validate_stop(const JobDescription& job) {
   constexpr std::int32_t kill_signal = 9;
   constexpr std::int32_t stop_signal = 19;
   constexpr std::int32_t last_signal = 31;
-  // A node passes only these on to its ranks: HUP, INT, QUIT, USR1 and USR2.
-  constexpr std::int32_t gang_signals[] = {1, 2, 3, 10, 12};
   if (stop->signal < 0 || stop->signal > last_signal || stop->signal == kill_signal ||
       stop->signal == stop_signal)
     return invalid_description("signal: must be one that a program can handle, such as USR1");
-  if (is_gang(job) && std::ranges::count(gang_signals, stop->signal) == 0)
-    return invalid_description("signal: with --nodes, use USR1, USR2, INT, HUP or QUIT");
   if (stop->lead <= Duration{} || stop->lead > StopOptions::max_lead)
     return invalid_description("signal: the time must be greater than zero and at most " +
                                format_duration(StopOptions::max_lead));
-  if (job.spec.time_limit && stop->lead >= *job.spec.time_limit)
+  if (spec.time_limit && stop->lead >= *spec.time_limit)
     return invalid_description("signal: it is sent " + format_duration(stop->lead) +
                                " before the time limit, so the limit must be longer than that");
   return success();
@@ -319,13 +315,10 @@ bool lies_in_a_folder(std::string_view name) {
 }
 
 Status validate(const JobSpec& spec) {
-  const Status checks[] = {validate_command(spec.command),
-                           validate_name(spec.name),
-                           validate_env(spec.env),
-                           validate_stage(spec),
-                           validate_outputs(spec.outputs),
-                           validate_inputs(spec),
-                           validate_batch(spec)};
+  const Status checks[] = {validate_command(spec.command), validate_name(spec.name),
+                           validate_env(spec.env),         validate_stage(spec),
+                           validate_outputs(spec.outputs), validate_inputs(spec),
+                           validate_batch(spec),           validate_stop(spec)};
   for (const Status& check : checks) {
     if (!check.ok()) return check;
   }
@@ -442,7 +435,11 @@ Status validate(const JobDescription& job) {
   const bool is_array = std::holds_alternative<Array>(job.shape);
   if (Status served = validate_service_options(job); !served.ok()) return served;
   if (Status kept = validate_checkpoint(job); !kept.ok()) return kept;
-  if (Status stopped = validate_stop(job); !stopped.ok()) return stopped;
+  // A node survives only these: HUP, INT, QUIT, USR1 and USR2.
+  constexpr std::int32_t gang_signals[] = {0, 1, 2, 3, 10, 12};
+  if (is_gang(job) && *job.spec.stop &&
+      std::ranges::count(gang_signals, (*job.spec.stop)->signal) == 0)
+    return invalid_description("signal: with --nodes, use USR1, USR2, INT, HUP or QUIT");
   if (job.spec.terminal && (is_spread(job) || !job.spec.pass_stdin))
     return invalid_description(
         "tty: a terminal requires a job with a single task that reads standard input");

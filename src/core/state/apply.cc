@@ -421,11 +421,11 @@ Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect
   const JobRecord& job = *state.jobs.find(placed->job);
   if (!job.description->checkpoint || checkpoint.tree.size() != 32 || checkpoint.holders.empty())
     return Error{Code::invalid, "invalid checkpoint for " + name_of_job(job.id)};
-  const command::Checkpoint* latest = job.checkpoint_of(task);
+  const command::Checkpoint* latest = job.latest_save_of(task);
   effect.changed =
       latest == nullptr || latest->tree != checkpoint.tree || latest->holders != checkpoint.holders;
   if (!effect.changed) return success();
-  if (job.tree_of(task) != checkpoint.was)
+  if ((latest != nullptr ? latest->tree : job.description->tree) != checkpoint.was)
     return Error{Code::busy, name_of_job(job.id) + " has a newer checkpoint"};
   std::vector<command::Checkpoint>& all = state.jobs.write(placed->job).checkpoints;
   std::erase_if(all, [&](const command::Checkpoint& each) { return each.attempt.task == task; });

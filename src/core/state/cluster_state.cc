@@ -569,8 +569,14 @@ Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts) {
 
 const command::Checkpoint* JobRecord::checkpoint_of(TaskId task) const {
   for (const command::Checkpoint& each : checkpoints)
-    if (each.attempt.task == task) return &each;
+    if (each.attempt.task == task && !*each.has_only_outputs) return &each;
   return gang && task != TaskId{} ? checkpoint_of({}) : nullptr;
+}
+
+const command::Checkpoint* JobRecord::latest_save_of(TaskId task) const {
+  for (const command::Checkpoint& each : checkpoints)
+    if (each.attempt.task == task) return &each;
+  return checkpoint_of(task);
 }
 
 const ContentId& JobRecord::tree_of(TaskId task) const {

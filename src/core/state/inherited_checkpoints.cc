@@ -14,6 +14,10 @@ Status inherit_checkpoints(const State& state, JobRecord& job) {
   std::set<TaskId> found;
   for (JobId later = job.id, id = *wish->rerun_of; id < later;) {
     const JobRecord* earlier = state.jobs.find(id);
+    if (earlier == nullptr && id != JobId{} && found.empty())
+      return Error{Code::not_found,
+                   name_of_job(later) + " saved no checkpoint, and " + name_of_job(id) +
+                       " is no longer in the cluster's history. To start over, omit --resume"};
     const CheckpointWish* its =
         earlier != nullptr ? earlier->description->checkpoint.get() : nullptr;
     if (its == nullptr || its->folder != wish->folder) break;

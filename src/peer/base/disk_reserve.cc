@@ -35,7 +35,7 @@ std::optional<Error> DiskReserve::shortage() {
 }
 
 void DiskReserve::set_advice(std::string advice) {
-  advice_ = advice.empty() ? "" : ". " + std::move(advice);
+  advice_ = ". " + std::move(advice);
   shortage_ = look();
 }
 
@@ -57,8 +57,7 @@ std::optional<Error> DiskReserve::lacks_room(std::uint64_t bytes) const {
   if (free_bytes >= reserve_bytes_ + bytes) return std::nullopt;
   return Error{Code::io, "the disk that holds " + folder_ + " does not have enough space for " +
                              format_file_size(bytes) + " (" + format_file_size(free_bytes) +
-                             " free). Free some space there. 'gpl data ls' shows what uses it" +
-                             advice_};
+                             " free). Free some space there" + advice_};
 }
 
 }  // namespace gpl::peer

@@ -19,7 +19,7 @@ class DiskReserve {
   std::optional<Error> shortage();
   /// The same, were so many bytes more on it.
   std::optional<Error> lacks_room(std::uint64_t bytes) const;
-  /// Sentences that follow the message of a shortage; "": none.
+  /// Sentences that follow the message of a shortage.
   void set_advice(std::string advice);
   /// Of the whole disk; 0 when it does not say.
   std::uint64_t total_bytes() const { return total_bytes_; }
@@ -28,7 +28,7 @@ class DiskReserve {
   std::optional<Error> look() const;
 
   std::string folder_;
-  std::string advice_;
+  std::string advice_ = ". 'gpl data ls' shows what gpl stores";
   std::uint64_t total_bytes_ = 0;
   std::uint64_t reserve_bytes_ = 0;
   Instant looked_at_;

@@ -26,8 +26,7 @@ constexpr Duration stall_timeout = seconds(30);
 /// The same if the only peers that are left to try have lacked room before.
 constexpr Duration retry_timeout = seconds(3);
 
-/// What has not ended and would be lost with this peer: what runs here, and when it is alone in its
-/// cluster all of the queue.
+/// Returns the jobs that run on this peer, and all unfinished jobs if it is the only member.
 std::vector<JobId> lost_with_this_peer(const ClientContext& context, const ClusterState& state) {
   std::set<JobId> jobs;
   for (const AttemptId placed : state.placed_on(context.local.identity.peer))
@@ -40,8 +39,8 @@ std::vector<JobId> lost_with_this_peer(const ClientContext& context, const Clust
   return {jobs.begin(), jobs.end()};
 }
 
-/// Until this peer has left. It takes nothing new from now on; when nobody waits for it any more,
-/// it stays.
+/// Lives until this peer has left. The peer accepts no new work meanwhile, and stays if the client
+/// disconnects.
 class LeaveAnswer : public Answering {
  public:
   LeaveAnswer(ClientSession& session, const OpenQuestion& question,

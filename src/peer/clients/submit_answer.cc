@@ -334,11 +334,28 @@ class RerunAnswer : public SubmitAnswer {
       if (const Status some = rerun_.tasks.empty() ? success() : narrow_to(job, rerun_.tasks);
           !some.ok())
         return refuse(some.error());
-      SubmitAnswer::begin();
+      find_holder();
     });
   }
 
  private:
+  /// The job's home peer may have evicted its inputs because another peer holds them.
+  void find_holder() {
+    const std::vector<ContentId> trees = trees_of(asked_.job);
+    const auto is_here = [&](const ContentId& tree) {
+      return context().storage.trees().is_pinned(tree);
+    };
+    const auto lacking = std::ranges::find_if_not(trees, is_here);
+    if (has_tree_ != context().local.identity.peer || lacking == trees.end())
+      return SubmitAnswer::begin();
+    context().cluster.far().ask_in_turn<wire::TreeKept>(
+        context().cluster.mesh().trusted({}), wire::AskTree{*lacking},
+        guarded([this](PeerId peer, const Result<wire::TreeKept>& kept) {
+          if (kept.ok()) has_tree_ = peer;
+          SubmitAnswer::begin();
+        }));
+  }
+
   wire::RerunJob rerun_;
   bool is_own_;
 };

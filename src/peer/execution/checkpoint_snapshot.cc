@@ -24,11 +24,12 @@
 namespace gpl::peer {
 namespace {
 
-/// A file that the job was writing in this many tries, and that is no larger, is taken for a log.
+/// A file that the job was writing in this many snapshots, and that is no larger, is taken for a
+/// log.
 constexpr int max_waits_for_writers = 20;
 constexpr std::uint64_t max_log_bytes = std::uint64_t{256} << 20U;
 
-/// What some process has open for writing below this folder, by the paths in it.
+/// Returns the relative paths of the files below this directory that are open for writing.
 std::set<std::string> open_for_writing(const std::string& path) {
   // The processes of an isolated job belong to another account.
   const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
@@ -59,32 +60,38 @@ class CheckpointSnapshot {
         interrupted_(interrupted) {}
 
   /// `was_cut_short`: the files of an unfinished save have been removed from the directory.
-  Result<ContentId> run(bool was_cut_short) {
+  Result<StoredCheckpoint> run(bool was_cut_short) {
     const Result<artifact::Selection> files = list();
     if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
-      return ContentId();
+      return save_only_outputs();
     if (!files.ok()) return files.error();
     const std::set<std::string> open = open_for_writing(work_);
     for (const artifact::Entry& file : files.value().entries)
       if (open.contains(file.path)) note_writing(file);
-    if (is_disturbed_) return disturbed();
+    if (is_disturbed_ || awaits_survival()) return disturbed();
     Result<artifact::Intake> intake = store_.intake();
     if (!intake.ok()) return intake.error();
     if (Status taken = take_directory(files.value().entries, intake.value()); !taken.ok())
       return taken.error();
-    const Result<artifact::Manifest> previous = load_or_empty(
-        store_, order_.previous.empty() ? staged_.tree.value_or("") : order_.previous);
-    if (!previous.ok() && was_cut_short) return previous.error();
+    const bool has_own = !order_.previous.empty() && !order_.follows_first_node;
+    const Result<artifact::Manifest> before =
+        load_or_empty(store_, has_own ? order_.previous : staged_.tree.value_or(""));
+    if (!before.ok() && was_cut_short) return before.error();
     // Saved as this node's own, the restored files would hide node 0's newer checkpoints from it.
-    if (order_.follows_first_node && is_as_staged(previous)) return ContentId();
-    // The outputs come second, so that they are at least as new as the state that has produced
-    // them.
-    if (Status taken = take_outputs(intake.value()); !taken.ok()) return taken.error();
-    if (previous.ok()) keep_from(previous.value(), was_cut_short);
-    return commit(intake.value());
+    if (order_.follows_first_node && is_as_staged(before)) return save_only_outputs();
+    if (before.ok()) keep_whole_files(before.value(), was_cut_short);
+    return commit(intake.value(), false);
   }
 
  private:
+  Result<StoredCheckpoint> save_only_outputs() {
+    if (!order_.follows_first_node || !order_.saves_outputs || !order_.has_resume_point)
+      return StoredCheckpoint();
+    saved_.clear();
+    Result<artifact::Intake> intake = store_.intake();
+    return intake.ok() ? commit(intake.value(), true) : intake.error();
+  }
+
   static Error disturbed() {
     return {Code::busy, "the job keeps writing to the checkpoint directory"};
   }
@@ -96,10 +103,21 @@ class CheckpointSnapshot {
     return artifact::select(work_, options);
   }
 
+  /// A file that was open a moment ago may have been closed by a kill, which takes time to be
+  /// reported.
+  bool awaits_survival() {
+    constexpr int quiet_calls = 3;
+    const auto was_closed = [&](const auto& file) {
+      return !file.first.empty() && !logs_.contains(file.first);
+    };
+    // No file has the empty path.
+    return !order_.has_ended && std::ranges::any_of(*order_.written, was_closed) &&
+           ++(*order_.written)[""] <= quiet_calls;
+  }
+
   void note_writing(const artifact::Entry& file) {
     logs_.insert(file.path);
-    if (++(*order_.written)[file.path] <= max_waits_for_writers ||
-        file.size_bytes > max_log_bytes || order_.is_stopping)
+    if (++(*order_.written)[file.path] <= max_waits_for_writers || file.size_bytes > max_log_bytes)
       is_disturbed_ = true;
   }
 
@@ -162,7 +180,7 @@ class CheckpointSnapshot {
 
   Status take_outputs(artifact::Intake& intake) {
     const std::vector<std::string>& patterns = order_.description->spec.outputs;
-    if (!order_.saves_outputs || patterns.empty()) return success();
+    if (!order_.saves_outputs) return success();
     const Result<artifact::MadeFiles> made = artifact::made_files(work_, {staged_.changed_ns});
     if (!made.ok()) return made.error();
     const artifact::PathPatterns declared(patterns);
@@ -194,15 +212,24 @@ class CheckpointSnapshot {
     return success();
   }
 
-  void keep_from(const artifact::Manifest& previous, bool was_cut_short) {
-    for (const artifact::TreeEntry& entry : previous.entries) {
+  /// Carries on the output files of earlier attempts, unless this one has written them again.
+  Status keep_earlier_outputs() {
+    if (!order_.saves_outputs) return success();
+    const Result<artifact::Manifest> previous = load_or_empty(store_, order_.previous);
+    if (!previous.ok()) return previous.error();
+    for (const artifact::TreeEntry& entry : previous.value().entries)
+      if (const std::optional<SavedOutput> output = saved_output_at(entry.path);
+          output && entry.type != artifact::EntryType::directory &&
+          output->attempt != order_.attempt &&
+          !saved_.contains(tree_path_of({order_.attempt, output->path})))
+        place_entry(saved_, entry);
+    return success();
+  }
+
+  void keep_whole_files(const artifact::Manifest& before, bool was_cut_short) {
+    for (const artifact::TreeEntry& entry : before.entries) {
       const auto current = saved_.find(entry.path);
-      if (const std::optional<SavedOutput> output = saved_output_at(entry.path)) {
-        if (entry.type != artifact::EntryType::directory && output->attempt != order_.attempt &&
-            output->attempt.task == order_.attempt.task &&
-            !saved_.contains(tree_path_of({order_.attempt, output->path})))
-          place_entry(saved_, entry);
-      } else if (current == saved_.end()) {
+      if (current == saved_.end()) {
         if (was_cut_short && wish_.covers(entry.path) && has_parent(entry.path))
           saved_[entry.path] = entry;
       } else if (logs_.contains(entry.path) && current->second.size_bytes < entry.size_bytes) {
@@ -217,7 +244,12 @@ class CheckpointSnapshot {
     return parent != saved_.end() && parent->second.type == artifact::EntryType::directory;
   }
 
-  Result<ContentId> commit(artifact::Intake& intake) const {
+  /// The outputs come last, so that they are at least as new as the state that has produced them.
+  Result<StoredCheckpoint> commit(artifact::Intake& intake, bool has_only_outputs) {
+    const std::size_t without_outputs = saved_.size();
+    if (Status taken = take_outputs(intake); !taken.ok()) return taken.error();
+    if (Status kept = keep_earlier_outputs(); !kept.ok()) return kept.error();
+    if (saved_.empty()) return StoredCheckpoint();
     const Result<artifact::Manifest> tree = with_checkpoint(store_, *order_.description, saved_);
     const Result<artifact::Digest> id = tree.ok() ? intake.put_tree(tree.value()) : tree.error();
     if (!id.ok()) return id.error();
@@ -226,7 +258,7 @@ class CheckpointSnapshot {
     if (Status pinned = store_.pin(job_pin(order_.job, name), posix::Durability::none);
         !pinned.ok())
       return pinned.error();
-    return name;
+    return StoredCheckpoint{name, has_only_outputs, saved_.size() > without_outputs};
   }
 
   const artifact::ChunkStore& store_;
@@ -242,15 +274,17 @@ class CheckpointSnapshot {
 
 }  // namespace
 
-Result<ContentId> store_checkpoint(const artifact::ChunkStore& store, const CheckpointOrder& order,
-                                   const std::atomic<bool>& interrupted) {
+Result<StoredCheckpoint> store_checkpoint(const artifact::ChunkStore& store,
+                                          const CheckpointOrder& order,
+                                          const std::atomic<bool>& interrupted) {
   const auto folder = attempt::AttemptFolder::open(order.attempt_folder);
   const auto staged = folder.ok() ? folder.value().staged() : folder.error();
   const Result<bool> was_cut_short =
       staged.ok() ? folder.value().set_aside_interrupted() : staged.error();
   if (!was_cut_short.ok())
-    return was_cut_short.error().code == Code::not_found ? Result<ContentId>(ContentId())
-                                                         : was_cut_short.error();
+    return was_cut_short.error().code == Code::not_found
+               ? Result<StoredCheckpoint>(StoredCheckpoint())
+               : was_cut_short.error();
   return CheckpointSnapshot(store, order, staged.value().value_or(attempt::StagedMark()),
                             interrupted)
       .run(was_cut_short.value());

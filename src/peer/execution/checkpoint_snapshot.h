@@ -17,19 +17,26 @@ struct CheckpointOrder {
   std::shared_ptr<const JobDescription> description;
   Fence attempt;
   std::string attempt_folder;
-  ContentId previous;  ///< the task's own latest checkpoint, or ""
+  ContentId previous;  ///< the task's own latest save, or ""
   /// For each path, how many consecutive calls found that the job was writing it.
   std::shared_ptr<std::map<std::string, int>> written;
   /// A node of a gang that has no checkpoint of its own, and therefore resumes from node 0's.
   bool follows_first_node = false;
-  bool is_stopping = false;  ///< an open file is then never taken for a log
+  bool has_ended = false;
   bool saves_outputs = false;
+  bool has_resume_point = false;  ///< the next attempt would not start from scratch
 };
 
-/// Stores the checkpoint and pins it for the job (blocking). Returns "" if there is nothing to
-/// save: the directory has no file, or still has only what was restored from node 0. Fails with
-/// Code::busy if the job was writing.
-Result<ContentId> store_checkpoint(const artifact::ChunkStore& store, const CheckpointOrder& order,
-                                   const std::atomic<bool>& interrupted);
+struct StoredCheckpoint {
+  ContentId tree;  ///< "": there is nothing to save
+  bool has_only_outputs = false;
+  bool has_outputs = false;
+};
+
+/// Stores the checkpoint and pins it for the job (blocking). An empty directory is not saved, nor
+/// is one that a node has only restored from node 0. Fails with Code::busy if the job was writing.
+Result<StoredCheckpoint> store_checkpoint(const artifact::ChunkStore& store,
+                                          const CheckpointOrder& order,
+                                          const std::atomic<bool>& interrupted);
 
 }  // namespace gpl::peer

@@ -71,11 +71,16 @@ void Checkpoints::take(const Fence& attempt) {
   if (state == nullptr) return save_after(attempt, save_again_after);
   if (state->find_under_way(attempt) == nullptr) return static_cast<void>(saving_.erase(attempt));
   Saving& saving = saving_.at(attempt);
+  // Whether its last save is whole is known only once the attempt has ended.
+  if (!saving.has_ended &&
+      is_stopping(*state->find_job(saving.job)->description, *state->find_under_way(attempt)))
+    return save_after(attempt, save_again_after);
   saving.is_under_way = true;
   if (saving.disturbed == 0) saving.written = std::make_shared<std::map<std::string, int>>();
   saving.is_last = saving.has_ended;
   const JobRecord& job = *state->find_job(saving.job);
-  const command::Checkpoint* latest = job.checkpoint_of(attempt.task);
+  const command::Checkpoint* latest = job.latest_save_of(attempt.task);
+  const bool is_follower = follows_first_node(job, attempt.task);
   const CheckpointOrder order{
       .job = saving.job,
       .description = job.description,
@@ -83,27 +88,29 @@ void Checkpoints::take(const Fence& attempt) {
       .attempt_folder = attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), attempt),
       .previous = latest != nullptr && latest->attempt.task == attempt.task ? latest->tree : "",
       .written = saving.written,
-      .follows_first_node = follows_first_node(job, attempt.task),
-      .is_stopping =
-          !saving.has_ended && is_stopping(*job.description, *state->find_under_way(attempt)),
+      .follows_first_node = is_follower,
+      .has_ended = saving.has_ended,
       .saves_outputs = job.feature_level() >= decltype(JobRecord::earlier_attempts)::added_in &&
-                       !is_service(*job.description)};
+                       !is_service(*job.description) && !job.description->spec.outputs.empty(),
+      .has_resume_point = latest != nullptr};
   deps_.pool.ask(
       ticket_,
       [order, interrupted = interrupted_, &store = deps_.store] {
         return store_checkpoint(store, order, *interrupted);
       },
-      [this, attempt](const Result<ContentId>& tree) {
-        tree.ok() ? copy(attempt, tree.value()) : finish(attempt, tree.error());
+      [this, attempt](const Result<StoredCheckpoint>& stored) {
+        stored.ok() ? copy(attempt, stored.value()) : finish(attempt, stored.error());
       },
       Pool::Length::lengthy);
 }
 
 /// To who has the one before, and so most of this one; else to the leader: it stays.
-void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
+void Checkpoints::copy(const Fence& attempt, const StoredCheckpoint& stored) {
+  const ContentId& tree = stored.tree;
   const JobRecord* job = deps_.replicated.known_job(saving_.at(attempt).job);
   if (job == nullptr) return finish(attempt, Error{Code::busy, "the write-ahead log is not open"});
-  const command::Checkpoint* before = job->checkpoint_of(attempt.task);
+  const command::Checkpoint* before = job->latest_save_of(attempt.task);
+  const ContentId& replaced = before != nullptr ? before->tree : job->description->tree;
   const auto is_there = [&](PeerId peer) {
     const PeerRecord* record = deps_.replicated.known_state()->find_peer(peer);
     return record != nullptr && !record->down_at;
@@ -111,8 +118,7 @@ void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
   const bool lacks_holder = before != nullptr && before->attempt.task == attempt.task &&
                             std::ranges::count_if(before->holders, is_there) < 2 &&
                             !deps_.mesh.trusted({}).empty();
-  if (tree.empty() || (tree == job->tree_of(attempt.task) && !lacks_holder))
-    return finish(attempt, success());
+  if (tree.empty() || (tree == replaced && !lacks_holder)) return finish(attempt, success());
   deps_.trees.pin(job->id, tree);
   const PeerId self = deps_.local.identity.peer;
   const bool was_safe =
@@ -125,20 +131,25 @@ void Checkpoints::copy(const Fence& attempt, const ContentId& tree) {
   deps_.far.ask_in_turn<wire::Done>(
       deps_.mesh.trusted(before != nullptr ? before->holders.back() : first_holder),
       wire::KeepCopy{job->request, self, {tree}, {}},
-      ticket_.guard(
-          [this, was_safe,
-           made =
-               command::Checkpoint{
-                   attempt, tree, job->tree_of(attempt.task), {self}, posix::wall_clock()}](
-              PeerId peer, const Result<wire::Done>& kept) mutable {
-            const Saving& saving = saving_.at(made.attempt);
-            if (kept.ok()) made.holders.push_back(peer);
-            // While the job runs this machine has the newest anyway: the old copy elsewhere is
-            // worth more.
-            const bool suffices_here = !deps_.local.is_ephemeral &&
-                                       (!was_safe || (saving.is_last && made.tree != made.was));
-            kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
-          }));
+      ticket_.guard([this, was_safe,
+                     made = command::Checkpoint{attempt,
+                                                tree,
+                                                replaced,
+                                                {self},
+                                                posix::wall_clock(),
+                                                {},
+                                                {},
+                                                stored.has_only_outputs,
+                                                stored.has_outputs}](
+                        PeerId peer, const Result<wire::Done>& kept) mutable {
+        const Saving& saving = saving_.at(made.attempt);
+        if (kept.ok()) made.holders.push_back(peer);
+        // While the job runs this machine has the newest anyway: the old copy elsewhere is
+        // worth more.
+        const bool suffices_here =
+            !deps_.local.is_ephemeral && (!was_safe || (saving.is_last && made.tree != made.was));
+        kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
+      }));
 }
 
 /// The last checkpoint on an ephemeral worker holds up the outcome until a permanent peer has it.
@@ -207,6 +218,12 @@ void Checkpoints::applied(const command::Checkpoint& checkpoint) {
   if (std::ranges::count(checkpoint.holders, deps_.local.identity.peer) > 0)
     deps_.trees.pin(placed->job, checkpoint.tree);
   free_unless_needed(placed->job, checkpoint.was);
+  // The nodes that resume from this checkpoint will not write their earlier output files again.
+  const JobRecord& job = *deps_.replicated.known_job(placed->job);
+  if (checkpoint.attempt.task != TaskId{} || job.description->spec.outputs.empty()) return;
+  for (const auto& [attempt, saving] : saving_)
+    if (saving.job == job.id && !saving.is_under_way && follows_first_node(job, attempt.task))
+      save_after(attempt, {});
 }
 
 void Checkpoints::free_unless_needed(JobId id, const ContentId& tree) {

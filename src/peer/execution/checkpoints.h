@@ -16,6 +16,7 @@
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/execution/checkpoint_snapshot.h"
 #include "peer/storage/job_trees.h"
 
 namespace gpl::peer {
@@ -66,7 +67,7 @@ class Checkpoints {
 
   void save_after(const Fence& attempt, Duration pause);
   void take(const Fence& attempt);
-  void copy(const Fence& attempt, const ContentId& tree);
+  void copy(const Fence& attempt, const StoredCheckpoint& stored);
   void copy_failed(const command::Checkpoint& checkpoint, const Error& error);
   void record(command::Checkpoint checkpoint);
   void finish(const Fence& attempt, const Status& how);

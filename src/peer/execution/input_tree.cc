@@ -78,7 +78,8 @@ bool affects_input(const wire::MissingFiles& missing, const std::string& path,
     for (const wire::ResultFile* file : found)
       if (*file->stored && (*file->stored)->is_from_checkpoint) restored.insert(file->task);
     const auto is_covered = [&](const command::Checkpoint& saved) {
-      return !has_task(missing.tasks, saved.attempt.task) || restored.contains(saved.attempt.task);
+      return *saved.has_only_outputs || !has_task(missing.tasks, saved.attempt.task) ||
+             restored.contains(saved.attempt.task);
     };
     if (!restored.empty() && std::ranges::all_of(producer.checkpoints, is_covered)) return false;
   }

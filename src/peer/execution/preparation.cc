@@ -440,6 +440,11 @@ void Preparation::bring(const Fence& attempt, Bringing& bringing) {
   std::vector<ContentId> trees = trees_of(*job->description);
   std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
   if (bringing.tree != job->description->tree) trees.push_back(bringing.tree);
+  // The next save must carry these output files on.
+  if (const command::Checkpoint* saved = job->latest_save_of(attempt.task);
+      saved != nullptr && *saved->has_only_outputs &&
+      std::ranges::any_of(saved->holders, [&](PeerId peer) { return deps_.mesh.is_up(peer); }))
+    trees.push_back(saved->tree);
   const bool is_short =
       std::holds_alternative<Array>(job->description->shape) || job->description->spec.calls;
   bringing.pin = deps_.trees.bring(

@@ -75,6 +75,7 @@ class ResultMerger {
     drop_inherited();
     has_stored_rows(query_.job) ? check_rows() : check_named_workers();
     check_earlier_attempts();
+    check_saved_outputs();
     check_assigned();
     for (auto& [key, candidate] : files_) emit(candidate);
     for (auto& [key, tasks] : missing_) {
@@ -112,6 +113,7 @@ class ResultMerger {
   void add(PeerId peer, const wire::Results& listing) {
     for (const wire::ResultFile& file : listing.files) {
       if (!is_wanted(file.task)) continue;
+      if (comes_from_checkpoint(file)) listed_checkpoints_.insert(file.task);
       if (discarded_attempts_.contains(file.attempt) && !comes_from_checkpoint(file)) continue;
       const std::optional<wire::StoredFile>& stored = *file.stored;
       const bool was_not_copied = stored && stored->holders.empty() && stored->unavailable.empty();
@@ -194,8 +196,37 @@ class ResultMerger {
       const TaskId task = row.tasks.first;
       const Fence attempt{row.placing.epoch, row.placing.attempt, task};
       if (row.results.has_declared_files && is_wanted(task) &&
-          !listed_attempts_.contains(attempt) && !is_superseded(query_, attempt))
+          !listed_attempts_.contains(attempt) && !is_superseded(query_, attempt) &&
+          !is_in_checkpoint(attempt))
         add_missing(cause_of_absence(row.worker), row.worker, row.tasks);
+    }
+  }
+
+  /// The attempt that succeeded has written again whatever the checkpoint lacks.
+  bool is_in_checkpoint(const Fence& attempt) const {
+    return listed_checkpoints_.contains(attempt.task) && was_redone(query_, attempt) &&
+           query_.job.latest_save_of(attempt.task) != nullptr &&
+           *query_.job.latest_save_of(attempt.task)->has_outputs;
+  }
+
+  /// Only the checkpoint has the output files of a lost attempt, or of the job that this one
+  /// resumes.
+  void check_saved_outputs() {
+    for (const command::Checkpoint& saved : query_.job.checkpoints) {
+      const TaskId task = saved.attempt.task;
+      const bool has_resumed = *query_.job.description->checkpoint->resumes ||
+                               query_.state.try_of(query_.job.id, task) > 1;
+      if (!*saved.has_outputs || !has_resumed || !is_wanted(task) ||
+          listed_checkpoints_.contains(task))
+        continue;
+      const auto is_away = [&](PeerId peer) {
+        return cause_of_absence(peer) == MissingCause::unreachable;
+      };
+      const auto away = std::ranges::find_if(saved.holders, is_away);
+      const PeerId holder = away != saved.holders.end() ? *away : saved.holders.front();
+      // While the job runs, a newer checkpoint may just have replaced this one.
+      if (cause_of_absence(holder) != MissingCause::deleted)
+        add_missing(cause_of_absence(holder), holder, {task, task});
     }
   }
 
@@ -298,6 +329,7 @@ class ResultMerger {
   std::map<std::pair<TaskId, std::string>, Candidate> files_;
   std::set<Fence> listed_attempts_;
   std::set<Fence> discarded_attempts_;
+  std::set<TaskId> listed_checkpoints_;
   /// By cause, peer name, and the message that a manifest recorded.
   std::map<std::tuple<MissingCause, std::string, std::string>, std::vector<TaskRange>> missing_;
   MergedResults merged_;

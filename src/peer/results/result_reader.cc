@@ -247,7 +247,7 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
       source.file_bytes = results->files[*file].size_bytes;
     }
     bytes += source.directory.empty() ? artifact::chunk_size_bytes : source.file_bytes;
-    const command::Checkpoint* saved = job != nullptr ? job->checkpoint_of(attempt.task) : nullptr;
+    const command::Checkpoint* saved = job != nullptr ? job->latest_save_of(attempt.task) : nullptr;
     if (saved == nullptr) continue;
     source.checkpoint = saved->tree;
     source.is_saved_output = !job->description->checkpoint->covers(path);

@@ -8,11 +8,12 @@
 namespace gpl::peer {
 namespace {
 
-/// About as much as a client sends after the peer has last looked at its disk.
+/// About as much as a client sends after the peer has last checked its free space.
 constexpr std::uint64_t upload_headroom_bytes = std::uint64_t{96} << 20U;
 constexpr std::size_t max_eviction_batch = 256;
 constexpr std::size_t max_asked_holders = 8;
-constexpr Duration holder_query_timeout = seconds(3);
+/// Uploads wait meanwhile, so a round starts no request after this long.
+constexpr Duration holder_query_timeout = seconds(5);
 constexpr Duration rest_after_failure = seconds(3);
 
 }  // namespace
@@ -42,6 +43,7 @@ void InputEviction::find_candidates() {
   deps_.replicated.walk_jobs(ticket_, visit, [this, by_end](bool) {
     for (const auto& [end, job] : *by_end) candidates_.push_back(job);
     batch_size_ = 1;
+    asks_until_ = deps_.local.loop.now() + holder_query_timeout;
     examine_batch();
   });
 }
@@ -63,7 +65,7 @@ void InputEviction::examine_batch() {
       // A Python environment is large, and its owner still has it.
       if (evicts_all || tree == tree_of(*job->description, DataSet::Kind::python))
         evictable_.insert(tree);
-      else
+      else if (deps_.local.loop.now() < asks_until_)
         unknown.emplace(tree, job->submitter.peer);
     }
   }
@@ -109,7 +111,8 @@ void InputEviction::finish() {
                               "'gpl data rm NAME' for one. With evict_inputs = true in the "
                               "worker's gpl.toml, the oldest "
                               "are deleted as needed"
-                            : "");
+                            : "'gpl data ls' shows what gpl stores, and 'gpl forget JOB' deletes a "
+                              "job's output files");
   candidates_.clear();
   wanted_bytes_ = 0;
   for (const auto& done : std::exchange(waiters_, {})) done();

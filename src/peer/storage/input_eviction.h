@@ -60,6 +60,7 @@ class InputEviction {
   std::set<ContentId> evictable_;  ///< of the batch
   std::size_t open_requests_ = 0;
   bool has_kept_inputs_ = false;
+  Moment asks_until_;
   posix::Timer deadline_;
   posix::Timer rest_;  ///< after a failure
   Ticket batch_ticket_;

@@ -159,13 +159,13 @@ void JobTrees::forgotten(JobId job) {
   for (const ContentId& tree : pinned_for(job)) unpin(job, tree);
 }
 
-/// A checkpoint may be all that is left of its work.
 std::set<ContentId> JobTrees::pinned_inputs(const JobRecord& job) const {
   std::set<ContentId> trees = pinned_for(job.id);
   for (const command::Checkpoint& saved : job.checkpoints) trees.erase(saved.tree);
   return trees;
 }
 
+/// A checkpoint may be all that is left of its work.
 void JobTrees::unpin_ended(const JobRecord& job) {
   for (const ContentId& tree : pinned_inputs(job)) unpin(job.id, tree);
 }

@@ -13,8 +13,9 @@ namespace gpl::posix {
 Fd open_file_events() { return Fd(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)); }
 
 int watch_file_events(int events, int directory) {
-  return ::inotify_add_watch(events, ("/proc/self/fd/" + std::to_string(directory)).c_str(),
-                             IN_CLOSE_WRITE | IN_CREATE | IN_DELETE | IN_MOVE | IN_EXCL_UNLINK);
+  return ::inotify_add_watch(
+      events, ("/proc/self/fd/" + std::to_string(directory)).c_str(),
+      IN_CLOSE_WRITE | IN_MODIFY | IN_CREATE | IN_DELETE | IN_MOVE | IN_EXCL_UNLINK);
 }
 
 void unwatch_file_events(int events, int watch) { ::inotify_rm_watch(events, watch); }
@@ -31,9 +32,11 @@ std::vector<FileEvent> take_file_events(int events) {
       const auto is = [&](std::uint32_t mask) { return (event.mask & mask) != 0; };
       if (is(IN_Q_OVERFLOW)) taken.emplace_back();
       if (event.len == 0) continue;
-      const Kind kind = is(IN_CLOSE_WRITE)            ? Kind::written
-                        : is(IN_CREATE | IN_MOVED_TO) ? Kind::appeared
-                                                      : Kind::gone;
+      const Kind kind = is(IN_CLOSE_WRITE) ? Kind::closed
+                        : is(IN_MODIFY)    ? Kind::modified
+                        : is(IN_CREATE)    ? Kind::created
+                        : is(IN_MOVED_TO)  ? Kind::renamed
+                                           : Kind::gone;
       taken.push_back({kind, event.wd, &bytes[at + sizeof event], is(IN_ISDIR)});
     }
   }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 
 #include "gpl/core/text.h"
@@ -113,6 +114,19 @@ std::uint64_t bytes_written_by(pid_t pid) {
 
 std::uint64_t mapped_file_bytes(pid_t pid) {
   return parse_counter(read_proc(pid, "status"), "RssFile:").value_or(0) * 1024;
+}
+
+bool handles_signal(pid_t pid, int number) {
+  constexpr std::size_t max_status_bytes = std::size_t{1} << 20U;
+  const std::string status =
+      read_file_at(AT_FDCWD, "/proc/" + std::to_string(pid) + "/status", max_status_bytes)
+          .value_or("");
+  const std::string_view label = "\nSigCgt:";
+  const std::size_t at = status.find(label);
+  return at != std::string::npos && number > 0 &&
+         (std::strtoull(&status[at + label.size()], nullptr, 16) >>
+              static_cast<unsigned>(number - 1) &
+          1U) != 0;
 }
 
 }  // namespace gpl::posix

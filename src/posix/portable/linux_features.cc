@@ -5,6 +5,7 @@
 #include "gpl/posix/job_mounts.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/process_usage.h"
 #include "gpl/posix/write_notices.h"
 
@@ -52,6 +53,8 @@ std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; 
 OomScore::OomScore() = default;
 void OomScore::raise() const {}
 void OomScore::set(int) const {}
+
+bool handles_signal(pid_t, int) { return false; }
 
 Fd open_file_events() { return {}; }
 int watch_file_events(int, int) { return -1; }

@@ -6,9 +6,10 @@ of paths, each ended by NUL: a source directory, and its copy relative to the jo
 from __future__ import annotations
 
 import importlib
+import importlib.machinery
 import os
 import sys
-from typing import Any
+from typing import Any, Sequence
 
 _HOOK_DIRECTORY = os.path.dirname(os.path.abspath(__file__))
 _JOB_DIRECTORY = os.path.dirname(os.path.dirname(_HOOK_DIRECTORY))
@@ -29,6 +30,19 @@ def _relocate(value: Any, copies: list[tuple[str, str]]) -> Any:
     return value
 
 
+class _UnstagedModuleFinder:
+    """Comes last, and finds a package's modules that were not staged, such as generated ones that git ignores."""
+
+    def __init__(self, copies: list[tuple[str, str]]) -> None:
+        self._copies = [(source, os.path.normpath(os.path.join(_JOB_DIRECTORY, copy))) for source, copy in copies]
+
+    def find_spec(self, name: str, path: Sequence[str] | None,
+                  target: object = None) -> importlib.machinery.ModuleSpec | None:
+        originals = [source + directory[len(copy):] for directory in path or () for source, copy in self._copies
+                     if (directory + "/").startswith(copy + "/")]
+        return importlib.machinery.PathFinder.find_spec(name, originals) if originals else None
+
+
 def _redirect_imports() -> None:
     with open(os.path.join(_HOOK_DIRECTORY, "sources"), "rb") as file:
         paths = [os.fsdecode(path) for path in file.read().split(b"\0")]
@@ -40,6 +54,7 @@ def _redirect_imports() -> None:
         for name, table in list(getattr(owner, "__dict__", {}).items()):
             if isinstance(table, dict) and not name.startswith("__"):
                 table.update({key: _relocate(value, copies) for key, value in table.items()})
+    sys.meta_path.append(_UnstagedModuleFinder(copies))
 
 
 def _run_hidden_sitecustomize() -> None:

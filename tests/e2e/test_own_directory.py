@@ -1,0 +1,122 @@
+"""A job runs the submitted code, and downloads respect the user's environments and links."""
+import json
+
+import pytest
+from conftest import make_git
+from pythons import Venv
+
+pytestmark = pytest.mark.keeps_files
+
+BUILD_VENV = "mkdir -p .venv/bin; echo job | tee .venv/pyvenv.cfg .venv/bin/python > model"
+WRITE_MODEL = ("--", "sh", "-c", "mkdir -p runs; echo w > runs/model")
+FINDER = """
+import importlib.util, sys
+MAPPING = {'flat': %r}
+class Finder:
+    def find_spec(name, path=None, target=None):
+        if name in MAPPING:
+            return importlib.util.spec_from_file_location(name, MAPPING[name] + '.py')
+sys.meta_path.append(Finder)
+"""
+
+
+def succeed(run, *words, **options):
+    done = run(*words, **options)
+    assert done.returncode == 0, done.stderr.decode()
+    return done.stdout.decode().strip()
+
+
+@pytest.fixture(params=["local", "queued"])
+def either(request, run):
+    if request.param == "queued":
+        request.getfixturevalue("peer")
+    return run
+
+
+@pytest.fixture
+def disk(run):
+    """The target of the user's link `runs`, which is not staged."""
+    (run.base / "disk").mkdir()
+    (run.work / "runs").symlink_to(run.base / "disk")
+    (run.work / ".gplignore").write_text("runs\n")
+    return run.base / "disk"
+
+
+def test_a_queued_job_imports_editable_installs_as_they_were_submitted(run, peer):
+    library = run.base / "library"
+    modules = [run.work / "src/own.py", run.work / "flat.py", library / "outside.py"]
+    for path in modules:
+        path.parent.mkdir(exist_ok=True)
+        path.write_text("print('submitted')\n")
+    (run.work / "src/package").mkdir()
+    (run.work / "src/package/__init__.py").write_text("from . import generated\n")
+    (run.work / "src/package/generated.py").touch()
+    (run.work / ".gitignore").write_text("generated.py\n")
+    venv = Venv(run.base / "venv").install_editable("outside", library, {"outside.pth": f"{library}\n"})
+    venv.install_editable("own", run.work, {"own.pth": f"{run.work}/src\nimport __editable___own_finder\n",
+                                            "__editable___own_finder.py": FINDER % f"{run.work}/flat"})
+    gate = succeed(run, "submit", "--", "sh", "-c", f"until [ -e {run.base}/go ]; do sleep 0.05; done")
+    job = succeed(run, "submit", "--after", gate, "--", "sh", "-c",
+                  "cd /; python -c 'import own, flat, outside, package'", env=venv.active(run))
+    for path in modules:
+        path.write_text("print('edited later')\n")
+    (run.base / "go").touch()
+    assert succeed(run, "attach", job).split() == ["submitted"] * 3
+
+
+def test_a_built_environment_is_downloaded_only_by_name(either, work):
+    (work / ".gplignore").write_text(".venv\n")
+    (work / ".venv").mkdir()
+    (work / ".venv/pyvenv.cfg").write_text("mine\n")
+    report = json.loads(succeed(either, "run", "--json", "--environment", "none", "--out", "**/*.cfg", "--", "sh", "-c",
+                                BUILD_VENV))
+    assert [file["path"] for file in report["kept"]] == ["model"]
+    done = either("get", "last")
+    assert done.returncode == 0 and b"./.venv" in done.stderr
+    assert ((work / "model").read_text(), (work / ".venv/pyvenv.cfg").read_text()) == ("job\n", "mine\n")
+    succeed(either, "get", "last", "./.venv")
+    assert (work / ".venv/bin/python").read_text() == "job\n"
+
+
+@pytest.mark.parametrize("pattern", ["runs", "runs/*"])
+def test_out_writes_through_the_users_own_link_if_it_names_it(either, disk, pattern):
+    succeed(either, "run", "--out", pattern, *WRITE_MODEL)
+    assert [path.name for path in disk.iterdir()] == ["model"]
+
+
+def test_a_link_that_is_not_named_needs_the_command_that_the_error_gives(either, disk):
+    done = either("run", "--out", "*/model", *WRITE_MODEL)
+    assert done.returncode == 125 and not any(disk.iterdir())
+    succeed(either, *done.stderr.decode().split("To allow this, run 'gpl ")[1].split("'")[0].split())
+    assert (disk / "model").read_text() == "w\n"
+
+
+def test_a_link_that_git_tracks_is_not_followed(run, disk):
+    make_git(run.work)("add", "runs")
+    done = run("run", "--out", "runs", *WRITE_MODEL)
+    assert done.returncode == 125 and b"tracked by git" in done.stderr and not any(disk.iterdir())
+    succeed(run, "run", "--follow-links", "--out", "runs", *WRITE_MODEL)
+    assert (disk / "model").exists()
+
+
+def test_a_link_that_gpl_downloaded_is_not_followed(either, disk):
+    (either.work / "runs").unlink()
+    succeed(either, "run", "--out", "runs", "--", "ln", "-s", disk, "runs")
+    done = either("run", "--out", "runs", *WRITE_MODEL)
+    assert done.returncode == 125 and b"downloaded from a job" in done.stderr and not any(disk.iterdir())
+
+
+def test_a_staged_link_that_leads_nowhere_does_not_block_the_output(either):
+    (either.base / "disk").mkdir()
+    (either.work / "runs").symlink_to("../disk")
+    succeed(either, "run", "--out", "runs", *WRITE_MODEL)
+    assert (either.base / "disk/model").exists()
+
+
+@pytest.mark.parametrize("option", ["--stage=runs/set", "--data=runs/set=runs/set"])
+def test_a_path_behind_a_link_works_as_data(either, disk, option):
+    (either.work / ".gplignore").unlink()
+    (disk / "set").mkdir()
+    (disk / "set/a").write_text("data")
+    (disk / "other").touch()
+    assert succeed(either, "run", option, "--", "sh", "-c", "ls runs; cat runs/set/a").split() == ["set", "data"]
