@@ -55,11 +55,13 @@ def test_all_machines_are_replaced_one_by_one(gpl, run, how):
             eventually(lambda: [row["state"] for row in newest.peers().values()] == ["up"] * (MACHINES + 1), 60)
             await_repair(newest)
             if how == "leave":
-                ok(newest, "peers", "drain", old.name)
+                drain = newest.place.start("peers", "drain", old.name)
+                eventually(lambda: newest.peers()[old.name]["state"].startswith("drain"))
                 # A drained machine does not move a running job, so its attempt is made to fail.
                 if old.name in newest.job(training)["where"]:
                     (run.base / "stop.fail").touch()
-                eventually(lambda: old("leave", timeout=120).returncode == 0, 120, f"that {old.name} leaves")
+                drain.communicate(timeout=120)
+                ok(old, "leave", timeout=120)
                 old.process.wait(30)
             else:
                 old.lose()

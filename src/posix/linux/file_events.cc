@@ -29,7 +29,7 @@ std::vector<FileEvent> take_file_events(int events) {
     inotify_event event{};
     for (std::size_t at = 0; at < static_cast<std::size_t>(size); at += sizeof event + event.len) {
       std::memcpy(&event, &bytes[at], sizeof event);
-      const auto is = [&](std::uint32_t mask) { return (event.mask & mask) != 0; };
+      const auto is = [flags = event.mask](std::uint32_t mask) { return (flags & mask) != 0; };
       if (is(IN_Q_OVERFLOW)) taken.emplace_back();
       if (event.len == 0) continue;
       const Kind kind = is(IN_CLOSE_WRITE) ? Kind::closed
