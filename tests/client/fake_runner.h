@@ -18,6 +18,7 @@ class FakeRunner : public gpl::attempt::Runner {
     output.reset(::fcntl(launch.stdio.out, F_DUPFD_CLOEXEC, 3));
     return gpl::success();
   }
+  void warn(int number, bool) override { signal(number); }
   void signal(int signal_number) override {
     calls_.push_back("signal " + std::to_string(signal_number));
   }
