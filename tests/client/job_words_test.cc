@@ -35,12 +35,12 @@ TEST_CASE("how a job ended is told whole") {
 }
 
 TEST_CASE("a job that ignored SIGTERM is told by the signal that ended it") {
-  CHECK(
-      outcome_words(Cancelled{SIGKILL}) ==
-      "cancelled (killed by signal 9 (SIGKILL), because it was still running 10 s after SIGTERM)");
+  CHECK(outcome_words(Cancelled{SIGKILL}) ==
+        "cancelled (killed by signal 9 (SIGKILL), because it was still running at the end of its "
+        "grace period)");
   CHECK(outcome_words(TimedOut{SIGKILL}) ==
-        "time limit reached (killed by signal 9 (SIGKILL), because it was still running 10 s after "
-        "SIGTERM)");
+        "time limit reached (killed by signal 9 (SIGKILL), because it was still running at the end "
+        "of its grace period)");
 }
 
 TEST_CASE("a signal without a name is told by number") {

@@ -334,7 +334,7 @@ TEST_CASE("a single job is told whole") {
   const std::string text = job_text(cancelled, now);
   CHECK(
       text.starts_with("job 12: cancelled (killed by signal 9 (SIGKILL), because it was still "
-                       "running 10 s after SIGTERM)\n"));
+                       "running at the end of its grace period)\n"));
   for (const char* line :
        {"  command    python train.py --lr 0.1\n", "  user       ana\n",
         "  where      lab2 cuda:1\n", "  requests   4 CPUs\n", "  time limit 1h30m\n",
