@@ -13,6 +13,7 @@
 #include <iterator>
 #include <optional>
 
+#include "gpl/artifact/destination_links.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/name_collisions.h"
 #include "gpl/artifact/sync_batch.h"
