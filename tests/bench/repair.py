@@ -26,7 +26,8 @@ def main():
     parser.add_argument("--gpl", type=lambda path: pathlib.Path(path).resolve(), default=here.parents[1] / "build/gpl")
     parser.add_argument("--jobs", type=int, default=20_000)
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="gpl-bench-") as base, Cluster(options.gpl, pathlib.Path(base), 4) as cluster:
+    gpl = options.gpl
+    with tempfile.TemporaryDirectory(prefix="gpl-bench-") as base, Cluster(gpl, pathlib.Path(base), 4) as cluster:
         home, *_, worker = cluster.nodes
         for _ in range(options.jobs // 1000):
             subprocess.run([submitter, home.state() / "peer.sock", "1000", "64", "run", "0"],

@@ -39,7 +39,8 @@ def test_all_machines_are_replaced_one_by_one(gpl, run, how):
     with Cluster(gpl, run.base, MACHINES) as cluster:
         first, secret = cluster.nodes[0], {"TOKEN": "secret"}
         (first.place.work / "input").write_text("file")
-        producer = first.submit("--on", "lab2", "--out", "model", "--", "sh", "-c", "echo log; echo m > model; echo u > mid")
+        producer = first.submit("--on", "lab2", "--out", "model", "--", "sh", "-c",
+                                "echo log; echo m > model; echo u > mid")
         ok(first, "wait", producer)
         # Only the last new machine can run these.
         later = ("--allow-pending", "--on", f"lab{2 * MACHINES}")
@@ -47,7 +48,8 @@ def test_all_machines_are_replaced_one_by_one(gpl, run, how):
         queued = first.submit(*later, "--secret", "TOKEN", "--", "sh", "-c", "cat input; echo $TOKEN", env=secret)
         ok(first, "hold", consumer, queued)
         training = first.submit("--on-loss", "retry", "--retries", "20", "--checkpoint", "ckpt",
-                                "--checkpoint-every", "1s", "--out", "out", "--", "sh", "-c", TRAIN, "sh", run.base / "stop")
+                                "--checkpoint-every", "1s", "--out", "out", "--", "sh", "-c", TRAIN, "sh",
+                                run.base / "stop")
         ok(first, "serve", "--name", "web", "--secret", "TOKEN", *SERVER, env=secret)
 
         for old in cluster.nodes[:]:

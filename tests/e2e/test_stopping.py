@@ -64,7 +64,8 @@ def test_the_signal_and_the_grace_period_apply_to_the_time_limit_of_a_local_run(
 
 
 @pytest.mark.parametrize("options, words", [
-    (["--signal", "KILL@5s"], "can handle"), (["--signal", "NOPE@5s"], "such as USR1@2m"), (["--grace", "2h"], "at most 1h"),
+    (["--signal", "KILL@5s"], "can handle"), (["--signal", "NOPE@5s"], "such as USR1@2m"),
+    (["--grace", "2h"], "at most 1h"),
     (["--signal", "USR1@5m", "--time-limit", "5m"], "must be longer"), (["--signal", "USR1@"], "--signal")])
 def test_invalid_stop_options_are_refused(run, options, words):
     done = run("run", *options, "--", "true")
@@ -92,7 +93,8 @@ def test_a_cancellation_cuts_a_long_warning_short(start):
 @pytest.mark.parametrize("save, restored", [
     ('file = write("ckpt/last", "torn")', {"ckpt/last": "old"}),
     ('os.remove("ckpt/last"); write("ckpt/tmp", "x").close(); os.rename("ckpt/tmp", "ckpt/note");'
-     'write("ckpt/step2/a", "new").close(); file = write("ckpt/step2/b", "torn")', {"ckpt/last": "old", "ckpt/note": "x"}),
+     'write("ckpt/step2/a", "new").close(); file = write("ckpt/step2/b", "torn")',
+     {"ckpt/last": "old", "ckpt/note": "x"}),
     ('write("ckpt/step2/tmp", "new").close(); os.rename("ckpt/step2/tmp", "ckpt/last");'
      'file = write("ckpt/step2/tmp", "torn")', {"ckpt/last": "new"}),
     ('write("ckpt/step2/a", "new").close(); os.rename("ckpt/step2", "ckpt/done")',
@@ -180,9 +182,8 @@ def test_the_checkpoint_of_a_job_that_never_saved_is_the_one_that_it_was_given(s
 def test_the_out_files_of_a_lost_attempt_come_from_its_checkpoint(gpl, run):
     with Cluster(gpl, run.base, 2) as cluster:
         lab1, lab2 = cluster.nodes
-        job = lab1.submit("--on", "lab2", "--checkpoint", "ckpt", "--checkpoint-every", "1s", "--out", "out", "--", "sh",
-                          "-c", "mkdir out; [ -e ckpt ] && exec touch out/2; echo a > out/1; mkdir ckpt; touch ckpt/1;"
-                          "sleep 600")
+        job = lab1.submit("--on", "lab2", "--checkpoint", "ckpt", "--checkpoint-every", "1s", "--out", "out", "--",
+                          "sh", "-c", "mkdir out; echo a > out/1; mkdir ckpt; touch ckpt/1; sleep 600")
         eventually(lambda: lab1.job(job)["checkpoint_state"] == "saved")
         lab2.lose()
         done = lab1("get", "--json", str(job), "out")

@@ -180,8 +180,9 @@ class JobCheck:
                     continue
                 if not self._is_documented_loss(process):
                     at = len(os.path.commonprefix([actual, expected]))
-                    self._defect("wrong-output", f"task {task} has {len(actual)} bytes instead of {len(expected)}, with "
-                                                 f"{actual[at:at + 60]!r} at {at}: {process}")
+                    self._defect("wrong-output",
+                                 f"task {task} has {len(actual)} bytes instead of {len(expected)}, with "
+                                 f"{actual[at:at + 60]!r} at {at}: {process}")
             if by_task:
                 self._defect("wrong-output", f"lines of no task: {str(by_task)[:200]}: {process}")
 

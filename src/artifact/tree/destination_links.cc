@@ -61,12 +61,13 @@ const std::optional<DestinationLinks::Link>& DestinationLinks::on_way_to(const s
     const auto [known, is_new] = by_directory_.try_emplace(path.substr(0, end));
     found = &known->second;
     if (!is_new || !leads_out(known->first)) continue;
-    std::string refusal = objection_to(known->first);
-    if (!refusal.empty())
+    const std::string objection = objection_to(known->first);
+    std::string refusal;
+    if (!objection.empty())
       refusal =
           "would be written through a symbolic link that points outside the destination "
           "directory: " +
-          in_quotes(known->first) + " " + refusal +
+          in_quotes(known->first) + " " + objection +
           (rules_.remedy.empty() ? "" : ". To allow this, " + rules_.remedy);
     known->second = Link{known->first, std::move(refusal)};
   }
