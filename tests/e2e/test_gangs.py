@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import time
@@ -118,13 +119,17 @@ def test_mpi(gpl, kind, names):
                 first("cancel", "last")
             running.communicate(timeout=50)
             assert running.returncode == (130 if kind == "mpich" else 0)
-        assert lines_of(first, "--nodes", "3", "--", f"mpiexec.{kind}", "-n", "2", "printenv", "GPL_NODE_RANK") == ["[0] 0", "[1] 1"]
-        script = f"mpirun.{kind} sh -c 'test -e sum && echo $GPL_NODE_RANK' | sort | xargs"
+        # MPICH's launcher dies of SIGPIPE, also without gpl, if rank 0 exits before it has been sent the end of its input.
+        slow = ["sh", "-c", '[ "$PMI_RANK" != 0 ] || cat; exec "$@"', "sh"] if kind == "mpich" else []
+        assert lines_of(first, "--nodes", "3", "--", f"mpiexec.{kind}", "-n", "2", *slow, "printenv", "GPL_NODE_RANK") == \
+            ["[0] 0", "[1] 1"]
+        script = f"mpirun.{kind} {shlex.join(slow)} sh -c 'test -e sum && echo $GPL_NODE_RANK' | sort | xargs"
         assert lines_of(first, "--nodes", "3", "--launcher", kind, "--", "sh", "-c", script) == ["[node0] 0 1 2"]
-        assert lines_of(first, "--nodes", "2", "--", "env", "A=1", f"mpirun.{kind}", "echo", "a") == ["[node0] a"] * 2
-        assert lines_of(first, "--nodes", "2", "--", f"mpirun.{kind}", *"-n 1 echo a : -n 1 echo b".split()) == ["[0] a", "[1] b"]
+        assert lines_of(first, "--nodes", "2", "--", "env", "A=1", f"mpirun.{kind}", *slow, "echo", "a") == ["[node0] a"] * 2
+        assert lines_of(first, "--nodes", "2", "--", f"mpirun.{kind}", "-n", "1", *slow, *"echo a : -n 1 echo b".split()) == \
+            ["[0] a", "[1] b"]
         first.bash("mkdir sub; cp /bin/ls sub/here")
-        assert lines_of(first, "--nodes", "2", "--cpus", "2", "--", f"mpirun.{kind}", "-wdir", "sub",
+        assert lines_of(first, "--nodes", "2", "--cpus", "2", "--", f"mpirun.{kind}", "-wdir", "sub", *slow,
                         "here" if kind == "openmpi" else "ls") == [f"[{n}] here" for n in range(4)]
 
 
