@@ -71,6 +71,12 @@ struct Planning : Cluster {
 
 }  // namespace
 
+TEST_CASE("a first copy is not offered to a peer that is leaving") {
+  Planning planning;
+  planning.announce_leaving(lab2);
+  CHECK(first_copy_candidates(planning.state, {lab2, fourth, third}) == PeerList{fourth, third});
+}
+
 TEST_CASE("a lost holder is replaced from the remaining copy, but only from level 4") {
   for (const FeatureLevel level : {3U, 4U}) {
     Planning cluster(level);

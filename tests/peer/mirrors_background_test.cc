@@ -19,7 +19,13 @@ namespace {
 
 Fence start_background_copy(MirrorsScene& scene, std::uint64_t task = 0) {
   const Fence fence{1, AttemptId{5}, TaskId{task}};
-  scene.mirrors->copy_ended({fence, JobId{1}, fence.task, MirrorsScene::worker});
+  scene.copies->fetch({CopyKind::output,
+                       JobId{1},
+                       fence.placing(),
+                       {fence.task, fence.task},
+                       MirrorsScene::worker,
+                       {}},
+                      fence.task, MirrorsScene::worker);
   return fence;
 }
 
@@ -56,7 +62,7 @@ TEST_CASE("a background copy that fails leaves nothing behind") {
   }
   SUBCASE("the connection breaks") { scene.peer.hang_up(); }
   SUBCASE("this peer restarts") { scene.begin_again(); }
-  SUBCASE("the job is forgotten") { scene.mirrors->cancel_background(JobId{1}); }
+  SUBCASE("the job is forgotten") { scene.copies->cancel(JobId{1}); }
   await_state(scene, fence, Mirrors::CopyState::absent);
   CHECK(scene.attempts->size() == 0);
   // The pool removes the files without waking the loop.

@@ -13,6 +13,7 @@
 #include "../core/state_fixture.h"
 #include "far_peer.h"
 #include "peer/results/mirrors.h"
+#include "peer/results/output_copies.h"
 #include "peer/storage/local_attempts.h"
 #include "scene_parts.h"
 
@@ -35,7 +36,9 @@ struct MirrorsScene : FileParts {
   const ClusterState* state = &cluster.state;
   std::optional<FarSessions> far;
   std::optional<LocalAttempts> attempts;
+  ClusterEvents events;
   std::optional<Mirrors> mirrors;
+  std::optional<OutputCopies> copies;
 
   MirrorsScene() { begin(); }
   ~MirrorsScene() { stop(); }
@@ -49,10 +52,17 @@ struct MirrorsScene : FileParts {
         [this](PeerId id) { return !down.contains(id); },
         [this](JobId id) { return attached.contains(id); }, [this] { return state; },
         [this](const std::string& note) { notes.push_back(note); }, boot_id});
+    copies.emplace(OutputCopies::Dependencies{
+                       self, *loop, *far, *mirrors, *attempts,
+                       [this](PeerId id) { return !down.contains(id); },
+                       [](const Fence&) { return false; }, [](std::uint64_t, bool) { return true; },
+                       [this](const std::string& note) { notes.push_back(note); }},
+                   events);
     const Status restored = mirrors->restore();
     REQUIRE(restored.ok());
   }
   void stop() {
+    copies.reset();
     mirrors.reset();
     attempts.reset();
     far.reset();

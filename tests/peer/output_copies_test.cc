@@ -130,8 +130,12 @@ TEST_CASE(
   peer::DiskSpace space{900, 1000};
   bool is_linked = true;
   const auto links = [&](PeerId) { return is_linked; };
-  peer::OutputCopies output({CopyScene::self, mirrors, attempts, [](const Fence&) { return false; },
-                             [&] { return space.has_room_for_copy(0); }});
+  peer::OutputCopies output(
+      {CopyScene::self, scene.local.loop, scene.cluster->far(), mirrors, attempts, links,
+       [](const Fence&) { return false; },
+       [&](std::uint64_t bytes, bool) { return space.has_room_for_copy(bytes); },
+       [](const std::string& note) { FAIL(note); }},
+      events);
   peer::FileCopies& files = scene.execution.file_copies();
   const peer::Replicator replicator(
       {scene.local, scene.cluster->replicated(), output, files, files, links}, events);

@@ -53,6 +53,11 @@ std::vector<CopyItem> tree_items(const ClusterState& state, const JobRecord& job
 std::vector<CopyItem> copy_items(const ClusterState& state, const JobRecord& job,
                                  std::optional<TaskRange> among = {});
 
+/// The order in which to offer the first copy of inputs or of a checkpoint, which is made before
+/// the state records the item. `linked` has the reachable trusted peers, with the preferred one
+/// first. Leaving peers are left out, and those that are draining or have a full disk come last.
+std::vector<PeerId> first_copy_candidates(const ClusterState& state, std::vector<PeerId> linked);
+
 /// What a peer's disk has of one task's part of an item.
 enum class Holding : std::uint8_t {
   absent,

@@ -8,8 +8,6 @@
 namespace gpl::attempt {
 namespace {
 
-/// Files that follow each other within this time belong to one save.
-constexpr Duration max_pause_in_save = seconds(5);
 /// A job that has written nothing for this long before its kill had finished its last save.
 constexpr Duration max_pause_when_stopping = seconds(30);
 /// A process that holds a GPU takes seconds from its death to being reported.

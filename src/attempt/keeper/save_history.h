@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/attempt/attempt_run.h"
+#include "gpl/attempt/saves.h"
 #include "gpl/core/time.h"
 
 namespace gpl::attempt {
@@ -40,8 +41,5 @@ class SaveHistory {
   std::string root_;
   std::map<std::string, File> files_;
 };
-
-/// Logs stay open until the end, so being open says nothing about a save.
-bool is_log_name(const std::string& path);
 
 }  // namespace gpl::attempt

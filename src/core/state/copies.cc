@@ -221,6 +221,18 @@ std::vector<CopyItem> copy_items(const ClusterState& state, const JobRecord& job
   return items;
 }
 
+std::vector<PeerId> first_copy_candidates(const ClusterState& state, std::vector<PeerId> linked) {
+  std::erase_if(linked, [&](PeerId peer) {
+    return state.find_peer(peer) != nullptr && is_leaving_cluster(state, peer);
+  });
+  std::ranges::stable_partition(linked, [&](PeerId id) {
+    const PeerRecord* peer = state.find_peer(id);
+    return peer == nullptr ||
+           (peer->offer.closed != draining_word && peer->offer.closed != disk_full_word);
+  });
+  return linked;
+}
+
 bool concerns_peer(const ClusterState& state, const CopyItem& item, PeerId peer, Instant now) {
   return (item.is_held_by(peer) && (peer != item.origin || repairs_copies(state))) ||
          lacks_holder(state, item, now);

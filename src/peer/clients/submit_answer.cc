@@ -257,7 +257,7 @@ class SubmitAnswer : public Answering {
     std::optional<PeerId> worker;
     for (const command::Placing& placing : std::get<command::Submit>(command).placings)
       if (!worker || placing.peer != context().local.identity.peer) worker = placing.peer;
-    context().storage.trees().hold_elsewhere(asked_, worker, held);
+    make_first_copy(worker, held);
     // Who stays with a job that begins at once sees it run, and can end it, while gigabytes are
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
@@ -266,6 +266,21 @@ class SubmitAnswer : public Answering {
                      applied_ = std::move(applied);
                      look();
                    }));
+  }
+
+  /// The worker needs the files anyway. `done` is also called if no peer takes them.
+  void make_first_copy(std::optional<PeerId> worker, const std::function<void()>& done) {
+    const LocalPeer& local = context().local;
+    const wire::KeepCopy item{asked_.request, local.identity.peer, trees_of(asked_.job),
+                              asked_.secrets};
+    if (item.trees.empty() && item.secrets.empty()) return done();
+    context().execution.tree_copies().make_first_copy(
+        item, worker != item.home ? worker : std::nullopt,
+        [&local, done](const Result<PeerId>& holder) {
+          if (!holder.ok() && holder.error().code != Code::not_found)
+            local.note("cannot copy a job's files to a second peer: " + holder.error().message);
+          done();
+        });
   }
 
   void look() {

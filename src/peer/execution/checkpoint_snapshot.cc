@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <filesystem>
 #include <optional>
 #include <set>
@@ -15,6 +16,7 @@
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/output_links.h"
+#include "gpl/attempt/saves.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
@@ -28,6 +30,9 @@ namespace {
 /// log.
 constexpr int max_waits_for_writers = 20;
 constexpr std::uint64_t max_log_bytes = std::uint64_t{256} << 20U;
+/// A small file that changes more often during one wait reports progress, and is not waited for.
+constexpr int max_changes_in_save = 4;
+constexpr std::uint64_t max_progress_file_bytes = std::uint64_t{1} << 20U;
 
 /// Returns the relative paths of the files below this directory that are open for writing.
 std::set<std::string> open_for_writing(const std::string& path) {
@@ -68,7 +73,8 @@ class CheckpointSnapshot {
     const std::set<std::string> open = open_for_writing(work_);
     for (const artifact::Entry& file : files.value().entries)
       if (open.contains(file.path)) note_writing(file);
-    if (is_disturbed_ || awaits_survival()) return disturbed();
+    if (may_be_between_files(files.value().entries) || is_disturbed_ || awaits_survival())
+      return disturbed();
     Result<artifact::Intake> intake = store_.intake();
     if (!intake.ok()) return intake.error();
     if (Status taken = take_directory(files.value().entries, intake.value()); !taken.ok())
@@ -113,6 +119,30 @@ class CheckpointSnapshot {
     // No file has the empty path.
     return !order_.has_ended && std::ranges::any_of(*order_.written, was_closed) &&
            ++(*order_.written)[""] <= quiet_calls;
+  }
+
+  /// A save of several files has moments at which none is open. A job that never pauses has no
+  /// saves to tell apart, so the wait is limited.
+  bool may_be_between_files(const std::vector<artifact::Entry>& files) {
+    if (order_.has_ended || order_.disturbances >= 2 * max_waits_for_writers) return false;
+    const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
+    const std::int64_t pause_ms =
+        std::min(attempt::max_pause_in_save.count_ms, wish_.every.count_ms / 4);
+    bool is_saving = false;
+    for (const artifact::Entry& file : files) {
+      const std::int64_t age_ms = std::abs(now_ms - file.ctime_ns / 1'000'000);
+      if (file.type != artifact::EntryType::file || file.ctime_ns <= staged_.changed_ns ||
+          age_ms >= pause_ms || attempt::is_log_name(file.path) || logs_.contains(file.path))
+        continue;
+      auto& [changed_ns, changes] = (*order_.rewritten)[file.path];
+      if (std::exchange(changed_ns, file.ctime_ns) != file.ctime_ns) ++changes;
+      if (changes > max_changes_in_save && file.size_bytes <= max_progress_file_bytes) continue;
+      is_saving = true;
+      // A file that is closed between its saves must not add up to a log.
+      if (const auto seen = order_.written->find(file.path); seen != order_.written->end())
+        seen->second = 0;
+    }
+    return is_saving;
   }
 
   void note_writing(const artifact::Entry& file) {

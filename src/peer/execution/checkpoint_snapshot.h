@@ -1,9 +1,11 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/core/attempt.h"
@@ -11,6 +13,9 @@
 #include "gpl/core/result.h"
 
 namespace gpl::peer {
+
+/// By path: the last change time in nanoseconds, and how many different ones were seen.
+using RewrittenFiles = std::map<std::string, std::pair<std::int64_t, int>>;
 
 struct CheckpointOrder {
   JobId job;
@@ -20,6 +25,8 @@ struct CheckpointOrder {
   ContentId previous;  ///< the task's own latest save, or ""
   /// For each path, how many consecutive calls found that the job was writing it.
   std::shared_ptr<std::map<std::string, int>> written;
+  std::shared_ptr<RewrittenFiles> rewritten;  ///< during the same calls
+  int disturbances = 0;  ///< how many consecutive calls have failed with Code::busy
   /// A node of a gang that has no checkpoint of its own, and therefore resumes from node 0's.
   bool follows_first_node = false;
   bool has_ended = false;

@@ -76,7 +76,10 @@ void Checkpoints::take(const Fence& attempt) {
       is_stopping(*state->find_job(saving.job)->description, *state->find_under_way(attempt)))
     return save_after(attempt, save_again_after);
   saving.is_under_way = true;
-  if (saving.disturbed == 0) saving.written = std::make_shared<std::map<std::string, int>>();
+  if (saving.disturbed == 0) {
+    saving.written = std::make_shared<std::map<std::string, int>>();
+    saving.rewritten = std::make_shared<RewrittenFiles>();
+  }
   saving.is_last = saving.has_ended;
   const JobRecord& job = *state->find_job(saving.job);
   const command::Checkpoint* latest = job.latest_save_of(attempt.task);
@@ -88,6 +91,8 @@ void Checkpoints::take(const Fence& attempt) {
       .attempt_folder = attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), attempt),
       .previous = latest != nullptr && latest->attempt.task == attempt.task ? latest->tree : "",
       .written = saving.written,
+      .rewritten = saving.rewritten,
+      .disturbances = saving.disturbed,
       .follows_first_node = is_follower,
       .has_ended = saving.has_ended,
       .saves_outputs = job.feature_level() >= decltype(JobRecord::earlier_attempts)::added_in &&
@@ -126,30 +131,30 @@ void Checkpoints::copy(const Fence& attempt, const StoredCheckpoint& stored) {
       std::any_of(before->holders.begin(), before->holders.end(), [&](PeerId peer) {
         return peer != self && deps_.replicated.known_state()->find_peer(peer) != nullptr;
       });
-  const PeerId first_holder =
-      deps_.local.is_ephemeral ? job->submitter.peer : deps_.replicated.consensus().facts().leader;
-  deps_.far.ask_in_turn<wire::Done>(
-      deps_.mesh.trusted(before != nullptr ? before->holders.back() : first_holder),
-      wire::KeepCopy{job->request, self, {tree}, {}},
-      ticket_.guard([this, was_safe,
-                     made = command::Checkpoint{attempt,
-                                                tree,
-                                                replaced,
-                                                {self},
-                                                posix::wall_clock(),
-                                                {},
-                                                {},
-                                                stored.has_only_outputs,
-                                                stored.has_outputs}](
-                        PeerId peer, const Result<wire::Done>& kept) mutable {
-        const Saving& saving = saving_.at(made.attempt);
-        if (kept.ok()) made.holders.push_back(peer);
-        // While the job runs this machine has the newest anyway: the old copy elsewhere is
-        // worth more.
-        const bool suffices_here =
-            !deps_.local.is_ephemeral && (!was_safe || (saving.is_last && made.tree != made.was));
-        kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
-      }));
+  std::optional<PeerId> preferred;
+  if (deps_.local.is_ephemeral) preferred = job->submitter.peer;
+  if (before != nullptr) preferred = before->holders.back();
+  deps_.copies.make_first_copy(
+      {job->request, self, {tree}, {}}, preferred,
+      ticket_.guard(
+          [this, was_safe,
+           made = command::Checkpoint{attempt,
+                                      tree,
+                                      replaced,
+                                      {self},
+                                      posix::wall_clock(),
+                                      {},
+                                      {},
+                                      stored.has_only_outputs,
+                                      stored.has_outputs}](const Result<PeerId>& kept) mutable {
+            const Saving& saving = saving_.at(made.attempt);
+            if (kept.ok()) made.holders.push_back(kept.value());
+            // While the job runs this machine has the newest anyway: the old copy elsewhere is
+            // worth more.
+            const bool suffices_here = !deps_.local.is_ephemeral &&
+                                       (!was_safe || (saving.is_last && made.tree != made.was));
+            kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
+          }));
 }
 
 /// The last checkpoint on an ephemeral worker holds up the outcome until a permanent peer has it.

@@ -13,10 +13,10 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
-#include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/checkpoint_snapshot.h"
+#include "peer/results/tree_copies.h"
 #include "peer/storage/job_trees.h"
 
 namespace gpl::peer {
@@ -31,7 +31,7 @@ class Checkpoints {
     Pool& pool;
     ReplicatedState& replicated;
     const Mesh& mesh;
-    FarSessions& far;
+    TreeCopies& copies;
     const artifact::ChunkStore& store;
     JobTrees& trees;
     /// Called when the last checkpoint of an attempt is saved, or cannot be.
@@ -62,6 +62,7 @@ class Checkpoints {
     bool is_last = false;  ///< the one under way was begun after the end
     /// By path, in how many of these times; the pool's while one is under way.
     std::shared_ptr<std::map<std::string, int>> written = {};
+    std::shared_ptr<RewrittenFiles> rewritten = {};
     bool awaits_holder = false;  ///< the last one, on an ephemeral worker
   };
 

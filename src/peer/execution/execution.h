@@ -77,6 +77,7 @@ class Execution {
   KeeperCalls& calls() { return calls_; }
   JobPorts& ports() { return ports_; }
   FileCopies& file_copies() { return file_copies_; }
+  TreeCopies& tree_copies() { return tree_copies_; }
   Replicator& replicator() { return replicator_; }
   Neighbours& neighbours() { return neighbours_; }
   LiveCards& cards() { return cards_; }

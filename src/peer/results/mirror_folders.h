@@ -22,9 +22,6 @@ struct MirrorSubject {
   TaskId task;
   PeerId worker;
   bool is_adopted = false;  ///< the worker is ephemeral, so this copy outlives the original
-  PeerId source = {};       ///< of a background copy, unless that is the worker. Not stored
-
-  PeerId sender() const { return source != PeerId{} ? source : worker; }
   friend bool operator==(const MirrorSubject&, const MirrorSubject&) = default;
 };
 

@@ -19,24 +19,8 @@ constexpr Duration first_patience = milliseconds(20);
 constexpr Duration link_patience = seconds(1);
 constexpr Duration disk_patience = seconds(1);
 
-/// Each request has a window of 4 MiB, and a connection queues at most 64 MiB.
-constexpr std::size_t max_background_requests = 8;
-/// This many requests for small copies count as one.
-constexpr std::size_t full_request_load = 8;
-/// A background copy up to this size stays in memory until the pool writes it.
-constexpr std::size_t max_buffered_bytes = std::size_t{16} * 1024;
-constexpr std::size_t max_buffered_pieces = 64;
 /// Copies that finish within this time share their syncs.
 constexpr Duration copy_sync_delay = milliseconds(100);
-/// The batches of an array need syncfs(2), which also waits for the writes of running jobs.
-constexpr Duration background_sync_delay = seconds(1);
-constexpr std::size_t max_copies_per_sync = 500;
-
-std::size_t buffered_bytes(const std::vector<wire::Output>& pieces) {
-  std::size_t bytes = 0;
-  for (const wire::Output& piece : pieces) bytes += piece.data.size();
-  return bytes;
-}
 
 /// The state is from before its placing, as after a restart, and says nothing of it.
 bool is_yet_to_be_placed(const ClusterState& state, const Fence& fence) {
@@ -58,6 +42,7 @@ std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job
 }
 
 void Mirrors::add(const MirrorSubject& subject) {
+  if (reserved_.contains(subject.fence)) return;
   const auto [entry, added] = copies_.try_emplace(subject.fence);
   if (!added) return;
   incomplete_.insert(subject.fence);
@@ -98,30 +83,20 @@ void Mirrors::take_found(MirrorFolders::Found found) {
   touch(fence);
 }
 
-void Mirrors::copy_ended(const MirrorSubject& subject) {
-  if (state_of(subject.fence) != CopyState::absent) return;
-  Copy& copy = copies_[subject.fence];
-  copy.subject = subject;
-  copy.is_background = true;
-  background_.insert(subject.fence);
-  lane_of(copy).waiting.insert(subject.fence);
-  touch(subject.fence);
+void Mirrors::add_complete(const MirrorSubject& subject, wire::AttemptOver over,
+                           MirrorFolders::Sizes bytes) {
+  release(subject.fence);
+  take_found({subject, bytes, std::move(over)});
+  changed.publish(subject, Change::stored);
 }
 
-bool Mirrors::adopt(const MirrorSubject& subject, std::uint64_t bytes) {
-  const Fence& fence = subject.fence;
-  if (is_intact(fence)) return true;
-  if (const Copy* old = find(fence); old != nullptr && old->stage == Stage::complete)
-    discard(fence);
-  copy_ended(subject);
-  Copy* copy = find(fence);
-  if (copy == nullptr) return false;  // a discarded one is still being synced
+void Mirrors::await_intact(const Fence& attempt) {
+  Copy* copy = find(attempt);
+  if (copy == nullptr) return;
   copy->is_awaited = true;
-  if (!copy->question) copy->is_small = bytes <= max_buffered_bytes;
   if (copy->stage == Stage::broken) copy->stage = Stage::waits;
-  if (to_sync_.contains(fence)) queue_sync(*copy);
-  touch(fence);
-  return false;
+  syncs_.hurry(attempt);
+  touch(attempt);
 }
 
 bool Mirrors::is_intact(const Fence& attempt) const {
@@ -144,7 +119,7 @@ std::uint64_t Mirrors::stored_bytes(const Fence& attempt) const {
 void Mirrors::handed_over(Copy& copy, const TaskResults& results, const Outcome& outcome) {
   const JobRecord* job = around_.state()->find_job(copy.subject.job);
   const bool reports_results = job != nullptr && job->feature_level() >= StoredPart::added_in;
-  if (copy.is_background || copy.over || !reports_results) return;
+  if (copy.over || !reports_results) return;
   const PeerId holder = *results.holder;
   if (!results.has_output && !std::holds_alternative<Lost>(outcome)) {
     give_up(copy);
@@ -160,15 +135,11 @@ void Mirrors::handed_over(Copy& copy, const TaskResults& results, const Outcome&
   }
 }
 
-void Mirrors::cancel_background(JobId job) {
-  for (const Fence& fence : std::vector(background_.begin(), background_.end()))
-    if (copies_.at(fence).subject.job == job) discard(fence);
-}
-
 Mirrors::CopyState Mirrors::state_of(const Fence& attempt) const {
   const auto entry = copies_.find(attempt);
   if (entry == copies_.end())
-    return syncing_.contains(attempt) ? CopyState::in_progress : CopyState::absent;
+    return reserved_.contains(attempt) || syncs_.is_writing(attempt) ? CopyState::in_progress
+                                                                     : CopyState::absent;
   if (entry->second.stage != Stage::complete) return CopyState::in_progress;
   return entry->second.over->outcome ? CopyState::whole : CopyState::truncated;
 }
@@ -178,28 +149,18 @@ const MirrorSubject* Mirrors::next_after(const Fence& attempt) const {
   return next != copies_.end() ? &next->second.subject : nullptr;
 }
 
-void Mirrors::discard(const Fence& fence) { erase(fence, Change::removed); }
-
-void Mirrors::erase(const Fence& attempt, Change reason) {
+void Mirrors::discard(const Fence& attempt) {
   auto node = copies_.extract(attempt);
   if (node.empty()) return;
   const Fence& fence = node.key();
   Copy& copy = node.mapped();
   if (copy.question) end_question(copy);
-  for (std::set<Fence>* index :
-       {&waiting_, &incomplete_, &background_, &lane_of(copy).waiting, &to_sync_})
-    index->erase(fence);
+  waiting_.erase(fence);
+  incomplete_.erase(fence);
   around_.attempts.discarded(fence);
-  const bool has_files = !copy.is_background || copy.output || copy.syncing;
-  if (has_files && !syncing_.contains(fence)) remove_files(fence);
+  syncs_.remove(fence);
   touch(fence);  // another copy may take its place
-  changed.publish(copy.subject, reason);
-}
-
-void Mirrors::remove_files(const Fence& fence) {
-  const std::string name = folders_.move_away(fence);
-  if (!name.empty())
-    around_.pool.submit([kept = folders_, name] { kept.remove(name); }, Pool::Length::lengthy);
+  changed.publish(copy.subject, Change::removed);
 }
 
 /// Its worker has: the task ended with it, as a command does that was begun. All that it wrote is
@@ -213,7 +174,7 @@ bool Mirrors::has_told_its_end(const ClusterState& state, const Copy& copy) cons
 
 /// Nothing more of it will come.
 void Mirrors::give_up(Copy& copy) {
-  if (copy.is_background || copy.stage == Stage::told || copy.stage == Stage::complete) return;
+  if (copy.stage == Stage::told || copy.stage == Stage::complete) return;
   if (copy.question) end_question(copy);
   waiting_.erase(copy.subject.fence);
   copy.again.cancel();
@@ -223,7 +184,9 @@ void Mirrors::give_up(Copy& copy) {
 }
 
 Mirrors::Mirrors(Around around)
-    : around_(std::move(around)), folders_(around_.state_folder, around_.boot_id) {}
+    : around_(std::move(around)),
+      folders_(around_.state_folder, around_.boot_id),
+      syncs_(around_.loop, around_.pool, folders_, around_.cap_bytes) {}
 
 Mirrors::~Mirrors() {
   for (const auto& [fence, copy] : copies_)
@@ -372,7 +335,6 @@ void Mirrors::at_end_of_turn() {
 }
 
 void Mirrors::look_after(Copy& copy) {
-  if (copy.is_background) return receive_background(copy);
   const Fence fence = copy.subject.fence;
   if (copy.stage == Stage::waits) {
     has_place(copy) ? ask(copy) : static_cast<void>(waiting_.insert(fence));
@@ -390,24 +352,6 @@ void Mirrors::look_after(Copy& copy) {
                                                   copy.stage == Stage::complete});
 }
 
-/// It may erase the copy.
-void Mirrors::receive_background(Copy& copy) {
-  if (copy.syncing) return;
-  const std::size_t bytes = buffered_bytes(copy.backlog);
-  if (copy.output || bytes > max_buffered_bytes || copy.backlog.size() > max_buffered_pieces) {
-    if (copy.subject.is_adopted ? around_.has_room_to_adopt(bytes) : around_.has_room(bytes))
-      put_away(copy);
-    if (!copy.backlog.empty()) return erase(copy.subject.fence, Change::no_room);
-    if (copy.taken_bytes > 0 && copy.question)
-      around_.far.say(*copy.question, wire::Taken{0, std::exchange(copy.taken_bytes, 0)});
-  }
-  if (copy.stage != Stage::told) return;
-  // The state records output for the attempt, so the worker has lost it.
-  if (!copy.over->outcome || (!copy.output && copy.backlog.empty()))
-    return erase(copy.subject.fence, Change::refused);
-  queue_sync(copy);
-}
-
 /// Whom somebody looks at does not wait for the others.
 bool Mirrors::has_place(const Copy& copy) const {
   return copy.followed || copy.watched || copy.is_awaited || questions_ < around_.most_questions;
@@ -416,35 +360,20 @@ bool Mirrors::has_place(const Copy& copy) const {
 void Mirrors::ask_waiting() {
   while (!waiting_.empty() && questions_ < around_.most_questions)
     ask(copies_.at(*waiting_.begin()));
-  for (auto& [worker, lane] : lanes_) {
-    while (!lane.waiting.empty() && lane.load < max_background_requests * full_request_load) {
-      Copy& copy = copies_.at(lane.waiting.extract(lane.waiting.begin()).value());
-      around_.is_up(copy.subject.sender()) ? ask(copy)
-                                           : erase(copy.subject.fence, Change::interrupted);
-    }
-  }
-  std::erase_if(lanes_, [](const auto& lane) { return lane.second.load == 0; });
-}
-
-Mirrors::Lane& Mirrors::lane_of(const Copy& copy) {
-  return lanes_[copy.subject.is_adopted ? copy.subject.worker : PeerId{}];
 }
 
 void Mirrors::ask(Copy& copy) {
   const Fence fence = copy.subject.fence;
   waiting_.erase(fence);
-  if (!around_.is_up(copy.subject.sender())) return break_off(copy, link_patience);
+  if (!around_.is_up(copy.subject.worker)) return break_off(copy, link_patience);
   // What came and was not put away comes again.
   copy.backlog.clear();
   copy.taken_bytes = 0;
   copy.stage = Stage::asked;
   around_.attempts.misses(fence, Missing::nothing);
-  if (copy.is_background)
-    lane_of(copy).load += copy.is_small ? 1 : full_request_load;
-  else
-    ++questions_;
+  ++questions_;
   copy.question = around_.far.ask(
-      copy.subject.sender(),
+      copy.subject.worker,
       wire::FollowAttempt{fence, copy.subject.job, copy.subject.task, copy.bytes[0], copy.bytes[1],
                           copy.followed, copy.followed && around_.is_attached(copy.subject.job)},
       [this, fence](Result<wire::Answer> answer) { take(fence, std::move(answer)); });
@@ -456,10 +385,7 @@ void Mirrors::end_question(Copy& copy) {
   around_.far.forget(*copy.question);
   copy.question.reset();
   copy.stage = Stage::waits;
-  if (copy.is_background)
-    lane_of(copy).load -= copy.is_small ? 1 : full_request_load;
-  else
-    --questions_;
+  --questions_;
 }
 
 void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
@@ -468,22 +394,20 @@ void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
   touch(fence);
   if (copy->doubtful && answer.ok() && !std::holds_alternative<wire::Refused>(answer.value())) {
     copy->doubtful.reset();
-    remove_files(fence);
+    syncs_.remove(fence);
   }
   if (auto* output = answer.ok() ? std::get_if<wire::Output>(&answer.value()) : nullptr) {
     copy->backlog.push_back(std::move(*output));
     return;
   }
   end_question(*copy);
-  if (!answer.ok())
-    return copy->is_background ? erase(fence, Change::interrupted)
-                               : break_off(*copy, link_patience);
+  if (!answer.ok()) return break_off(*copy, link_patience);
   if (auto* over = std::get_if<wire::AttemptOver>(&answer.value())) {
     copy->over = std::move(*over);
     copy->stage = Stage::told;
     return;
   }
-  copy->is_background ? erase(fence, Change::refused) : refused(*copy);
+  refused(*copy);
 }
 
 /// A worker that has not heard of the attempt yet may only be behind. Without a state (the disk is
@@ -515,27 +439,26 @@ void Mirrors::break_off(Copy& copy, Duration patience) {
 
 /// The copy is retried, but a worker that waits for it should turn to another peer.
 void Mirrors::fail_adoption(Copy& copy) {
-  if (!copy.is_background && std::exchange(copy.is_awaited, false))
+  if (std::exchange(copy.is_awaited, false))
     around_.loop.at_end_of_turn(ticket_.guard(
         [this, subject = copy.subject] { changed.publish(subject, Change::no_room); }));
 }
 
 bool Mirrors::open(Copy& copy) {
   if (copy.output) return true;
-  Result<attempt::KeptOutput> output =
-      folders_.open(copy.subject, around_.cap_bytes, !copy.is_background);
+  Result<attempt::KeptOutput> output = folders_.open(copy.subject, around_.cap_bytes, true);
   if (!output.ok()) {
     if (!std::exchange(copy.noted, true))
       around_.note("cannot keep a copy of the output of job " +
                    std::to_string(copy.subject.job.value) + ": " + output.error().message);
     fail_adoption(copy);
     // Readers must not wait for this copy, and turn to the worker instead.
-    if (!copy.is_background) around_.attempts.misses(copy.subject.fence, Missing::away);
+    around_.attempts.misses(copy.subject.fence, Missing::away);
     copy.again =
         around_.loop.after(disk_patience, [this, fence = copy.subject.fence] { touch(fence); });
     return false;
   }
-  if (copy.noted && !copy.is_background && copy.stage != Stage::broken)
+  if (copy.noted && copy.stage != Stage::broken)
     around_.attempts.misses(copy.subject.fence, Missing::nothing);
   copy.output = std::make_shared<attempt::KeptOutput>(std::move(output).value());
   copy.output->follow(copy.followed, copy.given[0], copy.given[1]);
@@ -584,58 +507,23 @@ void Mirrors::tell_end(Copy& copy) {
 void Mirrors::queue_sync(Copy& copy) {
   copy.syncing = true;
   copy.output.reset();
-  to_sync_.insert(copy.subject.fence);
-  // The copies of one hand-over share their syncs, which start when the last has arrived.
-  if (copy.is_awaited &&
-      (!copy.is_background || (lane_of(copy).load == 0 && lane_of(copy).waiting.empty()))) {
-    is_sync_urgent_ = true;
-    next_sync_.cancel();
-  }
-  schedule_sync();
-}
-
-void Mirrors::schedule_sync() {
-  if (to_sync_.empty() || !syncing_.empty() || next_sync_.pending()) return;
-  Duration delay = background_.size() > 1 ? background_sync_delay : copy_sync_delay;
-  if (is_sync_urgent_ || to_sync_.size() >= max_copies_per_sync) delay = {};
-  next_sync_ = around_.loop.after(delay, [this] { sync_batch(); });
-}
-
-void Mirrors::sync_batch() {
-  std::vector<FinishedMirror> batch;
-  std::vector<MirrorSubject> subjects;
-  while (!to_sync_.empty() && batch.size() < max_copies_per_sync) {
-    Copy& copy = copies_.at(*syncing_.insert(to_sync_.extract(to_sync_.begin())).position);
-    batch.push_back({copy.subject, *copy.over, std::exchange(copy.backlog, {})});
-    subjects.push_back(copy.subject);
-  }
-  if (to_sync_.empty()) is_sync_urgent_ = false;
-  around_.pool.ask(
-      ticket_,
-      [folders = folders_, cap = around_.cap_bytes, batch = std::move(batch)] {
-        return folders.complete(batch, cap);
-      },
-      [this,
-       subjects = std::move(subjects)](const std::vector<Result<MirrorFolders::Sizes>>& results) {
-        syncing_.clear();
-        for (std::size_t i = 0; i < subjects.size(); ++i) synced(subjects[i], results[i]);
-        schedule_sync();
-      },
-      Pool::Length::lengthy);
+  syncs_.add({copy.subject, *copy.over}, copy.is_awaited ? Duration{} : copy_sync_delay,
+             [this, subject = copy.subject](const Result<MirrorFolders::Sizes>& sizes) {
+               synced(subject, sizes);
+             });
 }
 
 void Mirrors::synced(const MirrorSubject& subject, const Result<MirrorFolders::Sizes>& sizes) {
   const Fence fence = subject.fence;
   Copy* copy = find(fence);
   if (copy == nullptr) {  // it was discarded meanwhile
-    remove_files(fence);
+    syncs_.remove(fence);
     return changed.publish(subject, Change::removed);
   }
   if (!sizes.ok()) {
     if (!std::exchange(copy->noted, true))
       around_.note("cannot store the copy of the output of " + name_of_job(subject.job) + ": " +
                    sizes.error().message);
-    if (copy->is_background) return erase(fence, Change::no_room);
     fail_adoption(*copy);
     copy->again = around_.loop.after(disk_patience, [this, fence] {
       if (Copy* unsynced = find(fence)) queue_sync(*unsynced);
@@ -644,12 +532,6 @@ void Mirrors::synced(const MirrorSubject& subject, const Result<MirrorFolders::S
   }
   copy->stage = Stage::complete;
   incomplete_.erase(fence);
-  if (std::exchange(copy->is_background, false)) {
-    background_.erase(fence);
-    copy->bytes = sizes.value();
-    publish_attempt(subject);
-    tell_end(*copy);
-  }
   changed.publish(subject, Change::stored);
 }
 

@@ -22,6 +22,7 @@
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/results/mirror_folders.h"
+#include "peer/results/mirror_syncs.h"
 #include "peer/storage/local_attempts.h"
 
 namespace gpl::peer {
@@ -36,8 +37,8 @@ std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job
 /// messages.
 ///
 /// A live copy starts when its attempt is placed. It is readable while it grows, and resumes after
-/// a restart or a lost link. A background copy is of an ended attempt. It becomes readable only
-/// when it is complete and durable, and is abandoned on any failure. Used on the loop's thread.
+/// a restart or a lost link. OutputCopies fetches the output of ended attempts, and adds it here
+/// when it is complete. Used on the loop's thread.
 class Mirrors {
  public:
   struct Around {
@@ -55,10 +56,6 @@ class Mirrors {
     std::function<const ClusterState*()> state;  ///< null: there is none now
     std::function<void(const std::string&)> note;
     std::string boot_id = {};
-    /// Whether the disk budget allows this many more bytes of background copies.
-    std::function<bool(std::uint64_t)> has_room = [](std::uint64_t) { return true; };
-    /// The same for adopted copies, which only the disk's reserve limits.
-    std::function<bool(std::uint64_t)> has_room_to_adopt = [](std::uint64_t) { return true; };
   };
   enum class CopyState : std::uint8_t {
     absent,
@@ -67,11 +64,10 @@ class Mirrors {
     truncated,  ///< the rest will not arrive
   };
   enum class Change : std::uint8_t {
-    stored,       ///< the copy is now whole or truncated
-    removed,      ///< it was discarded
-    refused,      ///< the worker cannot provide the output
-    interrupted,  ///< a background copy was abandoned, because the worker is unreachable or busy
-    no_room,      ///< a background copy was abandoned, because it cannot be stored
+    stored,   ///< the copy is now whole or truncated
+    removed,  ///< it was discarded
+    refused,  ///< the worker cannot provide the output
+    no_room,  ///< a copy that `await_intact` waits for cannot be stored now
   };
 
   explicit Mirrors(Around around);
@@ -98,20 +94,25 @@ class Mirrors {
   /// word, and of all that was there once it is gone, nothing more is waited for.
   void peer_is_down(PeerId peer);
 
-  /// Starts a background copy, if its state is CopyState::absent.
-  void copy_ended(const MirrorSubject& subject);
-  /// Returns true if the copy `is_intact`. Otherwise starts or completes it without delay, and
-  /// `changed` follows. `bytes` is the size of the output on the worker.
-  bool adopt(const MirrorSubject& subject, std::uint64_t bytes);
+  /// Reserves an absent copy for a transfer by the caller, who writes to `folders` and `syncs`.
+  void reserve(const Fence& attempt) { reserved_.insert(attempt); }
+  /// Ends a reservation without a copy.
+  void release(const Fence& attempt) { reserved_.erase(attempt); }
+  /// Ends a reservation with a durable copy.
+  void add_complete(const MirrorSubject& subject, wire::AttemptOver over,
+                    MirrorFolders::Sizes bytes);
+  const MirrorFolders& folders() const { return folders_; }
+  MirrorSyncs& syncs() { return syncs_; }
+  std::uint64_t cap_bytes() const { return around_.cap_bytes; }
+
+  /// Completes a live copy without delay; `changed` follows. Does nothing if there is none.
+  void await_intact(const Fence& attempt);
   /// Whether the copy is whole, and has lost nothing to a full disk.
   bool is_intact(const Fence& attempt) const;
   /// Returns the disk space that is still needed for a copy of `bytes` of output.
   std::uint64_t lacking_bytes(const Fence& attempt, std::uint64_t bytes) const;
   /// Requires a copy.
   std::uint64_t stored_bytes(const Fence& attempt) const;
-  /// Abandons the job's background copies that are in progress.
-  void cancel_background(JobId job);
-  std::size_t background_in_progress() const { return background_.size(); }
   CopyState state_of(const Fence& attempt) const;
   /// Returns the copy with the next higher fence, or null. Fence{} starts at the oldest.
   const MirrorSubject* next_after(const Fence& attempt) const;
@@ -149,24 +150,15 @@ class Mirrors {
     /// The sizes of files that may be damaged. They are served only if the worker cannot replace
     /// them, and then as a truncated copy.
     std::optional<MirrorFolders::Sizes> doubtful;
-    bool is_background = false;  ///< until it is complete
-    bool followed = false;       ///< by an attached client: nothing may be dropped
+    bool followed = false;  ///< by an attached client: nothing may be dropped
     bool watched = false;
-    bool is_awaited = false;     ///< by `adopt`
-    bool is_small = false;       ///< known to fit into the buffer of a background copy
+    bool is_awaited = false;     ///< by `await_intact`
     bool may_have_gaps = false;  ///< because a write failed
     bool noted = false;
     bool reported = false;  ///< its end, by its worker: what is missing will come
     bool syncing = false;
     Duration patience;  ///< until it is asked for again
     posix::Timer again;
-  };
-
-  /// Background copies that share a limit on requests. Second copies have one lane together, and
-  /// each ephemeral worker has its own, so that a slow one delays no other's outcomes.
-  struct Lane {
-    std::set<Fence> waiting;  ///< not requested yet
-    std::size_t load = 0;     ///< of the open requests
   };
 
   // Which there are.
@@ -188,7 +180,6 @@ class Mirrors {
   void ask(Copy& copy);
   void end_question(Copy& copy);
   void ask_waiting();
-  Lane& lane_of(const Copy& copy);
   void take(const Fence& fence, Result<wire::Answer> answer);
   void refused(Copy& copy);
   void break_off(Copy& copy, Duration patience);
@@ -196,28 +187,19 @@ class Mirrors {
   bool open(Copy& copy);
   bool put_away(Copy& copy);
   void tell_end(Copy& copy);
-  void receive_background(Copy& copy);
-  void erase(const Fence& attempt, Change reason);
-  void remove_files(const Fence& fence);
 
   // Syncing.
   void queue_sync(Copy& copy);
-  void schedule_sync();
-  void sync_batch();
   void synced(const MirrorSubject& subject, const Result<MirrorFolders::Sizes>& sizes);
 
   Around around_;
   MirrorFolders folders_;
+  MirrorSyncs syncs_;
   std::map<Fence, Copy> copies_;
+  std::set<Fence> reserved_;
   std::set<Fence> incomplete_;  ///< live copies
   std::set<Fence> waiting_;
   std::size_t questions_ = 0;
-  std::set<Fence> background_;  ///< incomplete background copies
-  std::map<PeerId, Lane> lanes_;
-  std::set<Fence> to_sync_;
-  std::set<Fence> syncing_;  ///< the pool writes to their directories
-  posix::Timer next_sync_;
-  bool is_sync_urgent_ = false;
   std::set<Fence> touched_;  ///< to be looked after at the end of the turn
   bool end_of_turn_due_ = false;
   Ticket ticket_;

@@ -94,6 +94,20 @@ void TreeCopies::finish(const Key& key, const Status& status) {
                  status.error().code == Code::io ? CopyFailure::no_room : CopyFailure::refused);
 }
 
+void TreeCopies::make_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred,
+                                 std::function<void(const Result<PeerId>&)> done) {
+  std::vector<PeerId> peers =
+      deps_.mesh.trusted(preferred.value_or(deps_.replicated.consensus().facts().leader));
+  if (const ClusterState* state = deps_.replicated.known_state())
+    peers = first_copy_candidates(*state, std::move(peers));
+  if (peers.empty()) return done(Error{Code::not_found, "no other peer is reachable"});
+  deps_.far.ask_in_turn<wire::Done>(
+      std::move(peers), item,
+      [done = std::move(done)](PeerId peer, const Result<wire::Done>& kept) {
+        done(kept.ok() ? Result<PeerId>(peer) : Error{Code::io, kept.error().message});
+      });
+}
+
 void TreeCopies::cancel(JobId job) {
   for (auto at = transfers_.lower_bound({job, ""});
        at != transfers_.end() && at->first.first == job; at = transfers_.erase(at))

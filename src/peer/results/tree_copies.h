@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -9,6 +11,7 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/links/far_sessions.h"
+#include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/results/copy_store.h"
 #include "peer/storage/job_secrets.h"
@@ -24,6 +27,7 @@ class TreeCopies : public CopyStore {
     const LocalPeer& local;
     Pool& pool;
     ReplicatedState& replicated;
+    const Mesh& mesh;
     FarSessions& far;
     TreePulls& pulls;
     JobTrees& trees;
@@ -36,6 +40,12 @@ class TreeCopies : public CopyStore {
   bool is_saturated() const override;
   void fetch(const CopyItem& item, TaskId task, PeerId source) override;
   void cancel(JobId job) override;
+
+  /// Gives a second holder to trees and secrets that this peer is about to record in the log.
+  /// `preferred` is tried first, and is the leader by default. `done` gets the holder, and may be
+  /// called within the call. It gets Code::not_found if no peer could be asked.
+  void make_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred,
+                       std::function<void(const Result<PeerId>&)> done);
 
  private:
   using Key = std::pair<JobId, ContentId>;  ///< the ID is that of a checkpoint, or empty

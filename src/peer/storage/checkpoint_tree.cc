@@ -6,11 +6,12 @@
 #include <vector>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/saves.h"
 
 namespace gpl::peer {
 namespace {
 
-constexpr std::string_view saved_outputs_prefix = ".gpl/outputs/";
+using attempt::saved_outputs_prefix;
 
 }  // namespace
 

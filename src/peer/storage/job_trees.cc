@@ -220,21 +220,4 @@ void JobTrees::let_go_of_old() {
   });
 }
 
-/// Else the leader first: it stays.
-void JobTrees::hold_elsewhere(const wire::SubmitJob& job, std::optional<PeerId> worker,
-                              std::function<void()> done) {
-  std::vector<ContentId> trees = trees_of(job.job);
-  if (worker == deps_.local.identity.peer) worker.reset();
-  std::vector<PeerId> others =
-      deps_.mesh.trusted(worker.value_or(deps_.replicated.consensus().facts().leader));
-  if (others.empty() || (trees.empty() && job.secrets.empty())) return done();
-  deps_.far.ask_in_turn<wire::Done>(
-      std::move(others), wire::KeepCopy{job.request, deps_.local.identity.peer, trees, job.secrets},
-      [this, done = std::move(done)](PeerId, const Result<wire::Done>& kept) {
-        if (!kept.ok())
-          deps_.local.note("cannot copy a job's files to a second peer: " + kept.error().message);
-        done();
-      });
-}
-
 }  // namespace gpl::peer

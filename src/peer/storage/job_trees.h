@@ -17,7 +17,6 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
-#include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/storage/job_secrets.h"
@@ -36,7 +35,6 @@ class JobTrees {
     DiskReserve& disk;
     ReplicatedState& replicated;
     const Mesh& mesh;
-    FarSessions& far;
     TreePins& pins;
     const JobSecrets& secrets;
     TreePulls& pulls;
@@ -78,11 +76,6 @@ class JobTrees {
 
   /// Another peer asks for it. The tree stays pinned until the job's own pin takes over.
   void keep_copy(const wire::KeepCopy& asked, const std::function<void(Status)>& told);
-  /// Sees to it that a second peer has the job's tree and secrets, where there is one. `done` also
-  /// when none could, which is noted.
-  /// `worker`: where it begins, which needs them anyway.
-  void hold_elsewhere(const wire::SubmitJob& job, std::optional<PeerId> worker,
-                      std::function<void()> done);
   /// Those whose job never came: it was refused, or who took it is gone.
   void let_go_of_old();
 

@@ -44,7 +44,6 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
               .disk = disk_,
               .replicated = cluster.replicated(),
               .mesh = cluster.mesh(),
-              .far = cluster.far(),
               .pins = pins_,
               .secrets = secrets_,
               .pulls = pulls_,

@@ -13,10 +13,10 @@ Adoptions::Adoptions(const Dependencies& dependencies, ClusterEvents& events)
   events.link_down.subscribe(ticket_, [this](PeerId peer) {
     std::erase_if(adoptions_, [&](const auto& each) { return each.first.first == peer; });
   });
-  deps_.mirrors.changed.subscribe(ticket_,
-                                  [this](const MirrorSubject& subject, Mirrors::Change change) {
-                                    mirror_changed(subject, change);
-                                  });
+  deps_.output.adopted.subscribe(ticket_,
+                                 [this](const MirrorSubject& subject, const Status& status) {
+                                   output_ended(subject, status);
+                                 });
 }
 
 void Adoptions::adopt(PeerId worker, const wire::HandOver& request, Done done) {
@@ -31,7 +31,7 @@ void Adoptions::adopt(PeerId worker, const wire::HandOver& request, Done done) {
   std::set<Fence> with_files;
   for (const auto& [attempt, output_bytes, has_files] : request.attempts) {
     if (output_bytes > 0 &&
-        !deps_.mirrors.adopt({attempt, request.job, attempt.task, worker, true}, output_bytes))
+        !deps_.output.adopt({attempt, request.job, attempt.task, worker, true}, output_bytes))
       adoption.awaited_output.insert(attempt);
     if (has_files && deps_.results.find(request.job, attempt) == nullptr)
       with_files.insert(attempt);
@@ -58,14 +58,10 @@ Status Adoptions::check_room_for_output(const wire::HandOver& request) const {
   return success();
 }
 
-void Adoptions::mirror_changed(const MirrorSubject& subject, Mirrors::Change change) {
+void Adoptions::output_ended(const MirrorSubject& subject, const Status& status) {
   const auto found = adoptions_.find({subject.worker, subject.job});
   if (found == adoptions_.end() || found->second.awaited_output.erase(subject.fence) == 0) return;
-  if (!deps_.mirrors.is_intact(subject.fence))
-    found->second.status =
-        Error{Code::io, change == Mirrors::Change::no_room
-                            ? "the output cannot be stored. Check the free disk space there"
-                            : "the transfer of the output did not complete"};
+  if (!status.ok()) found->second.status = status;
   conclude_if_ready(found->first);
 }
 

@@ -16,19 +16,21 @@
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/results/mirrors.h"
+#include "peer/results/output_copies.h"
 #include "peer/results/result_copy.h"
 
 namespace gpl::peer {
 
-/// Serves the HandOver requests of ephemeral workers: fetches the output with Mirrors and the files
-/// with ResultCopy, and keeps both as originals. Used on the loop's thread.
+/// Serves the HandOver requests of ephemeral workers: fetches the output with OutputCopies and the
+/// files with ResultCopy, and keeps both as originals. Used on the loop's thread.
 class Adoptions {
  public:
   struct Dependencies {
     const LocalPeer& local;
     ReplicatedState& replicated;
     const DiskReserve& disk;
-    Mirrors& mirrors;
+    const Mirrors& mirrors;
+    OutputCopies& output;
     ResultStore& results;
     ResultDownload::Dependencies download;
   };
@@ -52,7 +54,7 @@ class Adoptions {
   };
 
   Status check_room_for_output(const wire::HandOver& request) const;
-  void mirror_changed(const MirrorSubject& subject, Mirrors::Change change);
+  void output_ended(const MirrorSubject& subject, const Status& status);
   void drop_unassigned();
   void conclude_if_ready(const Key& key);
 

@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "gpl/core/time.h"
+
+/// What the keeper and the peer both assume about the way that a job saves its checkpoint.
+namespace gpl::attempt {
+
+/// Files that follow each other within this time belong to one save.
+inline constexpr Duration max_pause_in_save = seconds(5);
+/// A checkpoint has the declared output files below this, in a directory for each attempt.
+inline constexpr std::string_view saved_outputs_prefix = ".gpl/outputs/";
+
+/// Logs stay open until the end, so being open says nothing about a save.
+bool is_log_name(const std::string& path);
+
+}  // namespace gpl::attempt
