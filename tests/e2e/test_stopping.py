@@ -13,9 +13,9 @@ pytestmark = needs("uts_namespace")
 PYTHON = "/usr/bin/python3"
 # It logs each signal, and never exits by itself.
 STUBBORN = """
-import signal, sys, time
+import os, signal, sys, time
 for number in (signal.SIGUSR1, signal.SIGTERM):
-    signal.signal(number, lambda number, _: print(signal.Signals(number).name, flush=True))
+    signal.signal(number, lambda number, _: os.write(1, signal.Signals(number).name.encode() + b"\\n"))
 print("ready", flush=True)
 time.sleep(600)
 """
@@ -128,6 +128,35 @@ def test_a_killed_job_passes_on_its_whole_checkpoint_and_keeps_the_unfinished_sa
     assert ok(node, "run", "--data", f"{job}:ckpt", "--", "cat", "ckpt/last") == "old"
     ok(node, "get", job)
     assert (node.place.work / "gpl-interrupted/ckpt/last").read_text() == "torn"
+
+
+def test_a_save_does_not_count_if_a_wrapper_hides_its_kill_for_lack_of_memory(gpl, run):
+    counters = run.base / "vmstat"
+    counters.write_text("oom_kill 0\n")
+    with Cluster(gpl, run.base, 1) as cluster:
+        node = cluster.nodes[0]
+        node.lose()
+        node.start(before=["unshare", "-m", "sh", "-c", f'mount --bind {counters} /proc/vmstat && exec "$@"', "sh"])
+        save = f'file = write("ckpt/last", "torn"); time.sleep(0.5); write("{counters}", "oom_kill 1").close()'
+        done = node("run", "--checkpoint", "ckpt", "--retries", "2", "--", "sh", "-c", '"$@" || exit 1', "sh",
+                    PYTHON, "-c", SAVER, save)
+        assert (done.returncode, done.stdout.decode().strip()) == (0, str({"ckpt/last": "old"}))
+
+
+def test_a_periodic_copy_waits_for_the_rest_of_a_save(start):
+    node = start()
+    # The first copy is due after 4 to 6 seconds, and the pauses are shorter than a quarter of the interval.
+    job = node.submit("--checkpoint", "ckpt", "--checkpoint-every", "4s", "--", "sh", "-c",
+                      "mkdir ckpt; for n in $(seq 24); do touch ckpt/$n; sleep 0.3; done; echo saved; sleep 600")
+    eventually(lambda: node.job(job)["checkpoint_state"] == "saved")
+    assert ok(node, "logs", job) == "saved"
+
+
+@pytest.mark.parametrize("rows, warns", [("echo $GPL_ATTEMPT >>", True), ("seq $GPL_ATTEMPT >", False)])
+def test_a_log_that_lacks_the_lines_of_earlier_attempts_gets_a_warning(start, rows, warns):
+    done = start()("run", "--checkpoint", "ckpt", "--retries", "1", "--out", "log.csv", "--", "sh", "-c",
+                   f"mkdir -p ckpt; touch ckpt/a; {rows} log.csv; [ $GPL_ATTEMPT = 2 ]")
+    assert (done.returncode, b"started log.csv again" in done.stderr) == (0, warns)
 
 
 COUNT = ("mkdir -p ckpt out; n=$(($(cat ckpt/n$GPL_TASK_ID 2>/dev/null || echo 0) + 1)); echo $(cat code) $n;"

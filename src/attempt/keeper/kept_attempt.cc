@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "attempt/container_launch.h"
+#include "attempt/keeper/restarted_logs.h"
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/core/text.h"
@@ -275,7 +276,13 @@ bool KeptAttempt::take_rest(Moment now) {
     if (!output_.finish(now, give_up)) return false;
   }
   if (const std::string notice = take_kill_notice(); !notice.empty()) tell_user(notice);
-  if (save_watch_) record_unfinished_save();
+  if (save_watch_) {
+    record_unfinished_save();
+    if (const std::string warning =
+            restarted_logs_warning(visible_work_path(), *order().description.checkpoint);
+        !warning.empty())
+      tell_user(warning);
+  }
   for (const std::string& notice : take_limit_notices()) tell_user(notice);
   return execs_.empty();
 }
@@ -283,8 +290,12 @@ bool KeptAttempt::take_rest(Moment now) {
 /// The peer saves the last checkpoint, unless the attempt is lost.
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
-  if (!interruption() || std::holds_alternative<Lost>(outcome())) return;
-  const std::vector<std::string> paths = watch->unfinished_files(*interruption());
+  std::optional<Interruption> cause = interruption();
+  if (!cause && std::holds_alternative<Exited>(outcome()) && exit_status(outcome()) != 0 &&
+      watch->has_seen_oom_kill())
+    cause = {Interruption::Kind::killed, site().loop.now(), {}};
+  if (!cause || std::holds_alternative<Lost>(outcome())) return;
+  const std::vector<std::string> paths = watch->unfinished_files(*cause);
   if (paths.empty()) return;
   Status recorded = folder().write_interrupted(paths);
   if (!recorded.ok() && site().wants_last_room) {

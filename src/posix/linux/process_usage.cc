@@ -48,6 +48,11 @@ ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t ex
   return usage;
 }
 
+std::uint64_t count_oom_kills() {
+  const Result<std::string> text = read_file_at(AT_FDCWD, "/proc/vmstat", std::size_t{1} << 20U);
+  return text.ok() ? parse_counter(text.value(), "oom_kill").value_or(0) : 0;
+}
+
 OomScore::OomScore() : file_(::open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC)) {
   own_ = number_in<int>(trimmed(read_bytes(file_.get(), 16).value_or(""))).value_or(0);
 }

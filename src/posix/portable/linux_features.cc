@@ -50,6 +50,8 @@ std::unique_ptr<JobCgroup> JobCgroup::create(const std::string&, const ResourceL
 JobCgroup::~JobCgroup() = default;
 std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; }
 
+std::uint64_t count_oom_kills() { return 0; }
+
 OomScore::OomScore() = default;
 void OomScore::raise() const {}
 void OomScore::set(int) const {}

@@ -1,0 +1,60 @@
+#include "attempt/keeper/restarted_logs.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "gpl/artifact/folder.h"
+#include "gpl/attempt/saves.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
+
+namespace gpl::attempt {
+namespace {
+
+std::optional<std::string> read_log_start(int work, const std::string& path) {
+  const posix::Fd file =
+      posix::open_job_path(work, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  std::string start(std::size_t{16} * 1024, '\0');
+  const ssize_t size = file.valid() ? ::pread(file.get(), start.data(), start.size(), 0) : -1;
+  if (size < 0) return std::nullopt;
+  start.resize(static_cast<std::size_t>(size));
+  return start;
+}
+
+}  // namespace
+
+std::string restarted_logs_warning(const std::string& work, const CheckpointWish& checkpoint) {
+  const Result<posix::Fd> root = posix::open_folder(work);
+  if (!root.ok()) return "";
+  std::size_t names_left = 10'000;
+  for (std::vector<std::string> pending = {std::string(saved_outputs_prefix)}; !pending.empty();) {
+    const std::string prefix = std::move(pending.back());
+    pending.pop_back();
+    const auto directory =
+        artifact::Folder::read(root.value().get(), prefix.substr(0, prefix.size() - 1));
+    if (!directory.ok()) continue;
+    for (const posix::FolderName& child : directory.value().names) {
+      if (names_left-- == 0) return "";
+      const std::string saved = prefix + child.name;
+      if (child.type == DT_DIR || child.type == DT_UNKNOWN) pending.push_back(saved + "/");
+      if (!is_log_name(saved)) continue;
+      const std::string path = saved.substr(saved.find('/', saved_outputs_prefix.size()) + 1);
+      const std::optional<std::string> before = read_log_start(root.value().get(), saved);
+      const std::optional<std::string> now = read_log_start(root.value().get(), path);
+      if (before && now && !now->starts_with(*before))
+        return "warning: this attempt started " + printable(path) +
+               " again, so the file lacks the lines of earlier attempts. Keep a file to which the "
+               "job appends in " +
+               printable(checkpoint.folder) + "/";
+    }
+  }
+  return "";
+}
+
+}  // namespace gpl::attempt
