@@ -597,9 +597,10 @@ A queued job still imports the submitted copy of each editable install there, th
 directory _.gpl/python_ at the front of its PYTHONPATH. A source outside the current
 directory is staged for this if it has at most 256 MiB; otherwise *gpl* warns. A module
 that ignore rules exclude is imported from the original package, but data files need *--stage*.
-Later edits
-are visible to a local run, to *python -I* and *-E*, and to a script that replaces
-PYTHONPATH.
+If the command, or a shell script or makefile that it names, replaces PYTHONPATH or runs
+*python -I* or *-E*, the environment is uploaded instead, as for another machine. If it cannot be, or a package has
+ignored files, *gpl* warns that the job will see later edits. A local run
+starts at once, and imports the originals.
 
 # STAGING
 
@@ -698,15 +699,17 @@ _DIR_ starts without one.
 A checkpoint also has the files that *--out* names, as far as they are written. They
 therefore remain results if the attempt is lost. The next attempt has them only below
 _.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
-which the job appends in _DIR_.
+which the job appends in _DIR_; *gpl* warns if an attempt starts a log elsewhere again.
 
 Each copy represents one point in time. *gpl* waits for files that are open for writing,
-and starts over if a file changes. A file of up to 256 MiB that stays open or keeps
+and starts over if a file changes. It also waits until the job has paused its writing for 5
+seconds, or a quarter of the interval if that is less, but at most 40 seconds. A file of up to 256 MiB that stays open or keeps
 growing for 20 seconds is treated as a log and copied as it is, unless it has shrunk. No
 periodic copy is made once the job has been signalled to stop.
 
 A save that SIGKILL cuts short does not count, nor does one during which SIGTERM kills the
-command. Its files become output files below _gpl-interrupted_, and the checkpoint consists of the
+command. If the kernel kills a process for lack of memory at most 20 seconds before the command fails,
+that counts as such a kill too. The save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
 previous one and the remaining files. Such a save comprises the files that were written under
 their final names after the signal to stop and within 30 seconds of the kill, or within 10
 seconds of an unannounced kill, and

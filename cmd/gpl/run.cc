@@ -181,7 +181,8 @@ Result<Explanation> explain(client::Session* session, client::SubmissionRequest 
   // Who has its data is known by their content. Files are read only for who asks about some.
   if (request.data.empty()) {
     client::detect_platform(request);
-    if (Status settled = client::settle_python(*session, request); !settled.ok())
+    if (Status settled = client::settle_python(*session, request, client::Voice(true));
+        !settled.ok())
       return std::move(settled).error();
   } else {
     const client::Voice silent(true);

@@ -64,6 +64,29 @@ def test_a_queued_job_imports_editable_installs_as_they_were_submitted(run, peer
     assert succeed(run, "attach", job).split() == ["submitted"] * 3
 
 
+@pytest.mark.parametrize("command", [["python", "-uI", "-c", "import own"], ["sh", "outer.sh"]], ids=["-I", "script"])
+def test_a_job_that_drops_its_pythonpath_still_imports_the_submitted_code(run, peer, command):
+    (run.work / "src").mkdir()
+    (run.work / "src/own.py").write_text("print('submitted')\n")
+    (run.work / "outer.sh").write_text("sh ./inner.sh\n")
+    (run.work / "inner.sh").write_text("export PYTHONPATH=\"$PWD\"\npython -c 'import own'\n")
+    venv = Venv(run.base / "venv").install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
+    gate = succeed(run, "submit", "--", "sh", "-c", f"until [ -e {run.base}/go ]; do sleep 0.05; done")
+    job = succeed(run, "submit", "--after", gate, "--", *command, env=venv.active(run))
+    (run.work / "src/own.py").write_text("print('edited later')\n")
+    (run.base / "go").touch()
+    assert succeed(run, "attach", job) == "submitted"
+
+
+def test_such_a_job_stays_in_place_with_a_warning_if_it_needs_ignored_modules(run, peer):
+    (run.work / "src").mkdir()
+    (run.work / "src/generated.py").touch()
+    (run.work / ".gitignore").write_text("generated.py\n")
+    venv = Venv(run.base / "venv").install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
+    done = run("run", "--", "python", "-I", "-c", "import generated", env=venv.active(run))
+    assert done.returncode == 0 and b"will see later edits" in done.stderr, done.stderr
+
+
 def test_a_built_environment_is_downloaded_only_by_name(either, work):
     (work / ".gplignore").write_text(".venv\n")
     (work / ".venv").mkdir()

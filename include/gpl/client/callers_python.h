@@ -11,7 +11,7 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
 
 /// Asks the cluster: the job's own travels if a peer that could run the job lacks it, and one that
 /// --environment names is looked for on all peers if none has told of it.
-Status settle_python(Session& session, SubmissionRequest& request);
+Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice);
 
 /// select_files, without the job's environment where that lies in the folder, and with what
 /// installing the project there has built; with a repository in which git answers, and its

@@ -86,6 +86,22 @@ bool is_installed(const std::string& path, const std::string& environment) {
 
 }  // namespace
 
+bool can_copy_editable_sources(const probe::LocalPython& python) {
+  return std::ranges::all_of(python.sources, [&](const std::string& source) {
+    std::error_code missing;
+    const std::filesystem::path real = std::filesystem::canonical(source, missing);
+    if (missing || is_installed(source, python.environment.root)) return true;
+    const Result<artifact::Selection> files = select_source(real, python.environment.root, false);
+    return files.ok() &&
+           std::ranges::none_of(files.value().ignored, [&](const artifact::Ignored& each) {
+             const std::filesystem::path path = real / each.path;
+             return path.filename() != "__pycache__" && path.extension() != ".pyc" &&
+                    (path.extension() == ".py" ||
+                     std::filesystem::exists(path.parent_path() / "__init__.py", missing));
+           });
+  });
+}
+
 Result<bool> add_editable_sources(artifact::Selection& selection, const probe::LocalPython& python,
                                   const std::string& project, const std::string& temp_directory,
                                   const Voice& voice) {

@@ -16,4 +16,7 @@ Result<bool> add_editable_sources(artifact::Selection& selection, const probe::L
                                   const std::string& project, const std::string& temp_directory,
                                   const Voice& voice);
 
+/// Whether an uploaded copy of the environment would have all that its editable packages have.
+bool can_copy_editable_sources(const probe::LocalPython& python);
+
 }  // namespace gpl::client

@@ -177,7 +177,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   Result<RequestId> id = draw_request_id();
   if (!id.ok()) return std::move(id).error();
   submission.id_ = id.value();
-  if (Status placed = settle_python(session, submission.request_); !placed.ok())
+  if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
     return std::move(placed).error();
   Result<artifact::Selection> selection = select_for_job(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
