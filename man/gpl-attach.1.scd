@@ -44,7 +44,7 @@ _JOB_ is a job number, a job name or *last*. See JOBS in *gpl*(1).
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -35,7 +35,7 @@ The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--t
 	other suffix, bytes are written unchanged and other values are pickled.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

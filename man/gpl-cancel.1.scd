@@ -42,7 +42,7 @@ cannot be combined with *--wait*. See *gpl-serve*(1).
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

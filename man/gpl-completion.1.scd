@@ -21,7 +21,7 @@ upgrade. Installing *gpl* puts the scripts in the shells' standard locations.
 # OPTIONS
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXAMPLES
 

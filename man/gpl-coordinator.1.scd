@@ -36,7 +36,7 @@ creates or joins a cluster, stops and restarts as described in *gpl-worker*(1).
 	*trouble*, the default, logs warnings and errors. *info* also logs normal events.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

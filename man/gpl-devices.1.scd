@@ -35,6 +35,57 @@ _/usr/bin/python3_, and the roots of conda and pyenv.
 Frameworks are read from package metadata. The device kinds that a build supports are read
 from its files and shown in parentheses. A CPU-only build has none.
 
+# TESTED SOFTWARE
+
+No real accelerator has been used. The support for each vendor is based on the following:
+
+NVIDIA
+	Captured *nvidia-smi* output for detection, faults, processes and topology. Documentation
+	for compute modes, indexes beside a MIG or faulty card, and CUDA's numbering when nodes
+	are hidden. The hiding itself is tested on stand-in nodes.
+
+AMD
+	Captured KFD values for detection and memory. The sources of ROCr, HIP and Ray for the
+	variables and hidden nodes.
+
+Intel
+	Intel's documentation for detection and the variables.
+
+Apple
+	Captured *system_profiler* output and PyTorch metadata of several Macs, for detection and
+	the matching of MLX and torch.mps jobs. The *sysctl* output and MLX metadata are
+	reconstructed from published values.
+
+*scripts/test stacks* runs the following programs on CPUs, in network namespaces of one
+machine. Support for the parts that have not run follows their documentation and source.
+
+PyTorch 1.13 and 2.10
+	torchrun and plain DDP on several nodes, with gloo. Not run: NCCL, GPU builds and
+	torch.compile.
+
+Lightning 2.6
+	DDP on two nodes, with one and two processes each. Not run: the GPU, FSDP and DeepSpeed
+	strategies.
+
+accelerate 1.13
+	Its CPU and multi-GPU launchers on two nodes. Not run: FSDP and DeepSpeed configurations.
+
+JAX 0.10
+	Collectives on two nodes. Not run: GPU plugins, and Open MPI 5 as its launcher.
+
+Open MPI 4, MPICH 4
+	Jobs on several nodes. Not run: Open MPI 5 and Intel MPI.
+
+uv 0.12, pixi 0.69, micromamba
+	Transferred environments. Not run: environments that conda itself created.
+
+Hydra, huggingface_hub, TensorFlow, MLX, onnxruntime
+	The recipes and examples of the manual. Not run: GPU builds.
+
+DeepSpeed has not run. Its ranks get the variables and arguments that the launcher of
+version 0.14.0 gives them. For CuPy, TensorRT, vLLM and Ray, only package metadata and
+variables are handled, and none of them has run. CUDA C has only been compiled.
+
 # OPTIONS
 
 *--environment* _DIR_
@@ -61,7 +112,7 @@ from its files and shown in parentheses. A CPU-only build has none.
 	Print only the IDs of usable devices, one per line. MIG slices are printed by UUID.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # JSON
 

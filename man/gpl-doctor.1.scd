@@ -29,6 +29,11 @@ A running peer copies the report into its log within seconds. The log lacks cras
 time when no peer ran. The keeper also writes its report to _keeper.log_ in the state
 directory. A full disk can lose a report.
 
+*addr2line -Cfp -e gpl.symbols ADDRESS...* translates the backtrace into function names.
+The symbol file must come from the same build as the binary: it is *build/gpl.symbols*, or
+*gpl-VERSION-linux-ARCHITECTURE.symbols* beside the packages. The first two frames belong
+to the signal handler.
+
 Each finding is one line, with a level, a subject and a description. Lines are sorted by
 subject, and each problem includes a suggested fix. The levels are:
 
@@ -104,7 +109,7 @@ everything that a program might print, so read the messages before you publish t
 	Print only warnings and failures.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # JSON
 

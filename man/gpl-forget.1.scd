@@ -38,7 +38,7 @@ _JOB_ has the same forms as in *gpl-get*(1). *all* skips jobs that have not ende
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

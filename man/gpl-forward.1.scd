@@ -52,7 +52,7 @@ To start a job and forward to it with one command, see *--forward* in *gpl-run*(
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # CONNECTIONS
 

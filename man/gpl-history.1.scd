@@ -31,7 +31,7 @@ than 10% of the file system is free. *gpl run* checks this at most once an hour.
 	Print only the run IDs, one per line.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # JSON
 

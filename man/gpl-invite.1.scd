@@ -63,7 +63,7 @@ letter or digit. A cluster has at most 4,096 devices and machines, and 1,024 unu
 	Connect through these peers. See *gpl*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -41,7 +41,7 @@ name. On any other peer, that makes the jobs of the peer's account yours.
 	Another address of the peer that issued the ticket.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

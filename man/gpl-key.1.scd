@@ -63,6 +63,10 @@ and cannot be used to impersonate a peer. However, a job under a rootless worker
 read the cluster key. A client key therefore guards against mistakes and accidental loss,
 but not against a malicious client.
 
+All clients share the same client key. Job ownership comes from a separate key pair that
+each client machine generates. On a peer's own machine, access is controlled by the
+permissions of a Unix socket, and ownership by user ID.
+
 # OPTIONS
 
 *--force*
@@ -75,7 +79,7 @@ but not against a malicious client.
 	With *rotate*, connect through these peers.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

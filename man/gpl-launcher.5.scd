@@ -51,6 +51,10 @@ GLOO_SOCKET_IFNAME, NCCL_SOCKET_IFNAME, UCX_NET_DEVICES
 
 If a proxy is configured, the nodes are added to no_proxy.
 
+NCCL opens every card of a machine, so one faulty card can break a job on the healthy
+ones. A job with several GPUs or nodes gets a warning if it starts beside a faulty card
+that is not hidden; see *hide_other_gpus* in *gpl.toml*(5).
+
 # BUILT-IN LAUNCHERS
 
 The launcher is detected from the name of the command's program. If a script calls the

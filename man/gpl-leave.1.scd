@@ -46,7 +46,7 @@ it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
 	Print only errors and warnings.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -100,7 +100,7 @@ printed if they are available.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

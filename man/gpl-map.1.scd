@@ -43,7 +43,7 @@ The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--t
 	or is a comment or a Markdown fence among JSON objects.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -35,7 +35,7 @@ other versions, because the test is meant for packages that are already installe
 	command with exit code 2.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

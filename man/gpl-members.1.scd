@@ -68,7 +68,7 @@ With *--history*, it has *schema* and *events*. Each event has *at_ms*, *by* (or
 	Connect through these peers. See *gpl*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -22,8 +22,8 @@ _NAME_/_ID_. A peer of gpl 0.1.0 provides only the state of the cluster, its pee
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).
 
-*--help*
-	Print a summary of the options.
+*-h*, *--help*
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # METRICS
 

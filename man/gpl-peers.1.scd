@@ -48,7 +48,8 @@ _PEER_ has no default.
 	replaced.
 
 	The machine joins under its host name with the role worker, so it never votes and does
-	not get the cluster key; see *gpl-invite*(1). Its ticket is valid for 10 minutes and is
+	not get the cluster key; see *gpl-invite*(1). It stores no second copies, and its jobs
+	cannot submit jobs or make remote Python calls. Its ticket is valid for 10 minutes and is
 	passed on standard input. The command then runs *gpl worker --detach* there, and waits
 	up to 30 seconds for the peer to be up. A machine that is already a peer keeps its
 	role, and its worker is started if it is down.
@@ -109,6 +110,10 @@ Recovery can discard accepted jobs and can run jobs twice.
   know the latest assignments. It considers those tasks queued and runs them a second
   time.
 
+With exactly two machines of the role admin, a machine of the role worker may hold the
+only second copy of the latest changes to the queue. Recovery then loses those changes.
+Three admin machines avoid this.
+
 # OPTIONS
 
 *--no-wait*
@@ -126,7 +131,7 @@ Recovery can discard accepted jobs and can run jobs twice.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

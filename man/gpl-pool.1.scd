@@ -13,7 +13,7 @@ gpl-pool - start workers on Slurm or Kubernetes while jobs need them
 
 # DESCRIPTION
 
-A pool asks an engine, Slurm or Kubernetes, for allocations that queued jobs would fit, and
+A pool requests allocations for queued jobs from its _engine_, Slurm or Kubernetes, and
 starts an ephemeral worker in each; see *gpl-worker*(1). The workers have the label
 *pool*=_NAME_. See _docs/pools.md_ and _docs/kubernetes.md_.
 
@@ -43,6 +43,104 @@ there is only one pool.
 *remove*, *rm*
 	End all allocations and delete the pool. The command waits up to a minute, and the
 	removal continues without it. It is refused while jobs run in the pool.
+
+# SCALING
+
+A pool requests enough allocations for the queued tasks that no free worker can take, and
+all nodes of a distributed job at once. It cancels a pending allocation that has not been
+needed for 10 seconds. A worker leaves after *--idle-timeout*, unless it is among the
+first *--min* or a queued job needs it, such as one that waits for its other nodes.
+
+Until its first worker starts, a pool accepts every job that its options do not rule out.
+Afterwards, it assumes that the next worker will have the GPUs and Python environments of
+the last one. *resume* drops that assumption.
+
+A pool waits one poll interval after a failed start, and four intervals after a second
+failure. A third failure in a row pauses it.
+
+# VARIABLES
+
+The worker of a pool passes its own environment on to its jobs, such as *HF_HOME* and
+*NCCL\_\** from a pod template or from the site's modules. With Slurm, that includes the
+variables that sbatch copies from the coordinator's environment. A job's *--env* takes
+precedence. These variables are withheld:
+
+- Those of gpl, Slurm and Kubernetes, and those that describe the worker's shell session
+  or Python, such as *PYTHONPATH*.
+- Names that suggest a credential, such as *HF_TOKEN* and *AWS_SECRET_ACCESS_KEY*, and
+  URLs or connection strings with a login. Pass these with *--secret*, or list them under
+  *forward_env* in the worker's *gpl.toml*(5).
+- The directories of *LD_LIBRARY_PATH* that do not hold a GPU driver.
+- Any that exceed a total of 64 KiB.
+
+A job with *--image* gets only the settings of GPU drivers and NCCL, and the variables of
+*forward_env*.
+
+# THE END OF AN ALLOCATION
+
+A worker hands back its jobs before its time limit; see EPHEMERAL WORKERS in
+*gpl-worker*(1). They are requeued without using a retry. Two kinds of task time out
+instead, with exit code 124. One has *--stdin* or *--tty*. The other has no checkpoint, is
+in its fifth attempt or a later one, and has used at least half of the allocation. A
+service's replica restarts on the next worker, and is unavailable until then.
+
+Time limit, *scancel*, eviction or preemption
+	Its tasks are handed back, if the engine's grace period is long enough.
+
+The worker is killed, and the engine confirms the end
+	Its tasks are lost, or run again with *--on-loss restart* or *retry*.
+
+The node fails, or the allocation vanishes
+	Its tasks may still be running, so *--on-loss* decides. By default they are lost about 10
+	minutes after the allocation's time limit, or after *gpl peers forget*.
+
+The engine's controller is down
+	Tasks continue. The pool neither grows nor cancels.
+
+The coordinator is down
+	Tasks continue, and their results wait on the worker. If the allocation ends first, they
+	are lost.
+
+An array is assigned in batches of about two seconds of work, and a killed worker takes
+its current batches with it. Slurm sends SIGTERM to the jobs as well as to the worker, so
+a task that ends by itself at that moment may be taken for interrupted and run again.
+
+# KUBERNETES
+
+A worker's pod has these defaults:
+
+CPUs
+	Request and limit from *--cpus*. The default is one for each GPU, and at least one.
+
+Memory
+	Request and limit from *--memory*. A pod without a request offers the memory of its node.
+
+GPUs
+	*--gpus* of *nvidia.com/gpu*, or of *--gpu-resource*, and a toleration for the taint of
+	that name.
+
+_/dev/shm_
+	A volume in memory, which counts towards the memory limit.
+
+Ticket
+	A Secret that is deleted with the Job.
+
+Service account token
+	Not mounted.
+
+Grace period
+	120 seconds, in which an evicted worker hands back its jobs.
+
+The worker runs in the container named *worker*, or else in the first one. The template
+overrides the defaults above, and options override the template. gpl always sets the
+command and the restart policy, so the image's entrypoint does not run. With a read-only
+root file system, mount a volume and name it with *--scratch-dir*. The template is stored
+in the cluster's log, so refer to Secrets instead of writing their values into it.
+
+Only a container that the kubelet reports as terminated proves that its tasks have ended.
+After a pod has vanished, *--on-loss* decides about the tasks that its worker did not hand
+back. *gpl pool logs* has no log of a pod that was deleted before the pool saw it end,
+which is usual after an eviction.
 
 # OPTIONS
 
@@ -124,13 +222,20 @@ there is only one pool.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # LIMITS
 
 A cluster can have 32 pools, whose *--max* values add up to 1,000. A pool can have 256
 arguments for *sbatch*. Each option can have 4096 bytes, and all options and the pod
 template together 32 KiB. Pools consider the first 4,096 jobs of the queue.
+
+- Remove a pool before its peer. Otherwise its pending allocations stay queued, and exit
+  as soon as they start.
+- A pool starts no worker for a *--notify* command. It runs on the next worker that is up.
+- Time limits assume that the clocks of the permanent peers agree.
+- Workers must be able to connect to every peer that can become the leader.
+- Jobs that were queued below feature level 3 do not run in pools.
 
 # EXIT STATUS
 

@@ -6,7 +6,7 @@ gpl-protocol - the wire protocols of gpl clients, peers and keepers
 
 # DESCRIPTION
 
-*gpl* uses three protocols. This page describes feature level 3 of each; see *VERSIONS*.
+*gpl* uses three protocols. This page describes feature level 4 of each; see *VERSIONS*.
 
 Client protocol
 	A client (any *gpl* command) sends requests to a peer. It reaches the local peer
@@ -119,7 +119,17 @@ the wording of the messages in outcomes,
 the pause after a peer could not start a task, and that a job which never ran does not
 satisfy a _fail_ dependency.
 
-Level 4 has the same messages and rules as level 3.
+For users, level 3 also adds large files that are stored in one piece, *--on-loss
+restart*, key rotation, large values outside of pickles, the check of framework builds,
+integrated and exclusive GPUs, the contents and project settings of Python environments,
+and the launchers accelerate and deepspeed. Each job records the level at which it was
+submitted.
+
+Level 4 adds faulty, busy and drained GPUs and their topology, waiting for a GPU driver,
+unified memory in reservations, the places where a job fails, *--exclude*, the repair of
+copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume*, *--out*
+files in checkpoints, editable installs on the submitting machine, *gpl data prune* and
+disk usage.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,

@@ -33,7 +33,7 @@ makes the calls. Workers use their own copy.
 	With *--serve*, connect through these peers.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -26,6 +26,9 @@ A job waits while it would take its owner over a cap. A job that exceeds a cap b
 is rejected, unless it has *--allow-pending*. Jobs with *--preemptible* do not count
 against caps. Lowering a cap stops no running job.
 
+Quotas bind only members. A client with a shared key reports its own login name, and can
+report another one.
+
 # OPTIONS
 
 *--share* _N_
@@ -59,7 +62,7 @@ against caps. Lowering a cap stops no running job.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

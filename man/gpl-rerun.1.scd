@@ -29,7 +29,9 @@ tasks. The options and variables are always the original ones: job files, enviro
 files, the list of *--each-line* and #SBATCH lines are not read again.
 
 Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, even if those jobs failed.
-The rerun is rejected if such a job is no longer in the cluster's history.
+The rerun is rejected if such a job is no longer in the cluster's history, and fails if its
+files were deleted, also with *--as-it-was*. It uses the files of the original _JOB_, even if
+that job is rerun too.
 
 The new job gets the original files in any other directory, for another user's job, and
 for a Python function. *gpl rerun* reports which files it used. Secrets are deleted when a
@@ -44,6 +46,9 @@ Tasks selected from one array form one new array with the same task numbers and 
 limit. If they have more gaps than one array allows (see LIMITS in *gpl*(1)), several
 arrays are submitted. *SLURM_ARRAY_TASK_COUNT*, *SLURM_ARRAY_TASK_MIN* and
 *SLURM_ARRAY_TASK_MAX* still describe the original array.
+
+The new array has only the selected tasks. To pass the files of all tasks to another job,
+download both arrays with *gpl get* and use *--data DIRECTORY*.
 
 # OPTIONS
 
@@ -91,7 +96,7 @@ files.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # JSON
 

@@ -39,7 +39,7 @@ The command refuses to revoke a machine if no majority of the voters would remai
 	Connect through these peers. See *gpl*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -24,7 +24,7 @@ ssh options.
 # OPTIONS
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -26,7 +26,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 
 If a peer runs on this machine or a cluster key is installed, the job is submitted to the
 cluster; see CLUSTER JOBS. Otherwise it is a _local run_: the *gpl* process starts it
-immediately, and it cannot outlive that process.
+immediately, and it cannot outlive that process. Its output is not stored. If the terminal
+closes, the files written until then are kept, and the *--out* files are downloaded unless
+*gpl* was killed with SIGKILL.
 
 *gpl*(1) describes the formats of _DUR_ and _SIZE_, the input limits, the exit codes and
 the handling of signals.
@@ -128,7 +130,8 @@ the handling of signals.
 	job without this option needs the room, the task is stopped as by *gpl cancel*, its
 	*--checkpoint* directory is saved, and it is queued again without using a retry. All
 	nodes of a multi-node job stop together. It cannot be combined with *--stdin* or
-	*--tty*. Needs a cluster.
+	*--tty*. Preemptible jobs do not preempt each other, and a service cannot be
+	preemptible. Needs a cluster.
 
 *--notify* _COMMAND_
 	When the job ends with any outcome, queue a job of the same owner, named notify-_JOB_, that
@@ -253,7 +256,8 @@ These options need a cluster. See *gpl-launcher*(5).
 	that hold them, and waits while those are unreachable. The job fails to start with
 	code 125 if _PATH_ does not exist, if its files are lost or incomplete, or if two
 	tasks wrote different content to the same path. You need the same permission for
-	_JOB_ as for *gpl get*.
+	_JOB_ as for *gpl get*. The files do not become output files of the new job unless it
+	changes them. If _PATH_ is a symbolic link to another output file, that file is used.
 
 	If _JOB_ was submitted while a peer still ran *gpl* 0.1.0, *gpl* instead waits for it
 	to end, downloads the files to this machine, and then submits the new job. It does
@@ -291,7 +295,8 @@ These options need a cluster. See *gpl-launcher*(5).
 	of the GPU. The amount is not enforced.
 
 *--gpu-model* _GLOB_
-	Require a GPU whose name matches, ignoring case, such as '\*A100\*'.
+	Require a GPU whose whole name matches, ignoring case, such as '\*A100\*'. A100 alone does
+	not match "NVIDIA A100-SXM4-80GB", and the refusal then suggests '\*A100\*'.
 
 *--compute-capability* _V_
 	Require at least this NVIDIA compute capability, such as 8.0.
@@ -346,7 +351,7 @@ These options need a cluster. See *gpl-launcher*(5).
 	name such as ubuntu:24.04, a docker://, oras:// or library:// URI, or a path, of at most
 	4096 bytes. A local file is uploaded once, as with *--data*. It cannot be combined with
 	*--nodes*, a batch script, *--environment*, *--framework* or *--integration*.
-	See _docs/containers.md_.
+	See CONTAINERS.
 
 *--platform* _OS_/_ARCH_
 	Require an operating system (linux, macos), an architecture (x86_64 or amd64, aarch64 or
@@ -395,7 +400,7 @@ These options need a cluster. See *gpl-launcher*(5).
 	still kept.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # CLUSTER JOBS
 
@@ -539,6 +544,27 @@ Beside a discrete card of an acceptable kind, an integrated GPU is assigned only
 job that ignores or changes them can use GPUs assigned to other jobs, unless its worker
 has *hide_other_gpus*; see *gpl.toml*(5).
 
+## The check of framework builds
+
+A job without an environment is not checked. *HSA_OVERRIDE_GFX_VERSION* in your
+environment, in *--env* or on the command line turns the check off, unless the environment
+that you send has no ROCm build. If only a script or the worker sets that variable, pass
+*--no-build-check*. Jobs are checked once all machines run gpl 0.2.0.
+
+gpl reads these files and imports nothing. *gpl devices --json* shows the result as
+*backend_version* and *architectures*. A value that is unknown rules nothing out.
+
+CUDA or ROCm version
+	*torch/version.py*, TensorFlow's *build_info.py*, the package's name or version, or else
+	the CUDA or HIP library that torch's and onnxruntime's shared libraries link against.
+
+NVIDIA architectures
+	torch's *ATen/cuda/CUDAConfig.h*, TensorFlow's *build_info.py*, or else the table in
+	_docs/gpu-compatibility.md_.
+
+AMD architectures
+	The rocBLAS files that a torch wheel bundles.
+
 # PYTHON
 
 A job's own Python environment is the one that is active when it is submitted. *gpl*
@@ -602,6 +628,73 @@ If the command, or a shell script or makefile that it names, replaces PYTHONPATH
 ignored files, *gpl* warns that the job will see later edits. A local run
 starts at once, and imports the originals.
 
+A file that you edited by hand in site-packages does not make two environments differ.
+With the machine's own Python, *torch.compile* needs Python.h (Debian: python3-dev). gpl
+prefers an interpreter that has it, and otherwise warns.
+
+## conda and pixi
+
+The worker activates a conda or pixi environment before the job starts. It sets the stored
+variables (*conda env config vars*), and runs the scripts in *etc/conda/activate.d* and
+the *activation* tables of pixi's manifest. The scripts run in bash, outside the job's
+directory, for at most 30 seconds. *--env* overrides the result, and activation cannot
+change which GPUs the job sees.
+
+In a transferred environment, the worker replaces the original path wherever the installer
+wrote it, in text and binary files. It misses a path that was written through a symbolic
+link, and files that pip installed, except scripts.
+
+# CONTAINERS
+
+The value of *--image* selects the runtime:
+
+A name such as ubuntu:24.04, or a docker:// URI
+	apptainer, or else podman. The worker pulls and caches the image, which counts as run
+	time.
+
+An oras:// or library:// URI
+	The same, with apptainer only.
+
+localhost/NAME
+	podman, from the worker's own storage.
+
+A local file
+	apptainer. The file is uploaded once and cached, as with *--data*.
+
+A directory, or an absolute path that does not exist locally
+	apptainer, with that path on the worker. With *--no-stage*, this applies to files too.
+
+A value is a path if it starts with a slash or a dot, or ends in ".sif". An uploaded image
+is *.gpl/image.sif* in the job's directory.
+
+- The command replaces the image's entry point. Your Python environment is not sent, and
+  *PYTHONNOUSERSITE* is 1.
+- The job's directory, its *TMPDIR* and the home directory of the worker's account are
+  mounted at their usual paths. apptainer also shares _/tmp_, and its images are
+  read-only.
+- The job has its usual variables, but *PATH*, *LANG* and *LD_LIBRARY_PATH* are the
+  image's unless *--env* sets them. apptainer does not let a job change *HOME*.
+- The container shares the worker's network and processes, so *{port}*, signals, limits
+  and measurements work as usual. An image adds no isolation.
+- *gpl exec* starts another container of the same image, with the same mounts. A
+  *--notify* command runs outside the image.
+- Under podman the command runs as the container's root, which is the worker's account. A
+  command that a signal kills is reported as exit code 128+N, and its resource use is
+  known only from samples.
+- Rootless podman cannot run in a job's private mounts. A worker with *isolate_jobs*, or a
+  rootless one with *hide_other_gpus*, does not offer podman. Its apptainer needs user
+  namespaces.
+- podman that runs as root creates its own cgroup, outside the job's limits.
+
+The runtime inherits *APPTAINER\_\**, *CONTAINERS\_\**, *XDG\_\**, *REGISTRY_AUTH_FILE*
+and the proxy variables from the worker. An isolated job inherits only the proxy
+variables. A job can add its own with *--env* and *--secret*.
+
+If the runtime cannot start the command, the job ends as *failed to start*, with the
+runtime's message. The exit code is 127 for a missing command, 126 for one that is not
+executable, and otherwise 125. With *--tty* or *gpl exec*, you get the runtime's own
+message and exit code instead.
+
 # STAGING
 
 Staging copies the current directory for the job. The copy is taken when *gpl run* starts,
@@ -633,6 +726,10 @@ must be inside the current directory. If the other files exceed the default stag
 A symbolic link that is given to *--stage* and points outside the directory is replaced by
 a copy of its target. If _PATH_ lies behind such a link, only that part is copied. Other links are staged as links, with a warning if the target is
 outside the copy or is excluded.
+
+An interrupted transfer resumes, and workers that need the same files download from each
+other. In a cluster job, an input file may have other hard links, so compress it with
+*gzip -f* or *xz -f*.
 
 Files keep their permission bits and modification times. A file that changes while it is
 being copied is staged as it was read, with a warning.
@@ -778,6 +875,11 @@ Those that *--out* names get a second copy on another machine, if 15% of its fil
 or 15 GiB stays free. Downloaded files remain stored. They and second copies are deleted
 early when less than 10% of the file system, and less than 10 GiB, is free.
 
+Files that *--out* has delivered are also deleted when the cluster forgets their job. That
+happens a week after the job ended, or after 20,000 later jobs have ended. A job with
+other stored output files is remembered until those are deleted. Files are not deleted for
+space while an unfinished job depends on their job.
+
 # ENVIRONMENT OF A JOB
 
 A job does not inherit your environment. It receives these variables:
@@ -812,7 +914,9 @@ MASTER_PORT, PET_MASTER_PORT
 	A free TCP port from 12000 to 19999, for torchrun and similar launchers. A direct
 	*deepspeed* or *accelerate launch* command gets it as an option. They are not set if
 	the job sets MASTER_ADDR or its command names a rendezvous address. With *--nodes*,
-	see *gpl-launcher*(5).
+	see *gpl-launcher*(5). In a script, pass *--master_port "$MASTER_PORT"* to *deepspeed*,
+	which ignores the variable. If separate jobs must meet at a fixed port, pass
+	*--env MASTER_PORT=29500*.
 
 GPL_GPUS, CUDA_VISIBLE_DEVICES, ROCR_VISIBLE_DEVICES, HIP_VISIBLE_DEVICES
 	Empty if the job requested no GPU. To use a GPU, request it with *--gpus*. See

@@ -102,7 +102,7 @@ restart one replica.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # HEALTH
 
@@ -234,6 +234,9 @@ of the new version.
 - The number of replicas does not follow the load.
 
 See also LIMITS in *gpl-forward*(1) and *gpl*(1).
+
+The tests run llama.cpp b9222 with a tiny generated model, JupyterLab 4.6.4 and
+TensorBoard 2.20.0, on CPUs.
 
 # EXIT STATUS
 

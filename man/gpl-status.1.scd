@@ -128,7 +128,29 @@ failed attempt follow: 3 below the table, or 10 with _JOB_.
 
 With _JOB_, the job's average CPU and GPU use and its peak memory are shown beside its
 reservation, during and after the run. A warning names each GPU that it holds without using
-it. _docs/monitoring.md_ describes what is measured and how long it is kept.
+it. Averages and peaks cover all attempts, and describe one task, node or replica.
+
+- CPU and memory cover all of the job's processes, except those of *gpl exec*. Shared
+  pages count once.
+- When a task ends, the kernel's totals fill the gaps between samples. They omit processes
+  that the command did not wait for. Their memory peak can include mapped files, which the
+  samples exclude.
+- GPU use is unknown for a MIG slice, in a job's first seconds on a card, and while
+  another job shares the card.
+- Python calls share an interpreter, so a call's CPU figures cover only the time from its
+  first sample to its last.
+- Runs without a cluster are not sampled.
+- A job that ends while its worker is stopped has only the samples taken before.
+
+Measurements stay on the machine that took them, and are unknown while it is unreachable.
+An ephemeral worker sends those of its jobs to a permanent peer.
+
+Each worker keeps:
+
+- One hour of GPU samples, then means per minute up to 24 hours. A restart loses them.
+- The last 10,000 jobs that were sampled, each with up to 120 points over its run. They
+  survive a restart, and a crash loses up to 30 seconds.
+- The totals of the last 10,000 shorter jobs. A restart loses them.
 
 # OPTIONS
 
@@ -168,8 +190,8 @@ it. _docs/monitoring.md_ describes what is measured and how long it is kept.
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).
 
-*--help*
-	Print a summary of the options.
+*-h*, *--help*
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # JSON
 

@@ -194,7 +194,7 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 	Suppress gpl's own messages, except errors.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -6,13 +6,16 @@ gpl-top - show GPU load, machines and jobs, updated every second
 
 # SYNOPSIS
 
-*gpl top* [_OPTIONS_]
+*gpl top* [_OPTIONS_] [_JOB_...]
 
 # DESCRIPTION
 
 *gpl top* shows a table of GPUs, then the screen of *gpl-status*(1) with the numbers of jobs
 that wait, and that were submitted and ended in the last minute. It updates every second. Press *q*
 or Ctrl-C to quit. If standard output is not a terminal, everything is printed once.
+
+Running jobs come first in the job table. With _JOB_, that table shows only the named jobs.
+See JOBS in *gpl*(1).
 
 ```
 GPU          MODEL     UTIL             MEMORY       JOB
@@ -34,13 +37,33 @@ first two are printed below the table.
 *gpl.toml*(5). The table takes at most half of the screen. If it does not fit, faulty and
 unavailable GPUs come first, then idle ones, then the other held ones.
 
+# MEASUREMENTS
+
+NVIDIA
+	One long-lived *nvidia-smi*. A card in MIG mode reports no utilization.
+
+AMD
+	sysfs. An APU's power includes its CPU.
+
+Intel
+	sysfs. Memory use is unknown. Utilization is the time outside the sleep state, which is
+	an upper bound.
+
+Apple
+	Not measured.
+
+If a driver hangs, its readings become unknown after 10 seconds, and *gpl top* shows the
+cause. Its cards then become unavailable, and the worker keeps running other jobs. An
+unusable card needs a change of its configuration; *gpl devices* on that machine gives the
+reason.
+
 # OPTIONS
 
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).
 
-*--help*
-	Print a summary of the options.
+*-h*, *--help*
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 
@@ -50,6 +73,7 @@ unavailable GPUs come first, then idle ones, then the other held ones.
 
 ```
 gpl top
+gpl top train
 ```
 
 # SEE ALSO

@@ -38,6 +38,14 @@ can run it too.
 The cluster keeps the usage of 10,000 people. Beyond that, it drops the idle person without
 a quota who has the least recent usage.
 
+A service counts for its owner. Under a rootless worker, a job that is submitted from
+inside another job counts for the worker's account. A MIG slice or a *--gpu-share* job
+counts as a whole GPU, and all GPU models count the same.
+
+A large or multi-node job reserves machines when its turn comes, and keeps them until it
+starts. Meanwhile, each person with less usage can start one task ahead of it. Queue
+positions are estimates, because the order changes with usage.
+
 # OPTIONS
 
 *--json*
@@ -50,7 +58,7 @@ a quota who has the least recent usage.
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # EXIT STATUS
 

@@ -45,7 +45,7 @@ check again.
 	With *dump*, print one JSON object per record, followed by a summary object.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # JSON
 

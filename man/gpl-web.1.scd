@@ -27,6 +27,10 @@ To view a remote cluster, run *gpl web --peers ssh://*_HOST_ on your own compute
 Alternatively, run *gpl web* on the remote machine and forward its port with *ssh -L*. The
 local port may differ from the remote one.
 
+Links that you copy from the address bar do not contain the token. They work for anyone
+who has opened their own *gpl web* on the same port. Another device, such as a phone,
+needs an ssh tunnel to that port.
+
 # OPTIONS
 
 *--no-open*
@@ -51,8 +55,8 @@ local port may differ from the remote one.
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers, or through *ssh://*[_USER_@]_HOST_. See *gpl*(1).
 
-*--help*
-	Print a summary of the options.
+*-h*, *--help*
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 # METRICS
 

@@ -83,7 +83,90 @@ be wrong, the rule is off for an hour.
 If *CUDA_VISIBLE_DEVICES* is set and not empty, the worker offers only the NVIDIA cards
 that it selects, unless *--offer* or *devices* is given.
 
+A cluster below feature level 4 withdraws faulty cards, but ignores busy ones, cannot drain
+a single card, and does not steer jobs away from the places where they fail.
+
 To take one card out of service, see *drain* in *gpl-peers*(1).
+
+## Faults
+
+faulty
+	NVIDIA's driver reports the card as lost or as needing a reset, cannot get its handle, or
+	no longer lists it. Since driver 570, its recovery action also counts. An AMD or Intel
+	card has left sysfs, or its device node is gone.
+
+unavailable
+	*nvidia-smi* fails, takes over a minute to start, or stops responding for 15 seconds. For
+	AMD and Intel, a read of sysfs hangs for 15 seconds.
+
+Missing sensors, ECC counts, a pending row remap and a suspended card are not faults. A
+driver that was upgraded without a reboot is noticed within about 30 seconds.
+
+While a card has a fault, the worker runs *nvidia-smi* only briefly every 2 seconds, so
+that the card can be reset or the driver reloaded. If *nvidia-smi -r* still finds the card
+in use, try again or drain the machine. Without *nvidia-persistenced*, the driver of a
+large machine can take tens of seconds to start for each program.
+
+## Hiding other cards
+
+This section applies to a worker with *hide_other_gpus*; see *gpl.toml*(5). Other cards
+are hidden if all of these hold:
+
+- The job runs under a worker. A local run is not restricted.
+- The worker can create a mount namespace. Unless it is root, this needs unprivileged user
+  namespaces, which Ubuntu 24.04 and most containers deny.
+- The driver reports the device node of the job's own card. WSL2 has no node for each
+  card.
+
+Otherwise the job runs with the variables alone, and the worker logs "hide_other_gpus has
+no effect" once.
+
+When its keeper starts, the worker runs *nvidia-smi -L* with all cards but one hidden. If
+that fails only there, jobs with NVIDIA GPUs run without hiding. The worker's log and the
+next such job report it.
+
+Hiding prevents accidents and is not a security boundary. It does not separate the MIG
+slices of one card or jobs that use *--gpu-share*, and it does not affect programs outside
+gpl. A job of a root worker can undo it. Under any other worker, the job runs in a user
+namespace, where *sudo* does not work and other users' files appear to belong to nobody.
+
+_/dev/nvidiaN_ stays visible but cannot be opened. The render nodes of AMD cards and
+discrete Intel cards are left out of _/dev/dri_. Display nodes and NVIDIA's render nodes
+stay. If _/dev/nvidia-uvm_ is missing, a worker runs *nvidia-modprobe -u -c=0*, because
+CUDA cannot load that module from a user namespace.
+
+## Special cards
+
+AMD integrated GPU
+	Offered with the memory that HIP can allocate. Beside a discrete card, a job gets it only
+	with a *--gpu-model* that selects it alone. *--gpu rocm* or a ROCm build is enough if the
+	discrete card is another vendor's.
+
+Partitioned AMD card, such as an MI300X
+	Each partition is a GPU. If they share one ID, they have no UUID and are named by index.
+	That works only if the worker offers all AMD GPUs before them.
+
+Intel integrated GPU
+	Not offered.
+
+NVIDIA card in MIG mode
+	Assigned by slice, one per job.
+
+Compute mode Exclusive Process
+	Runs one job at a time, even with *--gpu-share*, unless an MPS daemon is running.
+
+Compute mode Prohibited
+	Unusable.
+
+Cards are named by index. A card in MIG mode, a faulty card and a card that the worker
+does not offer make later indexes uncertain, so the cards after them are named by UUID.
+DeepSpeed's launcher and older versions of vLLM do not accept UUIDs.
+
+## Locks
+
+Each assigned GPU has a lock file below _/run/lock_, or else _/tmp_. While the job runs,
+systemd-tmpfiles skips these files and the job's *TMPDIR*. Exclude _/tmp/gpl-\*_ from any
+other cleaner.
 
 # EPHEMERAL WORKERS
 
@@ -155,6 +238,140 @@ job. Once every peer supports a new _feature level_, the cluster moves to it, an
 releases can no longer be peers. To prevent that, set *max_feature_level* in
 *gpl.toml*(5).
 
+## Mixed versions
+
+The level rises within seconds of the last machine's upgrade, and at once on a single
+machine. It never decreases. An unreachable peer counts with the version that it last
+reported. *gpl doctor* and *gpl peers --json* show the level. Run them on an upgraded
+machine, because a 0.1.0 peer does not report versions.
+
+The old keeper also runs new jobs. A job with an option that it does not know runs on
+another machine, or waits; *gpl explain* gives the reason. A 0.1.0 keeper applies no
+limits, and *gpl forward* cannot reach its jobs.
+
+An ephemeral worker of the old release keeps running jobs, and holds the level back until
+it leaves. Once the level has risen, such a worker exits at startup and names the version
+to install. A Slurm pool starts new workers with the binary of its peer. A pool whose
+*--gpl-path* or image has the old release pauses; upgrade it and run *gpl pool resume*.
+
+Clients are independent of the level. From 0.1.0 on, any client works with any peer, with
+the features that both support. An older client does not show the details of a job that
+uses newer options, and reruns such a job with its original files.
+
+If an older release is started after the level has risen, *gpl worker --detach* may not
+return. With 0.1.0, *gpl status* there may show an empty queue. Nothing is lost, and
+*peer.log* has the reason. Install the new release again and run *gpl worker restart*.
+
+## From 0.1.0
+
+The error "takes no words but stop" means that the 0.1.0 binary is still first in PATH. If
+a restart through a supervisor or container would also end the worker's jobs, drain the
+worker first. Before a downgrade to 0.1.0, remove *max_feature_level* from *gpl.toml*(5),
+because that release refuses unknown keys.
+
+The system worker needs the new unit file, *systemctl daemon-reload*, and *systemctl
+restart* instead of *reload*. Until then, its new jobs fail with that advice.
+
+- Running jobs continue as the user *gpl*. They can still read the key, and can control
+  the new worker, which has the powers of root. Run *sudo gpl peers drain* first unless
+  you trust them.
+- The old keeper gets no new jobs. They run elsewhere, or wait until its jobs have ended.
+  Cancel its services to get there.
+- Jobs get new home directories, and cannot read caches in _/var/lib/gpl_ or other files
+  that are private to *gpl*.
+- To keep the earlier behaviour, set *isolate_jobs = false* and *limits = "warn"* in
+  _/etc/gpl/gpl.toml_.
+
+# MIGRATING FROM FORMAT 1
+
+Format 1 is the state format of commit 78f5371, which prints the version 0.1.0 but has no
+*gpl top* command. Elsewhere in this manual, 0.1.0 means the later commit 21ac9a7.
+COMPATIBILITY in *gpl*(1) lists the changes in behaviour.
+
+A peer of format 1 cannot take part in a rolling upgrade, because its log entries have
+another encoding. Stop the whole cluster, then start the new release. Each worker migrates
+its own state directory on its first start.
+
+. Let running jobs end. With the old gpl, run *gpl peers drain* on each machine; it
+  returns when the machine is idle. Queued and held jobs can stay in the queue.
+. Install the new gpl on every machine.
+. Run *gpl worker stop* on every machine, or stop the service.
+. If you may want to go back, copy _~/.local/state/gpl_ now (_/var/lib/gpl_ for the system
+  worker). The old release cannot open a migrated directory. To go back, stop all workers
+  and put the copies in place on every machine.
+. Start the worker on every machine, in any order, with the options that it had. It prints
+  *migrating DIRECTORY (N jobs) from format 1*.
+. Run *gpl peers resume* on each machine that you drained.
+
+A machine without a worker needs no steps. Its history of local runs is migrated by the
+first command that uses it.
+
+## Data after the migration
+
+Queued and held jobs
+	Same numbers, options, priorities and dependencies; their files and secrets are kept.
+
+Ended jobs
+	Same outcomes; *gpl logs*, *gpl get* and *gpl rerun --as-it-was* work.
+
+Jobs that ended after the worker stopped
+	Outcome, output and files are reported on the first start.
+
+Jobs that were running when their keeper or machine stopped
+	Lost, or run again with *--on-loss retry*, as after a reboot.
+
+Local runs (*gpl history*)
+	Command, outcome, times and files; the week for which files are kept starts again.
+
+Cluster key, peer identity, membership, known addresses, drain state
+	Unchanged.
+
+## If the migration stops
+
+The migration writes the new files beside the old ones, commits with one rename, and then
+moves them into place. Output and result files are not copied. In each case below the
+worker prints the reason and exits with 1.
+
+The old worker is running
+	The directory is unchanged. Run *gpl worker stop*.
+
+The old keeper has running jobs
+	The directory is unchanged; the jobs keep running. Start the worker again after they end.
+	An idle keeper is ended automatically.
+
+The disk is full, before the commit
+	The directory is unchanged; the old release still works. Free space and start the worker
+	again.
+
+The disk is full, after the commit
+	No release starts on the directory. Free space and start the new worker again.
+
+The log is damaged
+	The directory is unchanged. Restore a backup, or see *gpl-wal*(5).
+
+A log entry is too large for the new format
+	The directory is unchanged. Run one job with the old release, then upgrade again.
+
+After *kill -9* or a power failure, start the new worker again. It repeats or finishes the
+migration.
+
+A migrated peer refuses to connect to a peer that still has format 1, and names that peer
+in its log. The cluster schedules jobs again once a majority of its voters has migrated.
+
+## Limits
+
+- The migration needs free space for a second copy of the log, and for the files of all
+  remembered jobs without compression. Format 1 stored these files compressed. Cached
+  files that no job needs are dropped.
+- Format 1 did not record when output was written, so *gpl logs --timestamps* and
+  *--since* have no times for it.
+- A snapshot of format 1, taken after 100,000 log entries or 64 MiB, does not record on
+  which peer an ended job ran or when it started. *gpl status* may omit these for such
+  jobs. It does not count lost attempts either, so *GPL_ATTEMPT* of a job that was lost
+  before the snapshot can be lower.
+- The two releases lock GPUs in different places. If several users run workers on one
+  machine, upgrade them together.
+
 # OTHER USERS
 
 The system unit runs one worker for all members of the group _gpl_, with the options in
@@ -166,6 +383,27 @@ starts. The workers share one account of devices, CPUs and memory. A job waits f
 resources held by another user's jobs, and *gpl explain* names that user. The queues are
 separate, so one user's long queue can keep another user waiting until it is empty. Local
 runs, and jobs whose worker is stopped, reserve only their devices.
+
+# LAUNCHD
+
+On macOS, the tarball and *cmake --install* provide the agent gpl.worker.plist in place of
+the systemd units. macOS has no system worker.
+
+Restart or upgrade the worker
+	*gpl worker restart*.
+
+Stop it until the next login
+	*gpl worker stop*.
+
+Start it again
+	*launchctl kickstart gui/$(id -u)/gpl.worker*.
+
+Remove the agent
+	*launchctl bootout gui/$(id -u)/gpl.worker*, then delete your copy of the file.
+
+Jobs keep running when the worker stops or restarts. Logging out may end them. The log is
+_~/Library/Logs/gpl-worker.log_. launchd restarts a failing worker every 10 seconds, even
+if its configuration is invalid. The agent's file also sets the jobs' *PATH*.
 
 # ISOLATION
 
@@ -187,6 +425,31 @@ The table must be a regular file that the worker can read and only root can writ
 limits are 1 MiB, and 4096 bytes per line. Changes apply to jobs that start afterwards. No
 job starts while the table is invalid.
 
+The owner of a job is a member, otherwise a client key, otherwise a user of one machine.
+Use the long form of a line for an account from LDAP. Overlays of large directories need
+Linux 5.19; older kernels copy the files. To move _/var/lib/gpl_ to another disk, use a
+bind mount instead of a symbolic link.
+
+With *isolate_jobs = false* in _/etc/gpl/gpl.toml_, the worker gives up its capabilities
+and runs all jobs as *gpl*. They can then read the key, and can turn isolation back on to
+obtain the capabilities. Also remove those with an empty *AmbientCapabilities=* in *sudo
+systemctl edit gpl-worker*.
+
+## Limitations
+
+- If the path of *--environment* exists only on the worker, only root may be able to write
+  to it and its parents, or the worker must already offer it. gpl does not check the files
+  inside.
+- A job under an account from _/etc/gpl-accounts_ runs *gpl* as that local user, who needs
+  the group *gpl* and is not affected by *gpl revoke*. On a machine with the role
+  *worker*, jobs can only view status.
+- A daemon that a conda activation script starts outlives the job, under the owner's
+  account.
+- A *--checkpoint* directory is not saved if it is a link to a place outside the job's
+  directory.
+- Only a job's own copy of _/etc/passwd_ lists its account. If a program such as *useradd*
+  replaces the machine's file, running jobs lose that entry, but keep *$USER* and *$HOME*.
+
 # LIMITS
 
 A task's processes may together use the memory that its job requested with *--memory*.
@@ -196,6 +459,24 @@ its standard error, or SIGKILL with *--limits enforce*.
 The worker enforces limits with cgroup v2 if its unit delegates one, which needs systemd
 254. Otherwise it samples the processes every 0.1 to 5 seconds, and counts shared pages
 once. If the machine runs out of memory, the kernel kills jobs before the worker.
+
+Under cgroup v2, a job cannot exceed the limit, and does not swap. Sampling counts
+anonymous, shared and swapped memory. It misses files in _/dev/shm_ that no process has
+mapped. Each *gpl exec* command gets the task's limits separately. Local runs and conda
+activation scripts have no limits. A job's oom_score_adj is 500 above the worker's, within
+500 to 1000.
+
+A job inherits the resource limits of its worker, or of your shell in a local run, with
+two changes:
+
+- The soft limit on locked memory is raised to the hard limit.
+- A soft limit of 1024 open files, which is Linux's default, is raised to 65,536 or the
+  hard limit. On macOS, 256 becomes 10,240. Any other value is kept.
+
+gpl's systemd units request 65,536 files and unlimited locked memory. A user's unit cannot
+exceed the hard limits of that user's service manager. Changed limits take effect when the
+worker's keeper starts, so stop the worker while it has no jobs, wait a second, and start
+it.
 
 # SIGNALS
 
@@ -268,7 +549,7 @@ SIGUSR1
 	*trouble*, the default, logs warnings and errors. *info* also logs normal events.
 
 *-h*, *--help*
-	Print a usage summary.
+	Print the common options on one screen (*-h*), or all options (*--help*).
 
 The option *--system* is reserved, and this version rejects it.
 

@@ -7,7 +7,7 @@ gpl - peer-to-peer job runner for GPU machines
 # SYNOPSIS
 
 *gpl* _COMMAND_ [_OPTIONS_] [_ARG_...]++
-*gpl --help*++
+*gpl -h*|*--help*++
 *gpl --version*
 
 # DESCRIPTION
@@ -27,9 +27,11 @@ that span several machines, see *gpl-launcher*(5).
 
 # COMMANDS
 
-Every command accepts *-h* and *--help*, and *-q* is short for *--quiet*. Options may
-appear anywhere before a *--*, except that *gpl exec* and *gpl call* need them before the
-first argument.
+*gpl -h* lists the everyday commands, and *gpl* _COMMAND_ *-h* the common options of a
+command, each on one screen. *--help* lists all of them.
+
+*-q* is short for *--quiet*. Options may appear anywhere before a *--*, except that
+*gpl exec* and *gpl call* need them before the first argument.
 
 ## Run jobs
 
@@ -447,6 +449,56 @@ Labels of a machine
 Input line of *gpl match --stdin*
 	1 MiB.
 
+# SSH
+
+With *--peers ssh://HOST*, the peer on the host relays everything for the other machines.
+The host needs gpl 0.2.0 or newer. Its running peer may be older, but must not have the
+role worker.
+
+An address is *ssh://[USER@]HOST[:PORT]*, of at most 512 bytes. *HOST* is a name, an alias
+from _~/.ssh/config_, or an IP address, with brackets for IPv6. Names consist of ASCII
+letters, digits and *.\_-+*, and cannot start with *-*. *USER* may also contain *@*. For
+any other name, define an alias.
+
+In a list, gpl tries the direct addresses first if it has a key, and then the *ssh://*
+addresses in order. The *ssh://* entries of *gpl.toml* are ignored by *gpl worker*, and by
+all commands on a machine where you have a peer. The file can therefore be the same
+everywhere.
+
+If several login nodes share one name, use the name of the node that runs the peer. When
+you reach another node with the same home directory, the error names the right one.
+
+gpl runs the *ssh* on your *PATH*, so keys, agents, *ProxyJump* and prompts for a second
+factor work as usual. It turns off the host's port forwardings, *LocalCommand* and
+*RemoteCommand*, and supplies defaults for these settings, unless you have set them:
+
+*ControlPath*
+	A private shared connection that stays open for 10 minutes after the last command, so you
+	log in once.
+
+*ServerAliveInterval*
+	10 seconds, so ssh detects a dead link in about 40 seconds.
+
+*ConnectTimeout*, *ProxyJump* or *ProxyCommand*
+	A connection timeout of 20 seconds.
+
+*ControlPath none* counts as unset. To turn sharing off, set a path and *ControlMaster
+no*. If gpl shares a connection that you opened yourself, set *ServerAliveInterval* for
+it.
+
+A command uses one ssh session. A forward uses two, however many connections it carries.
+Beyond sshd's *MaxSessions* (default: 10), ssh opens a separate connection, which may
+prompt again. A login must finish within 2 minutes.
+
+If the link drops, jobs keep running. A command reconnects for 5 minutes, and *gpl
+forward* without a limit. Output resumes with nothing lost or repeated. *gpl exec* and
+open forwarded connections end. If authentication fails, the command exits instead of
+trying again; *gpl attach JOB* resumes a run.
+
+The Python package can prompt only for its first connection, and only on a terminal.
+Before you use it in a notebook, run *gpl status* in a terminal to open the shared
+connection. Shell completion uses that connection too, and never logs in.
+
 # SYSTEM WORKER
 
 The system unit _gpl-worker.service_ runs a worker as the user _gpl_. The Debian package
@@ -459,6 +511,271 @@ user _gpl_ can drain, stop or remove the worker, or control other users' jobs. R
 key* and *gpl worker stop* as that user: *sudo -u gpl gpl key show*.
 
 Each owner's jobs run under a separate account; see ISOLATION in *gpl-worker*(1).
+
+For anyone outside the group, *gpl run* runs the job locally, and *gpl submit* explains
+how to join the group.
+
+The client reads input files and writes results with the caller's permissions, so private
+directories work. It uploads a Python environment that jobs cannot read. Paths that a job
+opens itself, including the working directory with *--no-stage*, must be accessible to the
+job's account.
+
+# PLATFORMS
+
+## Emulators
+
+A job that uploads its program or image goes only to machines that can run it. A machine
+with a binfmt_misc emulator also qualifies, and gpl does not prefer native machines. A
+worker that cannot see _/proc/sys/fs/binfmt_misc_, as in a container, tests for emulators
+once, when it starts. The test calls execveat(2) on a memory file and runs no program. It
+finds nothing if a security policy forbids that call. It also counts a handler without the
+*F* flag, which works only if the emulator is installed in the container.
+
+*--platform ARCH* excludes emulators. *--platform any* turns the check off, and naming
+another platform overrides it. A program that the system cannot execute is then passed to
+_/bin/sh_, as by execvp(3).
+
+## macOS
+
+- Time limits count the time that the Mac sleeps.
+- If a keeper is killed, gpl cannot prove that its jobs have stopped. They end as lost,
+  even with *--on-loss restart*.
+- Signals are reported with the numbers of Linux. For example, SIGUSR1 gives exit code 138
+  on every system.
+- *--gpu-memory* is compared with all unified memory. A wheel's minimum macOS version is
+  not checked.
+
+Mac disks usually treat *Data* and *data* as one name. gpl does not merge such files:
+
+Two inputs collide
+	The job fails to start, and names the file.
+
+A result collides with an existing file
+	That result is not downloaded.
+
+Two results collide
+	The download fails, and the files stay on the worker. Fetch them separately with *gpl get
+	JOB PATTERN --into DIR*. A Mac also cannot store a backup copy of these results.
+
+## The portable build
+
+The portable build uses no Linux-only calls. It is the base of the macOS build and a
+starting point for other Unix systems. On Linux, use it only for testing. It needs the
+programs *ps* and *lsof* (Debian: *procps*, *lsof*). Avoid machines with NFS mounts:
+*lsof* may not identify files and sockets there, which services, forwarded ports and
+checkpoints rely on.
+
+*scripts/build portable* writes build/portable/gpl. With CMake, pass *-DGPL_PORTABLE=ON*.
+
+## Differences from Linux
+
+These apply to macOS and to the portable build:
+
+Isolation
+	There is no system worker. Jobs run under the worker's account, can open GPUs that they
+	were not given, and can change an uploaded Python environment.
+
+Daemons
+	gpl finds detached processes by the variable *GPL_SUPERVISOR*. One that removes it, or
+	that keeps forking, can outlive the job. So can a macOS system program such as
+	_/bin/bash_ in a new session, because its environment is hidden. A warm interpreter's
+	daemons end with the interpreter.
+
+Killing gpl
+	If a job's guard and keeper are both killed, the command keeps running.
+
+Limits
+	Memory and process limits are sampled. When memory runs out, the kernel does not prefer
+	jobs to the worker.
+
+Logs
+	Each stream keeps its order, but writes to stdout and stderr in quick succession may
+	change places.
+
+Inputs
+	Every task gets a new copy, without overlays or reuse, so large inputs cost more time and
+	space.
+
+Python calls
+	Each *submit* checks the times of the project's files. Above 2,000 files, it also waits
+	for the peer. Use *map* or an actor for many short calls.
+
+Ports
+	Other users' sockets are not visible, so a port that another user takes is reported as
+	having no listener.
+
+MPI
+	Each node needs its own machine, and all need the same operating system. Ranks start in
+	the job's directory, even if a script changes directory before *mpirun*.
+
+JAX on CPUs
+	gpl cannot correct an entry in _/etc/hosts_ that maps the host name to loopback, and
+	warns instead.
+
+Machine facts
+	CPU affinity, cgroup quotas and emulators, including Rosetta, are not detected.
+
+These apply only to the portable build:
+
+Forwarded ports
+	Each new connection runs *lsof*, which delays it and the other connections. The worker
+	rechecks the owner of a port only every 200 ms.
+
+Background processes
+	Only writes that change a file's size count as activity. Open files with control
+	characters in their names are not recognized.
+
+Measurements
+	Shared memory counts once for each process, CPU time has whole seconds and omits ended
+	processes, and threads do not count toward the process limit.
+
+Log limit
+	At the limit or on a full disk, the whole tail of a log is dropped at once.
+
+*gpl worker restart*
+	It checks the caller's configuration instead of the worker's options and environment.
+
+Batch scripts
+	The job's environment, including secrets, is kept in a private file in its temporary
+	directory.
+
+Clock
+	Time limits and leases may not count a suspend. Do not suspend a worker whose jobs
+	restart on loss.
+
+Storage
+	Durability after a power cut depends on the system's *fsync* and *sync*. Network file
+	systems are not recognized.
+
+Connections
+	Without TCP user timeouts, a dead connection can take longer to notice. Withdrawing a
+	stuck submission also resets idle connections between peers.
+
+## ARM
+
+The aarch64 binary is linked for page sizes up to 64 KiB. *scripts/test arm* runs it under
+qemu-user with pages of 4 and 64 KiB, and needs Linux 6.7 or newer. qemu-user 7.2 cannot
+test the following:
+
+- Discovery by mDNS, for lack of IP_MULTICAST_ALL and MCAST_JOIN_GROUP.
+- The cleanup of a job's orphaned processes, for lack of PR_SET_CHILD_SUBREAPER.
+- The system worker's job isolation, for lack of openat2, open_tree and mount_setattr.
+- Mount namespaces without root, for lack of unshare(CLONE_NEWUSER).
+- The reason for a failed exec, for lack of shared memory after vfork.
+- Socket lookup through netlink, for lack of NETLINK_SOCK_DIAG.
+- A kernel with 64 KiB pages, ARM's memory ordering, GPUs and speed, because it uses the
+  host's kernel and hardware.
+
+# BUILDING
+
+_docs/installing.md_ has the commands. These settings affect a build:
+
+*CXX*
+	Selects the compiler.
+
+*CMAKE_BUILD_PARALLEL_LEVEL*
+	Limits parallel compilers. pip's default is one per CPU and per 2 GiB of memory.
+
+*-DGPL_HARDEN=OFF*
+	Leaves out the run-time checks.
+
+*-DGPL_WERROR=ON*
+	Makes the warnings of g++ and of the macOS build errors. Off by default.
+
+*-DCHART_JS=FILE*
+	The *chart.min.js* of Chart.js 3.9, which is compiled into *gpl web*.
+
+*-DHTTP_PARSER=FILE*, *-DHTTP_PARSER_HEADER=FILE*
+	The paths of *libhttp_parser.a* and *http_parser.h*.
+
+Each package contains *THIRD-PARTY-NOTICES*, with the licenses of the libraries in the
+binary. The file is in *share/doc/gpl*, or in the wheel's *.dist-info* directory. Its
+texts come from the build machine's Debian packages, and packaging warns if one is
+missing.
+
+The Linux binary is position-independent, with full RELRO and a non-executable stack.
+gpl's code is compiled with a stack protector, stack-clash protection,
+*\_FORTIFY_SOURCE=3* and the assertions of libstdc++. A failed check ends the process with
+a report. The macOS build adds only the stack protector to the system's defaults.
+
+## Cross-building for ARM
+
+*scripts/build aarch64* installs the cross compiler and qemu-user, and downloads four
+arm64 libraries into build-aarch64. It adds no dpkg architecture and no binfmt handler.
+*scripts/package* then writes a tarball, a Debian package and a wheel into build.
+
+## Cross-building for macOS
+
+*scripts/build macos* writes build-macos/gpl, which loads only libSystem and has an ad hoc
+signature. It uses zig 0.15 from PATH, or installs it in _~/.cache/gpl/zig_ with
+micromamba. *scripts/test macos* builds with warnings as errors, and inspects the Mach-O
+header, the signature and the packages.
+
+The first build compiles libsodium, zstd, pugixml and http-parser from Debian's source
+packages into build-macos/libraries. If apt's mirror lacks the newest source of a library,
+the build uses an older one and warns each time. Do not distribute that binary. Delete the
+directory to try again.
+
+## Building on a Mac
+
+*scripts/build* needs a current version of Apple's Command Line Tools, and installs the
+missing Homebrew formulae. Two dependencies of *gpl web* have no usable formula, so it
+downloads them into build/libraries and verifies their checksums:
+
+http-parser 2.9.4
+	Its last upstream release. It lacks Debian's patches, including the fix for
+	CVE-2020-8287. The cross-built binary has them.
+
+Chart.js 3.9.1
+	From *npm pack*. The formula node is installed if npm is missing.
+
+*scripts/test smoke* builds gpl first unless *GPL_BINARY* is set. It needs Python 3.9 or
+newer, and no root. Its workers use temporary directories and listen only on loopback.
+
+# COMPATIBILITY
+
+Commands, flags, exit codes, JSON keys and values, configuration keys, job variables and
+the Python API keep working in later releases. State directories of an earlier release
+open with all their contents.
+
+The following changed between format 1 (see *gpl-worker*(1)) and release 0.1.0:
+
+*gpl rerun* in the job's directory
+	Used the files that the job had, and now uses the current ones. *--as-it-was* has the old
+	behaviour.
+
+SIGQUIT in *gpl run*
+	Went to the job, and now detaches. Use *gpl exec JOB -- kill -QUIT PID*.
+
+SIGINT, SIGTERM and SIGQUIT in *gpl attach*
+	Went to the job, and now detach. Use *gpl cancel*.
+
+Python environment of a job
+	Was the worker's, chosen by *--framework*, and is now the one that is active at
+	submission. *--environment none* has the old behaviour.
+
+*gpl get* from a cluster
+	Removed the files from the peer, and now leaves them there. Run *gpl forget* afterwards.
+
+Names of local runs
+	Were 3, and are now L3. 3 still works without a cluster or with *--local*.
+
+The JSON key *failed*
+	No longer counts cancelled tasks. Add *cancelled*.
+
+*GPL_ATTEMPT*
+	Identified the attempt, and now counts a task's attempts from 1.
+
+*--out* onto a file that changed locally during the job
+	Overwrote it, and now writes NAME.gpl-JOB.
+
+*--retries*
+	Retried at once, and now waits 100 ms, doubling up to a minute.
+
+Staging of a git work tree
+	Read git's index itself, and now runs git, or uses .gitignore files without it.
+
+Only release 0.1.0 refuses a memory size without a unit.
 
 # ENVIRONMENT
 

@@ -60,7 +60,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	were not given. A job's own GPUs are then numbered from 0. This needs a mount
 	namespace; without one, the worker logs a warning and jobs run unrestricted. It does
 	not apply to local runs, MIG slices or shared GPUs. A change takes effect when the
-	keeper next starts. See _docs/gpu-devices.md_. Default: true for the system worker,
+	keeper next starts. See GPUS in *gpl-worker*(1). Default: true for the system worker,
 	and otherwise false.
 
 *limits* = *"warn"*|*"enforce"*
@@ -94,7 +94,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 
 ## Network
 
-These keys take effect only with a key; see *gpl-key*(1).
+Except for ssh:// entries, these settings take effect only with a key; see *gpl-key*(1).
 
 *peers* = ["_HOST_[:_PORT_]", ...]
 	Peers to contact first. Commands use them if no peer runs on this machine, and *gpl

@@ -171,6 +171,12 @@ may therefore run twice. An actor ends itself after an hour without a connection
 An actor opens no network port. It listens on a Unix socket in a private directory, which
 *gpl* connects only to the job's owner. Actors need gpl 0.2.0 on all peers.
 
+An actor keeps its copy of your files, whatever you edit afterwards. An exception in a
+method does not end it. After Ctrl-C in a call, the method keeps running and later calls
+wait for it; the queued calls of that *map* are cancelled. To call the object itself, such
+as a torch module, use *handle.\_\_call\_\_.remote(x)*. Without a cluster, the actor runs
+in a process on your machine.
+
 # FUTURES
 
 A Future of this package can appear anywhere in the arguments of a call, which receives its
@@ -229,6 +235,9 @@ packages that the program has imported. From a home directory, or one with more 
 modules, only those that were imported are sent. A package follows its own ignore rules,
 and is skipped with a warning if it has more than 100 MiB or 10,000 files.
 
+Loose data files in those directories are not sent. Put them into a package, or name them
+with _data_.
+
 Tracebacks name all of these files, and those of a transferred environment, by their paths
 on the caller's machine.
 
@@ -260,7 +269,8 @@ Each call sees its own copy of the files. The interpreter restarts, and prints t
 if a module that it has loaded differs in that copy. A file or directory of the job that was
 read during an import counts as part of the module, unless compiled code such as h5py read
 it. A file that was read during a call does not count, so a value cached from it stays as it
-is.
+is; pass a version as an argument to reload it. Changes to a memory-mapped input, such as a
+numpy.memmap, can be missed. Flush it and call os.utime(path) before each call.
 
 Changes that a call makes to the environment variables apply to later calls of the same
 function only. Changes made during an import apply to all later calls.
