@@ -226,8 +226,9 @@ def test_help_fits_the_width_of_a_terminal(helps):
 
 
 def source_of(name, *functions):
-    """Returns a source file in cmd/gpl, or only the named functions in it."""
-    text = (ROOT / "cmd" / "gpl" / name).read_text()
+    """Returns the source file of that name below cmd, or else below src, or only the named functions in it."""
+    [path] = list((ROOT / "cmd").rglob(name)) or (ROOT / "src").rglob(name)
+    text = path.read_text()
     return "".join(re.search(rf"^\w[^\n]* {re.escape(function)}\b[^;\n]*\n.*?^\}}", text, re.MULTILINE | re.DOTALL)[0]
                    for function in functions) if functions else text
 
@@ -235,7 +236,7 @@ def source_of(name, *functions):
 JSON_SOURCES = {
     "members": ["members.cc"],
     "run": ["run.cc", "format_run_report"], "submit": ["run.cc", "submit(Call"],
-    "status": ["json.cc", "add_description", "job_json", "hold_json", "device_json", "peer_json", "cluster_json",
+    "status": ["views/json.cc", "add_description", "job_json", "hold_json", "device_json", "peer_json", "cluster_json",
                "jobs_json", "service_json", "replica_json"],
     "serve": ["serve.cc"], "forward": ["forward.cc"], "usage": ["usage.cc"], "quota": ["quota.cc"],
     "get": ["get.cc"], "history": ["history.cc"], "match": ["match.cc"], "rerun": ["rerun.cc"],
