@@ -238,9 +238,9 @@ JSON_SOURCES = {
     "run": ["run.cc", "format_run_report"], "submit": ["run.cc", "submit(Call"],
     "status": ["views/json.cc", "add_description", "job_json", "hold_json", "device_json", "peer_json", "cluster_json",
                "jobs_json", "service_json", "replica_json"],
-    "serve": ["serve.cc"], "forward": ["forward.cc"], "usage": ["usage.cc"], "quota": ["quota.cc"],
+    "serve": ["serve.cc"], "forward": ["forward.cc"], "usage": ["usage_json.cc"], "quota": ["quota.cc"],
     "get": ["get.cc"], "history": ["history.cc"], "match": ["match.cc"], "rerun": ["rerun.cc"],
-    "doctor": ["doctor.cc"], "wait": ["wait.cc"], "pool": ["pool_output.cc"]}
+    "doctor": ["doctor.cc"], "wait": ["wait.cc"], "pool": ["pools_json.cc"]}
 
 
 def test_the_keys_of_the_gpu_report_are_documented():
