@@ -1,9 +1,9 @@
-file(GLOB sources CONFIGURE_DEPENDS *.cc)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
 list(REMOVE_ITEM sources "${CMAKE_CURRENT_SOURCE_DIR}/main.cc")
 # The commands are a library, so that tests can call them.
 add_library(gpl_cmd STATIC ${sources})
 target_include_directories(gpl_cmd PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(gpl_cmd PUBLIC gpl_peer gpl_client gpl_gang gpl_migrate gpl_store gpl_web gpl_wire)
+target_link_libraries(gpl_cmd PUBLIC gpl_bridge gpl_doctor gpl_jobspec gpl_startup gpl_web)
 
 function(gpl_program target directory)
   add_executable(${target} main.cc)

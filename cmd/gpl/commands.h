@@ -6,11 +6,14 @@
 #include <vector>
 
 // What all commands are made of, so that their sources include no more than this and their own.
-#include "option_table.h"
-#include "output.h"
-#include "session.h"
+#include "gpl/cli/option_table.h"
+#include "gpl/cli/output.h"
+#include "gpl/cli/session.h"
 
 namespace gpl::cmd {
+
+// Commands are written in the terms of this layer: options, sessions and printing.
+using namespace cli;
 
 /// What the words of a command that are no options are, for the completions.
 enum class Takes {

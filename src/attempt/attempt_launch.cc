@@ -13,11 +13,12 @@
 #include <utility>
 
 #include "attempt/rendezvous_port.h"
-#include "attempt/slurm_variables.h"
 #include "attempt/uv_stand_in.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/attempt/job_port.h"
+#include "gpl/config/configuration.h"
+#include "gpl/config/job_environment.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -26,11 +27,11 @@
 #include "gpl/posix/job_files.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/this_process.h"
-#include "gpl/probe/configuration.h"
-#include "gpl/probe/job_environment.h"
+#include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
 #include "gpl/python/package.h"
+#include "gpl/slurm/slurm_variables.h"
 
 namespace gpl::attempt {
 namespace {
@@ -63,7 +64,7 @@ std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
                                                       const AttemptSite& site) {
   std::vector<EnvironmentVariable> variables = site.job_variables;
   if (*order.description.requirement.image)
-    std::erase_if(variables, [](const auto& each) { return !probe::is_gpu_setting(each.name); });
+    std::erase_if(variables, [](const auto& each) { return !config::is_gpu_setting(each.name); });
   return variables;
 }
 
@@ -284,6 +285,16 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
   return tried;
 }
 
+/// Turns a script's name and arguments into the command that calls gang::be_batch_script.
+void wrap_batch_script(const BatchScript& batch, const std::string& work_folder,
+                       std::vector<std::string>& words) {
+  words.front() = work_folder + "/" + std::string(script_path);
+  words.insert(words.begin(),
+               {posix::own_program(), "__batch", batch.directory, batch.output, batch.error,
+                batch.appends ? "append" : "truncate", std::to_string(batch.tasks),
+                std::to_string(batch.cpus_per_task), std::to_string(batch.gpus_per_task)});
+}
+
 }  // namespace
 
 Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const PeerOffer& offer,
@@ -373,7 +384,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (port != 0)
     for (std::string& word : words) word = with_port(word, port);
   const std::vector<EnvironmentVariable> of_slurm =
-      slurm_variables(job, offer.name, folder, temp_folder);
+      slurm::slurm_variables(job, offer.name, folder, temp_folder);
   source.asked.insert(source.asked.begin(), of_slurm.begin(), of_slurm.end());
   follow_python(order, words.front());
   if (!found.uv_folder.empty()) use_uv_stand_in(found.uv_folder, words, source.asked);

@@ -5,10 +5,11 @@
 #include <algorithm>
 #include <set>
 
+#include "gpl/config/configuration.h"
 #include "gpl/core/container.h"
 #include "gpl/core/text.h"
-#include "gpl/probe/configuration.h"
 #include "gpl/probe/container_runtimes.h"
+#include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::attempt {

@@ -9,9 +9,9 @@
 
 #include "attempt/attempt_launch.h"
 #include "gpl/artifact/unpacked_trees.h"
+#include "gpl/config/job_accounts.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
-#include "gpl/probe/job_accounts.h"
 
 namespace gpl::attempt {
 namespace {
@@ -43,7 +43,7 @@ Result<posix::JobMounts> prepare_isolated_files(const AttemptOrder& order, Attem
   if ((order.description.tree.empty() || !lower.empty()) &&
       (!folder.remove_work().ok() || ::mkdirat(folder.descriptor(), "work", 0700) != 0))
     return posix::io_error("cannot create directory " + folder.work_path());
-  posix::JobMounts mounts = probe::mounts_for(isolation);
+  posix::JobMounts mounts = config::mounts_for(isolation);
   if (lower.empty())
     mounts.directories.push_back({folder.work_path(), true});
   else

@@ -3,21 +3,21 @@
 #include <algorithm>
 #include <optional>
 
+#include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/spawn.h"
-#include "gpl/probe/job_environment.h"
 
 namespace gpl::engine {
 namespace {
 
 using posix::value_in;
 
-using Grant = probe::ListedDevice;
+using Grant = config::ListedDevice;
 using Grants = std::vector<Grant>;
 
 Grants select_devices(const Grants& cards, std::string_view list) {
   Grants selected;
-  for (const Grant& grant : probe::resolve_device_list(list, cards))
+  for (const Grant& grant : config::resolve_device_list(list, cards))
     if (std::ranges::count(selected, grant.name, &Grant::name) == 0) selected.push_back(grant);
   return selected;
 }
@@ -72,7 +72,7 @@ bool restricts_devices(const Variables& environment) {
 
 std::vector<std::string> allocated_devices(const Variables& environment,
                                            const std::vector<Accelerator>& devices,
-                                           const probe::Lending& lending) {
+                                           const config::Lending& lending) {
   using enum AcceleratorKind;
   const bool is_slurm = is_in_slurm_job(environment);
   const auto is_offered = [&](std::string_view name) {
@@ -96,7 +96,7 @@ std::vector<std::string> allocated_devices(const Variables& environment,
 }
 
 void limit_cpus_and_memory(const Variables& environment, const HostFacts& host,
-                           probe::Lending& lending) {
+                           config::Lending& lending) {
   const auto number = [&](std::string_view name) {
     return number_in<std::uint64_t>(value_in(environment, name).value_or("")).value_or(0);
   };

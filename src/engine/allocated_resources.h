@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "engine/variables.h"
+#include "gpl/config/configuration.h"
 #include "gpl/core/device.h"
-#include "gpl/probe/configuration.h"
 
 namespace gpl::engine {
 
@@ -16,10 +16,10 @@ bool restricts_devices(const Variables& environment);
 /// `lending` offers.
 std::vector<std::string> allocated_devices(const Variables& environment,
                                            const std::vector<Accelerator>& devices,
-                                           const probe::Lending& lending);
+                                           const config::Lending& lending);
 
 /// Lowers the CPUs and memory of `lending` to what the variables grant.
 void limit_cpus_and_memory(const Variables& environment, const HostFacts& host,
-                           probe::Lending& lending);
+                           config::Lending& lending);
 
 }  // namespace gpl::engine

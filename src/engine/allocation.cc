@@ -15,7 +15,7 @@
 
 namespace gpl::engine {
 
-Result<probe::Lending> restrict_to_allocation(probe::Lending lending) {
+Result<config::Lending> restrict_to_allocation(config::Lending lending) {
   const Variables environment = probe::own_environment();
   limit_cpus_and_memory(environment, probe::host_facts(probe::SystemRoot("")), lending);
   if (restricts_devices(environment))

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
+#include "gpl/config/configuration.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/spawn.h"
-#include "gpl/probe/configuration.h"
+#include "gpl/probe/glob.h"
 
 namespace gpl::engine {
 namespace {

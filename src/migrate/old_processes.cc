@@ -9,13 +9,13 @@
 #include <csignal>
 #include <vector>
 
+#include "gpl/config/folders.h"
 #include "gpl/core/text.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/peer_credentials.h"
 #include "gpl/posix/socket.h"
 #include "gpl/posix/unix_socket.h"
-#include "gpl/probe/folders.h"
 #include "migrate/attempts.h"
 
 namespace gpl::migrate {
@@ -36,7 +36,7 @@ Result<posix::Fd> lock_file(const std::string& path, Duration timeout) {
 
 /// The process that listens on the keeper's socket, or 0 if that is not known.
 pid_t find_keeper(const std::string& state_directory) {
-  const Result<std::string> path = probe::socket_path(state_directory, "keeper.sock");
+  const Result<std::string> path = config::socket_path(state_directory, "keeper.sock");
   if (!path.ok()) return 0;
   const posix::Fd socket = posix::make_nonblocking_socket(AF_UNIX);
   if (!posix::connect_unix(socket.get(), path.value())) return 0;

@@ -8,11 +8,11 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/config/folders.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
-#include "gpl/probe/folders.h"
 #include "peer/base/local_peer.h"
 #include "peer/clients/client_context.h"
 #include "peer/clients/notification_input.h"
@@ -131,7 +131,7 @@ Status Peer::State::build() {
       [this](const std::function<void(Status)>& done) { leave(done); });
   client_context->is_settling = [this] { return is_settling(); };
   reception = std::make_unique<Reception>(*client_context);
-  notifications.emplace(*client_context, options.format_job);
+  notifications.emplace(*client_context);
 
   ClusterEvents& events = cluster->events();
   events.command_applied.subscribe(ticket, [this](const Command& command, const Applied&) {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <string_view>
 
-#include "gpl/web/http.h"
+#include "web/http.h"
 
 namespace gpl::web {
 

@@ -1,4 +1,4 @@
-#include "gpl/web/http.h"
+#include "web/http.h"
 
 #include <http_parser.h>
 

@@ -1,4 +1,4 @@
-#include "gpl/web/log_page.h"
+#include "web/log_page.h"
 
 #include <algorithm>
 #include <bit>

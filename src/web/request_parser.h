@@ -4,7 +4,7 @@
 #include <string_view>
 #include <variant>
 
-#include "gpl/web/http.h"
+#include "web/http.h"
 
 namespace gpl::web {
 

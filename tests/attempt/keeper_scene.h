@@ -26,10 +26,10 @@
 #include "attempt/keeper/keeper_journal.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/attempt/kept_output.h"
+#include "gpl/config/folders.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
-#include "gpl/probe/folders.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
 #include "temporary_folder.h"
@@ -117,7 +117,7 @@ class KeeperScene {
     send(gpl::wire::to_keeper::Current{gpl::Moment{gpl::posix::boot_clock().since_epoch_ms}});
   }
   bool try_connect() {
-    const auto path = gpl::probe::socket_path(state(), "keeper.sock");
+    const auto path = gpl::config::socket_path(state(), "keeper.sock");
     if (!path.ok()) return false;
     sockaddr_un address = {};
     address.sun_family = AF_UNIX;

@@ -450,7 +450,7 @@ TEST_CASE("its socket is its user's alone, and of a long state folder in /tmp") 
   KeeperScene scene(folder / std::string(100, 'x'));
   scene.start_keeper();
   scene.connect();
-  const auto path = gpl::probe::socket_path(scene.state(), "keeper.sock");
+  const auto path = gpl::config::socket_path(scene.state(), "keeper.sock");
   REQUIRE(path.ok());
   CHECK(path.value().starts_with("/tmp/gpl-" + std::to_string(::geteuid()) + "/"));
   struct stat status;

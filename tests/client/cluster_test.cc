@@ -30,7 +30,7 @@ void done(FakePeer& peer, const wire::ClientMessage& message) {
 /// A user's folders, without anything.
 struct Home {
   TemporaryFolder folder;
-  gpl::probe::Folders folders{folder / "configuration", folder / "state"};
+  gpl::config::Folders folders{folder / "configuration", folder / "state"};
 
   void keep(const auth::Key& key) const {
     folder.write("configuration/cluster.key", key.text() + "\n", 0600);

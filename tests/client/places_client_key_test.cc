@@ -62,7 +62,7 @@ TEST_CASE("a file that holds no pair is told, and left as it is") {
 
 TEST_CASE("a proof is the cluster's key and the user's pair") {
   const TemporaryFolder folder;
-  const gpl::probe::Folders folders{folder / "configuration", folder / "state"};
+  const gpl::config::Folders folders{folder / "configuration", folder / "state"};
   const auto none = read_proof(folders);
   REQUIRE(none.ok());
   CHECK_FALSE(none.value().has_value());
@@ -77,7 +77,7 @@ TEST_CASE("a proof is the cluster's key and the user's pair") {
 
 TEST_CASE("a key file that holds no key is told with its path, and not what it holds") {
   const TemporaryFolder folder;
-  const gpl::probe::Folders folders{folder / "configuration", folder / "state"};
+  const gpl::config::Folders folders{folder / "configuration", folder / "state"};
   const std::string path = folder.write("configuration/cluster.key", "swordfish\n", 0600);
   const auto proof = read_proof(folders);
   REQUIRE_FALSE(proof.ok());

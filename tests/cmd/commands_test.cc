@@ -9,8 +9,8 @@
 #include <filesystem>
 
 #include "../temporary_folder.h"
+#include "gpl/cli/session.h"
 #include "gpl/client/run_folders.h"
-#include "session.h"
 
 // The table is main.cc's, which is not linked here.
 std::span<const gpl::cmd::Command* const> gpl::cmd::commands() { return {}; }
@@ -43,7 +43,7 @@ class User {
   }
 
   int call(const cmd::Command& command, const std::vector<std::string>& words) const {
-    Result<cmd::ParsedOptions> options = parse_options(command.options, words, command.place);
+    Result<cli::ParsedOptions> options = parse_options(command.options, words, command.place);
     REQUIRE(options.ok());
     cmd::Call call{std::move(options).value(), 0, client::Voice(true), nullptr, {}};
     return command.run(call);
@@ -64,7 +64,7 @@ TEST_CASE("a wrong path of --stage is an error of usage without a cluster too") 
 
 TEST_CASE("get makes no folder for files that do not match") {
   const User user;
-  Result<probe::Folders> folders = cmd::own_folders();
+  Result<config::Folders> folders = cli::own_folders();
   REQUIRE(folders.ok());
   Result<RunFolders> runs = RunFolders::open(folders.value().state);
   REQUIRE(runs.ok());

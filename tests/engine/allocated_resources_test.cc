@@ -27,11 +27,11 @@ std::vector<Accelerator> cards(AcceleratorKind kind, int count) {
 
 std::string granted(const Variables& environment,
                     const std::vector<Accelerator>& devices = cards(cuda, 4),
-                    const probe::Lending& lending = {}) {
+                    const config::Lending& lending = {}) {
   return joined(allocated_devices(environment, devices, lending), " ");
 }
 
-probe::Lending limited(const Variables& environment, probe::Lending lending = {}) {
+config::Lending limited(const Variables& environment, config::Lending lending = {}) {
   limit_cpus_and_memory(environment, {"node", "linux", "", "", 16, 1024U << 20U}, lending);
   return lending;
 }
@@ -85,7 +85,7 @@ TEST_CASE("one GPU from Slurm does not grant one of each vendor") {
 }
 
 TEST_CASE("the owner's options can only reduce the allocation") {
-  probe::Lending lending;
+  config::Lending lending;
   lending.devices = std::vector<std::string>{"cuda:0", "cuda:1"};
   lending.cpus = 3;
   CHECK(granted({"CUDA_VISIBLE_DEVICES=1,2"}, cards(cuda, 4), lending) == "cuda:1");

@@ -5,19 +5,19 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "gpl/config/configuration.h"
+#include "gpl/config/job_accounts.h"
 #include "gpl/posix/job_cgroup.h"
 #include "gpl/posix/process_usage.h"
-#include "gpl/probe/configuration.h"
-#include "gpl/probe/job_accounts.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  for (const auto& [owner, account] : gpl::probe::parse_account_table(text).value_or({}))
+  for (const auto& [owner, account] : gpl::config::parse_account_table(text).value_or({}))
     if (!account.home.empty() && (account.uid == 0 || account.gid == 0)) std::abort();
-  const auto listed = gpl::probe::find_listed_account("a", text, text);
+  const auto listed = gpl::config::find_listed_account("a", text, text);
   if (listed.ok() && (listed.value().uid == 0 || listed.value().gid == 0)) std::abort();
-  (void)gpl::probe::parse_limit_mode(text);
-  (void)gpl::probe::parse_process_limit(text);
+  (void)gpl::config::parse_limit_mode(text);
+  (void)gpl::config::parse_process_limit(text);
   (void)gpl::posix::parse_counter(text, "max");
   (void)gpl::posix::parse_delegated_cgroup(text);
   return 0;

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "gpl/web/log_page.h"
 #include "web/access.h"
+#include "web/log_page.h"
 #include "web/request_parser.h"
 
 namespace {

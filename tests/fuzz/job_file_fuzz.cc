@@ -5,15 +5,15 @@
 #include <string_view>
 
 #include "commands.h"
-#include "job_request.h"
+#include "gpl/jobspec/job_request.h"
 
 // The table is main.cc's, which is not linked here.
 std::span<const gpl::cmd::Command* const> gpl::cmd::commands() { return {}; }
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  const auto job = gpl::cmd::parse_job_file(text, "job.toml");
-  if (job.ok() && !gpl::cmd::read_job(job.value()).ok()) std::abort();
+  const auto job = gpl::jobspec::parse_job_file(text, "job.toml");
+  if (job.ok() && !gpl::jobspec::read_job(job.value()).ok()) std::abort();
   if (!job.ok() && job.error().message.rfind("job.toml:", 0) != 0) std::abort();
   return 0;
 }

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "gpl/auth/join_ticket.h"
-#include "gpl/probe/membership_file.h"
+#include "gpl/config/membership_file.h"
 #include "gpl/wire/codec.h"
 
 namespace {

@@ -9,10 +9,10 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/config/folders.h"
 #include "gpl/net/connection.h"
 #include "gpl/net/listener.h"
 #include "gpl/posix/loop.h"
-#include "gpl/probe/folders.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/keeper_message.h"
 
@@ -23,7 +23,7 @@ namespace gpl::peer::test {
 class FakeKeeper {
  public:
   FakeKeeper(posix::Loop& loop, const std::string& state_folder) : loop_(loop) {
-    const auto path = probe::socket_path(state_folder, "keeper.sock");
+    const auto path = config::socket_path(state_folder, "keeper.sock");
     REQUIRE(path.ok());
     auto listener = net::Listener::listen_unix(
         loop, path.value(), 0600,

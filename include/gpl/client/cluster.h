@@ -5,8 +5,8 @@
 
 #include "gpl/client/session.h"
 #include "gpl/client/voice.h"
+#include "gpl/config/folders.h"
 #include "gpl/core/result.h"
-#include "gpl/probe/folders.h"
 
 namespace gpl::client {
 
@@ -32,16 +32,16 @@ struct ClusterChoice {
 /// Code::invalid for what is no HOST:PORT. The ssh:// entries of gpl.toml apply if the user has no
 /// peer on this machine.
 Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
-                                              const probe::Folders& folders, const Voice& voice);
+                                              const config::Folders& folders, const Voice& voice);
 
 /// The same for a command that needs a cluster: Code::not_found, with the way to one, when there is
 /// none.
 Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
-                                              const probe::Folders& folders, const Voice& voice);
+                                              const config::Folders& folders, const Voice& voice);
 
 /// Connects over the network with this proof, to the named peers or to those that the proof knows,
 /// gpl.toml lists or multicast DNS finds. Code::not_found lists the attempts.
 Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,
-                                              const probe::Folders& folders, const Voice& voice);
+                                              const config::Folders& folders, const Voice& voice);
 
 }  // namespace gpl::client

@@ -8,7 +8,7 @@
 
 #include "gpl/client/call_values.h"
 #include "gpl/client/submission.h"
-#include "gpl/probe/configuration.h"
+#include "gpl/config/configuration.h"
 
 namespace gpl::client {
 
@@ -45,7 +45,7 @@ class FunctionCalls {
   FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);
 
   /// Without a cluster: all of it, one call after the other.
-  Status run_here(const probe::Configuration& configuration, const std::string& state_folder);
+  Status run_here(const config::Configuration& configuration, const std::string& state_folder);
 
   /// Requires a request of PreparedCalls. Returns once the arguments are with the peer; answers are
   /// told from the loop. `session` and `values` outlive it.

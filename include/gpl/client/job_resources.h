@@ -14,12 +14,6 @@ namespace gpl::client {
 std::vector<wire::JobResources> fetch_resources(Session& session,
                                                 const std::vector<wire::JobSummary>& jobs);
 
-/// Combines all machines. The result has no name, history or idle GPUs.
-wire::MachineResources combine_machines(const wire::JobResources& resources);
-/// The mean number of CPUs that one attempt used.
-std::optional<double> mean_cpus(const wire::ResourceTotals& totals);
-std::optional<double> mean_gpu_percent(const wire::ResourceTotals& totals);
-
 /// The labels and lines of `gpl status JOB` that compare use with the reservation. `unit` is
 /// "task", "node" or "replica" if the job has several, and otherwise empty.
 std::vector<std::pair<std::string, std::string>> format_resources(

@@ -6,8 +6,8 @@
 #include "client/services/worker_connections.h"
 #include "gpl/client/session.h"
 #include "gpl/client/voice.h"
+#include "gpl/config/folders.h"
 #include "gpl/net/forwarder.h"
-#include "gpl/probe/folders.h"
 
 namespace gpl::client {
 
@@ -17,7 +17,7 @@ namespace gpl::client {
 class PortForward {
  public:
   /// `session` and `voice` must outlive it.
-  PortForward(Session& session, const probe::Folders& folders, const Voice& voice);
+  PortForward(Session& session, const config::Folders& folders, const Voice& voice);
 
   /// Binds the local port. Connections wait until `follow` has found a route.
   Status listen(const net::PeerAddress& address);

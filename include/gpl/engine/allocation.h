@@ -2,15 +2,15 @@
 
 #include <optional>
 
+#include "gpl/config/configuration.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
-#include "gpl/probe/configuration.h"
 
 /// The allocation in which this process runs. Call these functions before any thread starts.
 namespace gpl::engine {
 
 /// Reduces the resources to offer to those that were allocated.
-Result<probe::Lending> restrict_to_allocation(probe::Lending lending);
+Result<config::Lending> restrict_to_allocation(config::Lending lending);
 
 /// Returns nothing outside Slurm, or if the allocation has no known limit.
 std::optional<Duration> allocation_time_left();

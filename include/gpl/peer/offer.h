@@ -7,14 +7,14 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/config/configuration.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
-#include "gpl/probe/configuration.h"
 
 namespace gpl::peer {
 
-using probe::Lending;
+using config::Lending;
 
 /// What the command line says of it, as typed; it goes before the configuration.
 struct LendingOptions {
@@ -61,7 +61,7 @@ inline constexpr std::size_t offer_limit_bytes = std::size_t{48} * 1024;
 /// This machine without its cards, labelled as `lending` says, but not yet limited by it
 /// (check_limits, apply_limits). It fits `offer_limit_bytes`. Searches the disk for Python
 /// environments, so call it on the pool.
-PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& lending);
+PeerOffer probe_offer(const config::Configuration& configuration, const Lending& lending);
 
 /// The offer cut to the limit, and a problem in it that says so: environments without frameworks go
 /// first, then the last ones, then what problems say, then the last devices.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/auth/key.h"
+#include "gpl/config/configuration.h"
 #include "gpl/core/ephemeral_life.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
@@ -15,7 +16,6 @@
 #include "gpl/peer/identity.h"
 #include "gpl/peer/offer.h"
 #include "gpl/posix/loop.h"
-#include "gpl/probe/configuration.h"
 #include "gpl/wire/client_message.h"
 
 namespace gpl::peer {
@@ -24,7 +24,7 @@ struct PeerOptions {
   std::optional<auth::Key> key;  ///< of the cluster; there has to be one
   std::string state_folder;      ///< all that the peer keeps, and its sockets
   std::string program;           ///< of this gpl: what the keeper is started with
-  probe::Configuration configuration;
+  config::Configuration configuration;
   Lending lending;
   std::string visible_cards;  ///< a value of CUDA_VISIBLE_DEVICES that limits the offer, or ""
   std::optional<std::uint64_t> join;       ///< a state folder without a cluster joins this one
@@ -33,8 +33,6 @@ struct PeerOptions {
   bool mdns = true;
   std::optional<PeerId> enrolled_id;  ///< with `join`: the ID under which the roster lists it
   std::optional<EphemeralOptions> ephemeral;
-  /// Makes the standard input of a --notify command.
-  std::function<std::string(const wire::JobSummary&)> format_job;
   /// A line, without its end: of what went wrong, or what happened.
   enum class Matter { trouble, event };
   std::function<void(Matter, const std::string&)> log;

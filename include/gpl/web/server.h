@@ -10,7 +10,7 @@
 
 #include "gpl/net/listener.h"
 #include "gpl/posix/loop.h"
-#include "gpl/web/http.h"
+#include "web/http.h"
 
 namespace gpl::web {
 

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "attempt/keeper/keeper_state.h"
+#include "gpl/config/folders.h"
 #include "gpl/core/one_of.h"
 #include "gpl/net/listener.h"
 #include "gpl/posix/clock.h"
@@ -26,7 +27,6 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/container_runtimes.h"
-#include "gpl/probe/folders.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/hello.h"
 
@@ -165,7 +165,7 @@ Status Keeper::run() {
       });
   if (!signals.ok()) return std::move(signals).error();
   signals_.emplace(std::move(signals).value());
-  Result<std::string> path = probe::socket_path(options_.state_folder, "keeper.sock");
+  Result<std::string> path = config::socket_path(options_.state_folder, "keeper.sock");
   if (!path.ok()) return std::move(path).error();
   Result<net::Listener> listener = net::Listener::listen_unix(
       loop_, path.value(), 0600,

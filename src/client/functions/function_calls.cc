@@ -115,7 +115,7 @@ Status FunctionCalls::add_arguments(JobDescription& job) {
   return success();
 }
 
-Status FunctionCalls::run_here(const probe::Configuration& configuration,
+Status FunctionCalls::run_here(const config::Configuration& configuration,
                                const std::string& state_folder) {
   while (std::find(answered_.begin(), answered_.end(), false) != answered_.end()) {
     Result<JobDescription> job = plan(true);

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "gpl/client/callers_python.h"
+#include "gpl/config/folders.h"
 #include "gpl/posix/file_system.h"
-#include "gpl/probe/folders.h"
 
 namespace gpl::client {
 namespace {
@@ -40,7 +40,7 @@ bool is_of_git_copy(const artifact::Entry& entry) {
 
 /// A watch that compares times also works on a file system of unknown kind.
 bool is_unwatchable(const std::string& path) {
-  return probe::may_be_shared(path) &&
+  return config::may_be_shared(path) &&
          (posix::ChangeWatch::uses_kernel_events() ||
           posix::file_system_kind(path) != posix::FileSystemKind::unknown);
 }

@@ -5,13 +5,10 @@
 
 #include "gpl/client/job_choice.h"
 #include "gpl/core/text.h"
+#include "gpl/views/resource_totals.h"
 
 namespace gpl::client {
 namespace {
-
-void add_known(std::optional<std::uint64_t>& sum, const std::optional<std::uint64_t>& value) {
-  if (value) sum = sum.value_or(0) + *value;
-}
 
 std::string format_tenths(double value) {
   const long long tenths = std::llround(value * 10);
@@ -46,60 +43,19 @@ std::vector<wire::JobResources> fetch_resources(Session& session,
   return all;
 }
 
-wire::MachineResources combine_machines(const wire::JobResources& resources) {
-  wire::MachineResources all;
-  std::uint64_t gpu_samples = 0;
-  for (const wire::MachineResources& machine : resources.machines) {
-    wire::ResourceTotals& sum = all.totals;
-    sum.cpu_ms += machine.totals.cpu_ms;
-    sum.run_ms += machine.totals.run_ms;
-    sum.gpu_busy_ms += machine.totals.gpu_busy_ms;
-    sum.gpu_ms += machine.totals.gpu_ms;
-    sum.peak_memory_bytes = std::max(sum.peak_memory_bytes, machine.totals.peak_memory_bytes);
-    sum.peak_gpu_memory_bytes =
-        std::max(sum.peak_gpu_memory_bytes, machine.totals.peak_gpu_memory_bytes);
-    all.cpus = std::max(all.cpus, machine.cpus);
-    all.memory_bytes = std::max(all.memory_bytes, machine.memory_bytes);
-    all.gpus = std::max(all.gpus, machine.gpus);
-    all.gpu_memory_bytes = std::max(all.gpu_memory_bytes, machine.gpu_memory_bytes);
-    if (!machine.current) continue;
-    if (!all.current) all.current.emplace();
-    add_known(all.current->cpu_percent, machine.current->cpu_percent);
-    add_known(all.current->memory_bytes, machine.current->memory_bytes);
-    add_known(all.current->gpu_percent, machine.current->gpu_percent);
-    add_known(all.current->gpu_memory_bytes, machine.current->gpu_memory_bytes);
-    if (machine.current->gpu_percent) ++gpu_samples;
-  }
-  if (gpu_samples > 0) *all.current->gpu_percent /= gpu_samples;
-  return all;
-}
-
-std::optional<double> mean_cpus(const wire::ResourceTotals& totals) {
-  if (totals.run_ms == 0) return std::nullopt;
-  return std::round(100 * static_cast<double>(totals.cpu_ms) / static_cast<double>(totals.run_ms)) /
-         100;
-}
-
-std::optional<double> mean_gpu_percent(const wire::ResourceTotals& totals) {
-  if (totals.gpu_ms == 0) return std::nullopt;
-  return std::round(1000 * static_cast<double>(totals.gpu_busy_ms) /
-                    static_cast<double>(totals.gpu_ms)) /
-         10;
-}
-
 std::vector<std::pair<std::string, std::string>> format_resources(
     const wire::JobResources& resources, const std::string& unit) {
   const bool has_several_tasks = !unit.empty();
   const std::string each = has_several_tasks ? " per " + unit : "";
   std::vector<std::pair<std::string, std::string>> lines;
-  const wire::MachineResources all = combine_machines(resources);
+  const wire::MachineResources all = views::combine_machines(resources);
   const wire::ResourceSample sample = all.current.value_or(wire::ResourceSample());
   const std::string reserved = " reserved";
   const auto now = [](const std::string& value, bool is_sum) {
     return value.empty() ? "" : "now " + value + (is_sum ? " in total" : "");
   };
   if (!resources.machines.empty()) {
-    const std::optional<double> cpus = mean_cpus(all.totals);
+    const std::optional<double> cpus = views::mean_cpus(all.totals);
     const std::string current =
         sample.cpu_percent ? format_tenths(static_cast<double>(*sample.cpu_percent) / 100) : "";
     // Rounding and start-up work would dominate the average of a very short job.
@@ -117,7 +73,7 @@ std::vector<std::pair<std::string, std::string>> format_resources(
                    now(format_used_size(sample.memory_bytes), has_several_tasks)));
   }
   if (all.gpus > 0) {
-    const std::optional<double> percent = mean_gpu_percent(all.totals);
+    const std::optional<double> percent = views::mean_gpu_percent(all.totals);
     const bool has_several = has_several_tasks || all.gpus > 1;
     lines.emplace_back(
         "GPU use",

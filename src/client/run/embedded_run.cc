@@ -22,6 +22,7 @@
 #include "gpl/client/left_behind.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/config/job_environment.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
@@ -30,7 +31,6 @@
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/container_runtimes.h"
 #include "gpl/probe/device_probe.h"
-#include "gpl/probe/job_environment.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -54,7 +54,7 @@ bool asks_about_devices(const Requirement& requirement) {
 
 /// This machine. Looks only at what the requirement asks about: devices take a vendor's tool,
 /// environments a scan of their packages.
-PeerOffer offer_for(const Requirement& requirement, const probe::Configuration& configuration,
+PeerOffer offer_for(const Requirement& requirement, const config::Configuration& configuration,
                     LocalCards& cards) {
   PeerOffer offer;
   offer.name = probe::host_name();
@@ -114,7 +114,7 @@ Status admit(AttemptOrder& order, const PeerOffer& here, const LocalCards& cards
 
 /// Requires that the job is admitted.
 void activate_python(SubmissionRequest& request, const Requirement& requirement,
-                     const PeerOffer& here, const probe::Configuration& configuration,
+                     const PeerOffer& here, const config::Configuration& configuration,
                      const Voice& voice) {
   std::string root = request.conda_prefix;
   if (requirement.python) {
@@ -202,13 +202,13 @@ class Workplace {
 /// What a keeper is to its attempts: in this process, and for one.
 class OwnKeeper {
  public:
-  OwnKeeper(posix::Loop& loop, posix::Signals& signals, const probe::Configuration& configuration,
+  OwnKeeper(posix::Loop& loop, posix::Signals& signals, const config::Configuration& configuration,
             const std::string& state_folder, PeerOffer here)
       : loop_(loop), signals_(signals), removal_(family_) {
     options_.state_folder = state_folder;
     options_.forward_env = configuration.forward_env;
     site_.offer = std::move(here);
-    site_.job_variables = probe::worker_variables(configuration, false);
+    site_.job_variables = config::worker_variables(configuration, false);
     site_.owner = " of " + probe::current_user().name + " (pid " + std::to_string(::getpid()) + ")";
   }
 
@@ -366,7 +366,7 @@ RunReport interrupted_report(int signal_number) {
 }  // namespace
 
 Result<Explanation> explain_here(const Requirement& asked,
-                                 const probe::Configuration& configuration) {
+                                 const config::Configuration& configuration) {
   const Requirement requirement = with_real_environment(asked);
   LocalCards cards(configuration);
   PeerView view = view_now(offer_for(requirement, configuration, cards));
@@ -379,7 +379,7 @@ Result<Explanation> explain_here(const Requirement& asked,
 }
 
 Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& targets,
-                               const probe::Configuration& configuration,
+                               const config::Configuration& configuration,
                                const std::string& state_folder, const Voice& voice,
                                const std::function<void()>& copied) {
   // The guard has no standard error to report a crash on.

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "gpl/attempt/device_ledger.h"
+#include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
-#include "gpl/probe/job_environment.h"
 
 namespace gpl::client {
 namespace {
@@ -33,8 +33,8 @@ void report_broken_cards(const std::vector<Accelerator>& before,
 
 }  // namespace
 
-LocalCards::LocalCards(const probe::Configuration& configuration)
-    : visible_(configuration.has_devices ? "" : probe::inherited_visible_cards()) {}
+LocalCards::LocalCards(const config::Configuration& configuration)
+    : visible_(configuration.has_devices ? "" : config::inherited_visible_cards()) {}
 
 probe::DeviceReport LocalCards::first_probe() {
   probe_started_at_ = probe_clock();
@@ -99,7 +99,7 @@ std::vector<DeviceHold> LocalCards::note_holds(const std::vector<Accelerator>& c
 
 void LocalCards::complete(std::vector<Accelerator>& cards) {
   probe_ended_at_ = probe_clock();
-  probe::keep_visible_cards(visible_, cards);
+  config::keep_visible_cards(visible_, cards);
   const std::vector<DeviceHold> holds = note_holds(cards);
   for (Accelerator& card : cards) {
     if (card.unified_memory || !card.memory_used_bytes) continue;

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "gpl/client/voice.h"
+#include "gpl/config/configuration.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/time.h"
-#include "gpl/probe/configuration.h"
 #include "gpl/probe/device_probe.h"
 
 namespace gpl::client {
@@ -19,7 +19,7 @@ namespace gpl::client {
 /// no sampler, so it repeats the probe while it waits.
 class LocalCards {
  public:
-  explicit LocalCards(const probe::Configuration& configuration);
+  explicit LocalCards(const config::Configuration& configuration);
   LocalCards(const LocalCards&) = delete;
   LocalCards& operator=(const LocalCards&) = delete;
   ~LocalCards() { stop(); }

@@ -14,11 +14,11 @@
 #include "client/run/run_manifest.h"
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/attempt/temp_folder.h"
+#include "gpl/config/folders.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
-#include "gpl/probe/folders.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::client {
@@ -99,7 +99,7 @@ bool space_is_short(int folder) {
 
 Result<RunFolders> RunFolders::open(const std::string& state_folder) {
   // What cannot be made shows below, with a way out.
-  (void)probe::use_state_folder(state_folder);
+  (void)config::use_state_folder(state_folder);
   std::string path = state_folder + "/jobs";
   Result<posix::Fd> folder = posix::open_folder(path);
   if (!folder.ok() && folder.error().code == Code::not_found) {

@@ -8,7 +8,7 @@
 #include "gpl/posix/this_process.h"
 
 namespace gpl::client {
-PortForward::PortForward(Session& session, const probe::Folders& folders, const Voice& voice)
+PortForward::PortForward(Session& session, const config::Folders& folders, const Voice& voice)
     : session_(session),
       voice_(voice),
       connections_(session, folders),

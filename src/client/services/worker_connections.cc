@@ -9,7 +9,7 @@ constexpr Duration direct_retry_time = seconds(10);
 
 /// A local user with a lesser key would be a different user to other peers.
 std::optional<Proof> proof_for_workers(const Session& session,
-                                       const std::optional<probe::Folders>& folders) {
+                                       const std::optional<config::Folders>& folders) {
   if (session.proof() || !folders) return session.proof();
   std::optional<Proof> own = read_machine_proof(*folders).value_or(std::nullopt);
   return own && (own->key.role() == auth::Role::peer || own->machines) ? own : std::nullopt;

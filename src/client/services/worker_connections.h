@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "gpl/client/session.h"
+#include "gpl/config/folders.h"
 #include "gpl/net/dialer.h"
 #include "gpl/net/far_sessions.h"
 #include "gpl/net/secure_socket.h"
-#include "gpl/probe/folders.h"
 
 namespace gpl::client {
 
@@ -23,7 +23,7 @@ class WorkerConnections {
 
   /// With `folders`, a local session may connect directly with this machine's key. The worker then
   /// sees another identity than the session's peer. `session` must outlive this object.
-  WorkerConnections(Session& session, std::optional<probe::Folders> folders)
+  WorkerConnections(Session& session, std::optional<config::Folders> folders)
       : session_(session), folders_(std::move(folders)) {}
 
   /// Implements net::FarSessions::Connect. `address` is that of a wire::Route.
@@ -45,7 +45,7 @@ class WorkerConnections {
   void connect_through_ssh(const net::Connection::Told& told, const net::FarSessions::Made& made);
 
   Session& session_;
-  std::optional<probe::Folders> folders_;
+  std::optional<config::Folders> folders_;
   std::map<PeerId, Path> paths_;
   std::optional<SshChannel> ssh_;
   std::optional<Error> ssh_failure_;

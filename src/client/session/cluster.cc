@@ -12,16 +12,17 @@
 #include <vector>
 
 #include "client/session/places.h"
+#include "gpl/config/configuration.h"
+#include "gpl/config/folders.h"
+#include "gpl/config/key_file.h"
+#include "gpl/config/membership_file.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/user_text.h"
 #include "gpl/net/address.h"
 #include "gpl/net/mdns.h"
 #include "gpl/net/secure_socket.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/loop.h"
-#include "gpl/probe/configuration.h"
-#include "gpl/probe/folders.h"
-#include "gpl/probe/membership_file.h"
-#include "gpl/probe/system_worker.h"
 
 namespace gpl::client {
 namespace {
@@ -120,7 +121,7 @@ std::vector<net::PeerAddress> read_seen_peers(const std::string& state) {
 }
 
 void keep_seen_peers(const std::string& state, const std::vector<net::PeerAddress>& peers) {
-  if (!probe::use_state_folder(state).ok()) return;
+  if (!config::use_state_folder(state).ok()) return;
   const Result<posix::Fd> folder = posix::open_folder(state);
   if (!folder.ok()) return;
   std::string text;
@@ -155,13 +156,13 @@ bool is_nobody(const Found& found) { return !found.ok() && found.error().code ==
 /// One search for a peer, and what it has tried.
 class Search {
  public:
-  Search(const ClusterChoice& choice, const probe::Folders& folders, const Voice& voice)
+  Search(const ClusterChoice& choice, const config::Folders& folders, const Voice& voice)
       : choice_(choice),
         folders_(folders),
         voice_(voice),
         identity_(folders.state + "/peer/identity"),
-        key_(probe::key_file_path(folders.configuration)),
-        has_joined_(path_exists(probe::membership_path(folders.state))),
+        key_(config::key_file_path(folders.configuration)),
+        has_joined_(path_exists(config::membership_path(folders.state))),
         has_key_(has_joined_ || path_exists(key_)),
         // It is about to be one while a worker founds or joins.
         is_member_(path_exists(identity_) ||
@@ -180,17 +181,18 @@ class Search {
         posix::read_file_at(AT_FDCWD, file, max_configuration_bytes).value_or("");
     if (decode_text(text).value_or(text).find(SshAddress::scheme) == std::string::npos)
       return find_without_ssh();
-    const Result<probe::Configuration> configuration = probe::read_configuration(file);
+    const Result<config::Configuration> configuration = config::read_configuration(file);
     if (!configuration.ok()) return configuration.error();
-    const probe::Meeting& meeting = configuration.value().meeting;
-    if (meeting.ssh_peers.empty() || probe::uses_system_worker(folders_)) return find_without_ssh();
+    const config::Meeting& meeting = configuration.value().meeting;
+    if (meeting.ssh_peers.empty() || config::uses_system_worker(folders_))
+      return find_without_ssh();
     Found found = ask_with_ssh(meeting.peers, meeting.ssh_peers);
     if (found.ok() || found.error().code != Code::invalid) return found;
     return Error{Code::invalid, file + ": 'peers': " + found.error().message};
   }
 
   Found find_without_ssh() {
-    if (probe::uses_system_worker(folders_)) return ask_system_worker();
+    if (config::uses_system_worker(folders_)) return ask_system_worker();
     if (is_person_on_worker())
       is_member_ = false;
     else if (Found found = ask_this_machine(); found_or_wrong(found))
@@ -215,7 +217,7 @@ class Search {
   /// A peer with the role worker cannot submit or control jobs for its local users.
   bool is_person_on_worker() const {
     if (!has_joined_ || choice_.only_here || choice_.prefers_here) return false;
-    const auto joined = probe::read_membership(folders_.state).value_or(std::nullopt);
+    const auto joined = config::read_membership(folders_.state).value_or(std::nullopt);
     return joined && joined->is_worker && !joined->person.empty();
   }
 
@@ -289,7 +291,7 @@ class Search {
   /// Waits through a restart of the worker, and never falls back to running a job locally.
   Found ask_system_worker() const {
     PeerPlace place;
-    place.sockets = {probe::system_socket};
+    place.sockets = {config::system_socket};
     place.patience = own_patience;
     Found found = Session::connect(std::move(place), voice_);
     if (!is_nobody(found)) return found;
@@ -302,7 +304,7 @@ class Search {
   Found ask_this_machine() {
     PeerPlace place;
     place.patience = is_member_ ? own_patience : Duration();
-    Result<std::string> own = probe::socket_path(folders_.state, "peer.sock");
+    Result<std::string> own = config::socket_path(folders_.state, "peer.sock");
     // Where a path is that another user could have made, no peer of the caller's can be.
     if (!own.ok() && is_member_) return std::move(own).error();
     if (own.ok() && (is_member_ || path_exists(own.value()))) place.sockets.push_back(own.value());
@@ -318,9 +320,9 @@ class Search {
 
   Found ask_others(const Proof& proof) {
     const std::string file = folders_.configuration + "/gpl.toml";
-    Result<probe::Configuration> configuration = probe::read_configuration(file);
+    Result<config::Configuration> configuration = config::read_configuration(file);
     if (!configuration.ok()) return std::move(configuration).error();
-    const probe::Meeting& meeting = configuration.value().meeting;
+    const config::Meeting& meeting = configuration.value().meeting;
     std::vector<net::PeerAddress> seeds;
     for (const std::string& peer : meeting.peers) {
       Result<net::PeerAddress> address = net::parse_peer_address(peer);
@@ -390,7 +392,7 @@ class Search {
   }
 
   const ClusterChoice& choice_;
-  const probe::Folders& folders_;
+  const config::Folders& folders_;
   const Voice& voice_;
   std::string identity_;
   std::string key_;
@@ -403,22 +405,22 @@ class Search {
 }  // namespace
 
 Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
-                                              const probe::Folders& folders, const Voice& voice) {
+                                              const config::Folders& folders, const Voice& voice) {
   if (choice.local) return std::unique_ptr<Session>();
   return Search(choice, folders, voice).find();
 }
 
 Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,
-                                              const probe::Folders& folders, const Voice& voice) {
+                                              const config::Folders& folders, const Voice& voice) {
   return Search(choice, folders, voice).find_with(proof);
 }
 
 Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
-                                              const probe::Folders& folders, const Voice& voice) {
+                                              const config::Folders& folders, const Voice& voice) {
   Result<std::unique_ptr<Session>> session = find_cluster(choice, folders, voice);
   if (!session.ok() || session.value() != nullptr) return session;
-  if (!choice.local && probe::system_worker_access() == probe::SystemWorkerAccess::denied)
-    return Error{Code::denied, probe::system_worker_access_hint()};
+  if (!choice.local && config::system_worker_access() == config::SystemWorkerAccess::denied)
+    return Error{Code::denied, config::system_worker_access_hint()};
   return Error{Code::not_found,
                choice.local
                    ? "this command needs a cluster and cannot be used with --local"

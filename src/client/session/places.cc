@@ -7,12 +7,13 @@
 #include <string_view>
 #include <utility>
 
+#include "gpl/config/folders.h"
+#include "gpl/config/key_file.h"
+#include "gpl/config/membership_file.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/record.h"
-#include "gpl/probe/folders.h"
-#include "gpl/probe/membership_file.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
 
@@ -166,7 +167,7 @@ Error Places::why() const {
 
 Result<auth::KeyPair> client_key_pair(const std::string& state_folder) {
   const auth::KeyPair drawn = auth::draw_key_pair();
-  if (!probe::use_state_folder(state_folder).ok()) return drawn;
+  if (!config::use_state_folder(state_folder).ok()) return drawn;
   const Result<posix::Fd> folder = posix::open_folder(state_folder);
   if (!folder.ok()) return drawn;
   const int at = folder.value().get();
@@ -198,8 +199,8 @@ auth::Call Proof::call() const {
           }};
 }
 
-Result<std::optional<Proof>> read_proof(const probe::Folders& folders) {
-  const Result<std::optional<probe::Membership>> joined = probe::read_membership(folders.state);
+Result<std::optional<Proof>> read_proof(const config::Folders& folders) {
+  const Result<std::optional<config::Membership>> joined = config::read_membership(folders.state);
   if (!joined.ok()) return not_usable(joined.error().message);
   if (!joined.value() || joined.value()->person.empty()) return read_machine_proof(folders);
   Result<auth::KeyPair> own = client_key_pair(folders.state);
@@ -208,10 +209,10 @@ Result<std::optional<Proof>> read_proof(const probe::Folders& folders) {
                              std::make_shared<KnownMachines>(KnownMachines::read(folders.state))});
 }
 
-Result<std::optional<Proof>> read_machine_proof(const probe::Folders& folders) {
-  if (const auto joined = probe::read_membership(folders.state).value_or(std::nullopt))
+Result<std::optional<Proof>> read_machine_proof(const config::Folders& folders) {
+  if (const auto joined = config::read_membership(folders.state).value_or(std::nullopt))
     if (auto proof = listed_machine_proof(folders.state, joined->key)) return proof;
-  Result<std::optional<auth::Key>> key = probe::read_key(folders.configuration);
+  Result<std::optional<auth::Key>> key = config::read_key(folders.configuration);
   if (!key.ok())
     return not_usable(key.error().message +
                       (key.error().code == Code::invalid ? ". Replace it with 'gpl key set'" : ""));

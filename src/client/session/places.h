@@ -13,10 +13,10 @@
 #include "gpl/auth/key.h"
 #include "gpl/client/known_machines.h"
 #include "gpl/client/ssh_host.h"
+#include "gpl/config/folders.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/net/address.h"
-#include "gpl/probe/folders.h"
 
 namespace gpl::client {
 
@@ -32,10 +32,10 @@ struct Proof {
 };
 
 /// The proof of the person who has joined on this device, or else `read_machine_proof`.
-Result<std::optional<Proof>> read_proof(const probe::Folders& folders);
+Result<std::optional<Proof>> read_proof(const config::Folders& folders);
 /// The peer's own key pair if the roster lists this machine, or else cluster.key with the device's
 /// pair. Nothing without either. Code::denied names a file that is damaged or may not be used.
-Result<std::optional<Proof>> read_machine_proof(const probe::Folders& folders);
+Result<std::optional<Proof>> read_machine_proof(const config::Folders& folders);
 
 /// The pair kept in the state folder's client.key, made there (mode 0600) when it is first needed.
 /// Of two that make it at once both get the same. Where it cannot be kept or read, one drawn for

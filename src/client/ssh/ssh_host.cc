@@ -6,10 +6,10 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/config/folders.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/foreground_process.h"
-#include "gpl/probe/folders.h"
 
 namespace gpl::client {
 namespace {
@@ -24,11 +24,11 @@ std::string_view ssh_setting(std::string_view settings, const std::string& name)
 /// The name covers all settings: ssh's own %C is the same for hosts behind different proxies.
 std::optional<std::string> private_control_path(const std::string& state,
                                                 const std::string& settings) {
-  if (!probe::use_state_folder(state).ok()) return std::nullopt;
+  if (!config::use_state_folder(state).ok()) return std::nullopt;
   // ssh first binds the socket under a name with a random suffix of this length.
   const std::string suffix(17, 'x');
   const Result<std::string> path =
-      probe::socket_path(state, "ssh-" + hex(std::hash<std::string>()(settings)) + suffix);
+      config::socket_path(state, "ssh-" + hex(std::hash<std::string>()(settings)) + suffix);
   if (!path.ok()) return std::nullopt;
   std::string escaped;
   for (const char c : path.value()) escaped.append(c == '%' ? 2 : 1, c);

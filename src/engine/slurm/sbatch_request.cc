@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <map>
 
-#include "gpl/core/slurm_options.h"
 #include "gpl/core/text.h"
+#include "gpl/slurm/slurm_options.h"
 
 namespace gpl::engine {
 namespace {

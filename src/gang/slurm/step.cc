@@ -7,9 +7,9 @@
 #include <map>
 #include <optional>
 
-#include "gpl/core/slurm_options.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
+#include "gpl/slurm/slurm_options.h"
 
 namespace gpl::gang {
 namespace {

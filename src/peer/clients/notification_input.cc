@@ -2,12 +2,12 @@
 
 #include <utility>
 
+#include "gpl/views/json.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
 
-NotificationInput::NotificationInput(ClientContext& context, Format format)
-    : context_(context), format_(std::move(format)) {
+NotificationInput::NotificationInput(ClientContext& context) : context_(context) {
   ClusterEvents& events = context.cluster.events();
   events.command_applied.subscribe(ticket_, [this](const Command& command, const Applied&) {
     const auto* place = std::get_if<command::Place>(&command);
@@ -19,7 +19,7 @@ NotificationInput::NotificationInput(ClientContext& context, Format format)
 
 void NotificationInput::poll() {
   const ClusterState* state = context_.cluster.replicated().known_state();
-  if (state == nullptr || !format_) return;
+  if (state == nullptr) return;
   std::erase_if(sent_, [&](const Fence& sent) { return state->find_under_way(sent) == nullptr; });
   for (const AttemptId id : state->placed_on(context_.local.identity.peer)) {
     const PlacedTasks& placed = *state->find_placed(id);
@@ -49,7 +49,8 @@ void NotificationInput::send(const Fence& attempt, JobId subject,
   }
   const JobDescription* description = whole.empty() ? nullptr : &whole.begin()->second;
   context_.execution.calls().input(
-      {attempt, 0, format_(summarise_here(context_, *state, subject, description)), true},
+      {attempt, 0, views::notification_json(summarise_here(context_, *state, subject, description)),
+       true},
       ticket_.guard([this, attempt](std::optional<std::uint64_t> taken) {
         if (!taken) sent_.erase(attempt);
       }));

@@ -1,8 +1,6 @@
 #pragma once
 
-#include <functional>
 #include <set>
-#include <string>
 
 #include "peer/clients/client_context.h"
 
@@ -12,15 +10,13 @@ namespace gpl::peer {
 /// client. The keeper ignores repeated input. The context must outlive it.
 class NotificationInput {
  public:
-  using Format = std::function<std::string(const wire::JobSummary&)>;
-  NotificationInput(ClientContext& context, Format format);
+  explicit NotificationInput(ClientContext& context);
 
  private:
   void poll();
   void send(const Fence& attempt, JobId subject, const JobHistory::Descriptions& whole);
 
   ClientContext& context_;
-  Format format_;
   std::set<Fence> sent_;
   posix::Timer next_poll_;
   Ticket ticket_;

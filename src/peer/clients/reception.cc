@@ -4,11 +4,11 @@
 
 #include <algorithm>
 
+#include "gpl/config/folders.h"
+#include "gpl/config/job_accounts.h"
+#include "gpl/config/membership_file.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/posix/clock.h"
-#include "gpl/probe/folders.h"
-#include "gpl/probe/job_accounts.h"
-#include "gpl/probe/membership_file.h"
-#include "gpl/probe/system_worker.h"
 
 namespace gpl::peer {
 namespace {
@@ -50,7 +50,7 @@ void apply_roster(Caller& caller, const Roster& roster, const LocalPeer& local) 
       caller.submitter.uid != ::geteuid())
     return;
   // The peer's account may have joined as a person.
-  if (const auto joined = probe::read_membership(local.state_folder).value_or(std::nullopt))
+  if (const auto joined = config::read_membership(local.state_folder).value_or(std::nullopt))
     if (const auto member = admit_member(roster, joined->device, posix::wall_clock()); member.ok())
       caller.submitter.person = member.value()->name;
 }
@@ -75,14 +75,14 @@ Reception::Reception(ClientContext& context) : context_(context) {
 }
 
 Status Reception::listen() {
-  Result<std::string> path = probe::socket_path(context_.local.state_folder, "peer.sock");
+  Result<std::string> path = config::socket_path(context_.local.state_folder, "peer.sock");
   if (!path.ok()) return std::move(path).error();
   if (Status listening = listen_on(path.value(), 0600); !listening.ok()) return listening;
   // Without systemd, nothing may have created the directory.
-  if (!probe::is_system_state(context_.local.state_folder) ||
-      ::access(probe::system_runtime_directory, W_OK) != 0)
+  if (!config::is_system_state(context_.local.state_folder) ||
+      ::access(config::system_runtime_directory, W_OK) != 0)
     return success();
-  return listen_on(probe::system_socket, 0660);
+  return listen_on(config::system_socket, 0660);
 }
 
 Status Reception::listen_on(const std::string& path, mode_t mode) {
@@ -100,9 +100,9 @@ void Reception::accept(posix::Fd socket) {
   const Result<net::Credentials> who = net::peer_credentials(socket.get());
   if (!who.ok()) return context_.local.note(who.error().message);
   const uid_t uid = who.value().uid;
-  if (probe::is_reserved_id(uid) && probe::is_system_state(context_.local.state_folder)) {
+  if (config::is_reserved_id(uid) && config::is_system_state(context_.local.state_folder)) {
     // A job acts for its owner, but never as an administrator.
-    if (const auto owner = probe::owner_of_account(uid, context_.local.identity.peer))
+    if (const auto owner = config::owner_of_account(uid, context_.local.identity.peer))
       begin_session({*owner, Caller::Rights::own, false},
                     [&](ClientSession& session) { return session.adopt(std::move(socket)); });
     return;

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "gpl/attempt/kept_output.h"
+#include "gpl/config/set_up_check.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
@@ -20,7 +21,6 @@
 #include "gpl/posix/file.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
-#include "gpl/probe/set_up_check.h"
 #include "gpl/wire/status_fields.h"
 #include "peer/clients/answers.h"
 #include "peer/clients/listing.h"
@@ -451,10 +451,10 @@ void tell_health(ClientSession& session, const OpenQuestion& question) {
   wire::Health health;
   health.rows = {keeper_row(GPL_VERSION, keeper ? std::optional(keeper->version) : std::nullopt),
                  log_row(context.local.state_folder + "/peer/log", fault ? fault->message : ""),
-                 probe::check_disk(context.local.state_folder),
+                 config::check_disk(context.local.state_folder),
                  memory_row(probed, context.execution.lender().lending())};
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
-  for (wire::HealthRow& row : probe::check_process(probe::current_user(), posix::wall_clock()))
+  for (wire::HealthRow& row : config::check_process(probe::current_user(), posix::wall_clock()))
     health.rows.push_back(std::move(row));
   if (auto crash = probe::check_last_crash(context.local.state_folder, posix::wall_clock()))
     health.rows.push_back(*std::move(crash));

@@ -4,9 +4,9 @@
 #include <functional>
 #include <string>
 
+#include "gpl/config/configuration.h"
 #include "gpl/core/attempt.h"
 #include "gpl/peer/offer.h"
-#include "gpl/probe/configuration.h"
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster.h"
@@ -45,7 +45,7 @@ namespace gpl::peer {
 
 struct ExecutionOptions {
   std::string program;  ///< the executable that is started as the keeper
-  probe::Configuration configuration = {};
+  config::Configuration configuration = {};
   Lending lending = {};
   std::size_t max_delivered_jobs = 1000;  ///< see EndedAttempts
   std::string visible_cards = {};         ///< see PeerOptions

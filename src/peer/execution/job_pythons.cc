@@ -9,11 +9,11 @@
 
 #include <algorithm>
 #include "gpl/attempt/attempt_run.h"
+#include "gpl/config/job_accounts.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/probe/conda_environment.h"
-#include "gpl/probe/job_accounts.h"
 #include "gpl/probe/python_env.h"
 
 namespace gpl::peer {
@@ -106,7 +106,7 @@ probe::Activation activate_as_job(const std::string& root, const std::string& sc
                                   const std::optional<Isolation>& isolation) {
   if (!isolation) return probe::activate_conda(root, script, forward_env);
   probe::Activation activation;
-  const Status ran = posix::run_with_job_mounts(probe::mounts_for(*isolation), [&] {
+  const Status ran = posix::run_with_job_mounts(config::mounts_for(*isolation), [&] {
     const posix::AccountScope as_job(isolation->account, posix::PrivilegeScope::Use::signals);
     activation = probe::activate_conda(root, script, forward_env, isolation->account);
   });
@@ -135,7 +135,7 @@ void JobPythons::read(std::string folder,
       [read = is_fresh ? last_read_ : Reading{std::move(folder), now}, now,
        is_untrusted]() mutable {
         std::optional<posix::AccountScope> as_job;
-        if (is_untrusted) as_job.emplace(probe::anonymous_account());
+        if (is_untrusted) as_job.emplace(config::anonymous_account());
         if (read.found && probe::stamp_of({*read.found}) == read.stamp) return read;
         // From before the reading, so that what is installed meanwhile is noticed. The first
         // reading has none: it tells where to look.

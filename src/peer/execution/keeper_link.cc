@@ -10,13 +10,13 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/config/folders.h"
 #include "gpl/core/one_of.h"
 #include "gpl/net/listener.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/this_process.h"
-#include "gpl/probe/folders.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
 #include "gpl/wire/hello.h"
@@ -144,7 +144,7 @@ void KeeperLink::retire() {
 }
 
 void KeeperLink::dial() {
-  const Result<std::string> path = probe::socket_path(state_folder_, "keeper.sock");
+  const Result<std::string> path = config::socket_path(state_folder_, "keeper.sock");
   if (!path.ok()) {
     told_.note("cannot reach the keeper: " + path.error().message);
     return try_again();

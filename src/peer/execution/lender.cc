@@ -7,10 +7,10 @@
 #include <climits>
 #include <utility>
 
+#include "gpl/config/job_environment.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
-#include "gpl/probe/job_environment.h"
 #include "gpl/probe/python_env.h"
 
 namespace gpl::peer {
@@ -46,7 +46,7 @@ struct ProbedMachine {
 
 }  // namespace
 
-Lender::Lender(Dependencies deps, ClusterEvents& events, probe::Configuration configuration,
+Lender::Lender(Dependencies deps, ClusterEvents& events, config::Configuration configuration,
                Lending lending, std::function<void()> looked)
     : deps_(std::move(deps)),
       configuration_(std::move(configuration)),
@@ -74,13 +74,13 @@ void Lender::probe_machine() {
       ticket_,
       [configured = configuration_, added = added_roots_, lending = lending_,
        is_ephemeral = deps_.local.is_ephemeral] {
-        probe::Configuration configuration = configured;
+        config::Configuration configuration = configured;
         for (const std::string& root : added)
           if (::access(root.c_str(), F_OK) == 0) configuration.environments.push_back(root);
         PeerOffer offer = probe_offer(configuration, lending);
         const std::int64_t stamp = probe::stamp_of(offer.environments);
         return ProbedMachine{std::move(offer), stamp,
-                             probe::worker_variables(configuration, is_ephemeral)};
+                             config::worker_variables(configuration, is_ephemeral)};
       },
       [this, asked = added_roots_](ProbedMachine found) {
         probing_ = false;

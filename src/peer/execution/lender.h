@@ -4,11 +4,11 @@
 #include <optional>
 #include <vector>
 
+#include "gpl/config/configuration.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
 #include "gpl/peer/offer.h"
 #include "gpl/posix/loop.h"
-#include "gpl/probe/configuration.h"
 #include "peer/base/disk_reserve.h"
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
@@ -38,7 +38,7 @@ class Lender {
   };
 
   /// `looked`: told once, when it is known what there is.
-  Lender(Dependencies deps, ClusterEvents& events, probe::Configuration configuration,
+  Lender(Dependencies deps, ClusterEvents& events, config::Configuration configuration,
          Lending lending, std::function<void()> looked);
   Lender(const Lender&) = delete;
   Lender& operator=(const Lender&) = delete;
@@ -76,7 +76,7 @@ class Lender {
   PeerOffer offer_now() const;
 
   Dependencies deps_;
-  probe::Configuration configuration_;
+  config::Configuration configuration_;
   std::vector<std::string> added_roots_;  ///< of `add_environment`, oldest first
   Lending lending_;
   std::function<void()> looked_;

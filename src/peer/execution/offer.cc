@@ -178,7 +178,7 @@ PeerOffer with_fewer_devices(const PeerOffer& offer) {
 
 Result<Lending> with_options(Lending lending, const LendingOptions& options) {
   if (options.offer) {
-    auto devices = probe::parse_lent_devices(*options.offer);
+    auto devices = config::parse_lent_devices(*options.offer);
     if (!devices.ok()) return Error{devices.error().code, "--offer: " + devices.error().message};
     lending.devices = std::move(devices).value();
   }
@@ -270,7 +270,7 @@ int local_minute_of_day(Instant now) {
   return local.tm_hour * 60 + local.tm_min;
 }
 
-PeerOffer probe_offer(const probe::Configuration& configuration, const Lending& lending) {
+PeerOffer probe_offer(const config::Configuration& configuration, const Lending& lending) {
   probe::EnvironmentSearch search = probe::own_environment_search();
   search.configured = configuration.environments;
   probe::FoundEnvironments found = probe::find_environments(search);

@@ -5,13 +5,13 @@
 #include <span>
 #include <utility>
 
+#include "gpl/config/job_accounts.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/build_support.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/probe/container_runtimes.h"
-#include "gpl/probe/job_accounts.h"
-#include "gpl/probe/system_worker.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/gang_message.h"
 
@@ -70,7 +70,7 @@ std::string unused_gpu_warning(const Preparation::Dependencies& deps, const Atte
 }
 
 void let_read(std::optional<Isolation>& isolation, const std::string& directory) {
-  if (isolation && directory.starts_with(std::string(probe::system_home) + "/") &&
+  if (isolation && directory.starts_with(std::string(config::system_home) + "/") &&
       std::ranges::count(isolation->readable, directory) == 0)
     isolation->readable.push_back(directory);
 }
@@ -144,7 +144,7 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
   if (!deps_.isolates_jobs || starting.isolation) return find_inputs(attempt, starting);
   const JobRecord* job = deps_.replicated.known_job(starting.order.job);
   if (job == nullptr) return put_off(attempt);
-  Result<JobAccount> account = probe::account_for(job->submitter, deps_.local.identity.peer);
+  Result<JobAccount> account = config::account_for(job->submitter, deps_.local.identity.peer);
   if (!account.ok()) return fail_to_start(attempt, starting, "account", account.error());
   starting.isolation = Isolation{std::move(account).value()};
   find_inputs(attempt, starting);

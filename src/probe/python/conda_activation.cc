@@ -7,7 +7,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/probe/conda_environment.h"
-#include "gpl/probe/configuration.h"
+#include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
 #include "probe/devices/probe_process.h"
 #include "probe/devices/system_root.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
-#include "gpl/probe/job_environment.h"
 
 namespace gpl::peer {
 namespace {
@@ -58,7 +58,7 @@ void LiveCards::start() {
 }
 
 void LiveCards::keep_offered(std::vector<Accelerator>& cards) const {
-  probe::keep_visible_cards(deps_.visible_cards, cards);
+  config::keep_visible_cards(deps_.visible_cards, cards);
   keep_lent_cards(deps_.lending, cards);
 }
 

@@ -6,14 +6,14 @@
 
 #include <algorithm>
 #include "gpl/attempt/job_port.h"
+#include "gpl/config/folders.h"
+#include "gpl/config/job_accounts.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/record.h"
-#include "gpl/probe/folders.h"
-#include "gpl/probe/job_accounts.h"
 #include "peer/execution/services/routes.h"
 
 namespace gpl::peer {
@@ -93,7 +93,7 @@ net::Forwarder::Callbacks ServiceAddresses::callbacks_for(Forward& forward) {
       return connect_by_mesh(local_.loop, cluster_.mesh())(next_hop(cluster_, peer),
                                                            std::move(told), std::move(made));
     forward.own_peer = net::Dialer::unix_socket(
-        local_.loop, probe::socket_path(local_.state_folder, "peer.sock").value_or(""), seconds(2),
+        local_.loop, config::socket_path(local_.state_folder, "peer.sock").value_or(""), seconds(2),
         net::adopt_for<posix::Fd>(local_.loop, std::move(told), std::move(made)));
   };
   // The forwarder may call this while a command is being applied.
@@ -125,7 +125,7 @@ void ServiceAddresses::admit_assigned_jobs(const ClusterState& state, const std:
     const JobRecord& job = *state.find_job(state.find_placed(id)->job);
     if (std::ranges::count(*job.description->services, key, forward_key) == 0) continue;
     if (!forwards_.at(key).admitted.insert(job.submitter).second) continue;
-    if (const auto account = probe::account_for(job.submitter, local_.identity.peer); account.ok())
+    if (const auto account = config::account_for(job.submitter, local_.identity.peer); account.ok())
       forwards_.at(key).forwarder->listener().allow(account.value().uid);
   }
 }

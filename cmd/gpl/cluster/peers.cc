@@ -1,0 +1,166 @@
+#include "commands.h"
+#include "gpl/client/status_table.h"
+#include "gpl/client/submission.h"
+#include "gpl/posix/clock.h"
+#include "gpl/startup/peer_addition.h"
+#include "gpl/views/json.h"
+#include "gpl/wire/status_fields.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow peers_rows[] = {
+    {"no-wait", Kind::flag, "", "Options:", "with drain: do not wait for the peer's jobs to end"},
+    {"json", Kind::flag, "", "Options:", "print the list as JSON"},
+    {"quiet", Kind::flag, "", "Options:", "print only peer names and errors"},
+    peers_row,
+};
+
+constexpr const char* peers_help_head =
+    R"(List the cluster's machines (peers), or change their membership.
+
+  gpl peers
+  gpl peers add ssh://lab2          make lab2 a worker of this cluster
+  gpl peers drain lab2              prepare lab2 for a reboot
+  gpl peers drain lab2 cuda:1       take one GPU out of service
+  gpl peers forget lab3             remove lab3, which is permanently down
+
+Usage: gpl peers [OPTIONS] [drain|resume [PEER] [GPU]]
+       gpl peers [OPTIONS] add ssh://[USER@]HOST[:PORT]
+       gpl peers [OPTIONS] forget PEER
+       gpl peers [OPTIONS] recover
+
+  add       copy gpl to HOST if it is missing, enrol HOST and start a worker
+  drain     start no new jobs on PEER, and wait until its running jobs end
+  resume    let a drained PEER start jobs again
+  forget    remove an unreachable PEER. Its running jobs are lost, and so are
+            output files that have no second copy
+  recover   continue from this machine's copy of the queue, when so many
+            machines are permanently lost that no job can start. Recently
+            submitted jobs may be lost, and recently started ones may run again
+
+PEER is a name or an ID from 'gpl peers --json'. For drain and resume, the
+default is this machine. With a GPU, such as cuda:1, they apply only to that
+GPU. Resuming a machine also resumes its GPUs.
+)";
+
+int list_peers(client::Session& session, const ParsedOptions& options) {
+  Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!status.ok()) return complain_of_answer(status.error(), session);
+  if (options.has("json")) return print(views::peers_json(status.value()));
+  if (options.has("quiet")) {
+    std::string names;
+    for (const wire::PeerSummary& peer : status.value().peers)
+      names += printable(peer.view.name) + "\n";
+    return print(names);
+  }
+  const client::Screen screen{posix::wall_clock(), terminal_width()};
+  const auto& peers = status.value().peers;
+  return print(client::peers_text(peers, screen, peers.size() > 1, true));
+}
+
+/// Returns the GPU that follows drain or resume, or "". A peer's name has no colon.
+std::string named_gpu(const std::vector<std::string>& words) {
+  const bool takes_gpu = words.size() > 1 && (words[0] == "drain" || words[0] == "resume");
+  const std::size_t colon = words.back().find(':');
+  return takes_gpu && colon != std::string::npos && accelerator_kind(words.back().substr(0, colon))
+             ? words.back()
+             : "";
+}
+
+/// "" when the words make sense.
+std::string peers_fault(const ParsedOptions& options) {
+  const std::vector<std::string>& words = options.rest;
+  if (words.empty())
+    return options.has("no-wait") ? "--no-wait applies only to 'gpl peers drain'" : "";
+  if (words.front() == "recover")
+    return words.size() == 1
+               ? ""
+               : "recover takes no argument. Run it on the machine that should become the leader";
+  if (words.front() == "add") {
+    if (words.size() != 2) return "add needs one machine, as in 'gpl peers add ssh://lab2'";
+    if (const auto address = client::SshAddress::parse(words[1]); !address.ok())
+      return address.error().message;
+  } else if (words.front() != "drain" && words.front() != "resume" && words.front() != "forget")
+    return "unknown action '" + words.front() + "'. Expected add, drain, resume, forget or recover";
+  if (words.front() == "forget" && words.size() < 2)
+    return "forget needs the name of the peer to remove";
+  if (words.size() > (named_gpu(words).empty() ? 2U : 3U) ||
+      (words.size() == 3 && !named_gpu({words[0], words[1]}).empty()))
+    return "expected only one peer: " + shell_words(words) +
+           (words.front() == "forget" ? "" : ". One GPU, such as cuda:1, may follow it");
+  if (options.has("no-wait") && words.front() != "drain")
+    return "--no-wait applies only to 'gpl peers drain'";
+  return "";
+}
+
+/// `peer`: its name or its id.
+bool is_only_given_up(client::Session& session, const std::string& peer) {
+  const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  return status.ok() && std::ranges::any_of(status.value().peers, [&](const auto& each) {
+           return state_of(each) == wire::PeerState::given_up &&
+                  (each.view.name == peer || hex(each.id.value) == peer);
+         });
+}
+
+int do_peers(Call& call) {
+  const ParsedOptions& options = call.options;
+  if (options.rest.empty()) return list_peers(*call.session, options);
+  const std::string gpu = named_gpu(options.rest);
+  const std::string peer = options.rest.size() > (gpu.empty() ? 1U : 2U) ? options.rest[1] : "";
+  if (options.rest.front() == "add") {
+    const Status added =
+        startup::add_peer(*call.session, client::SshAddress::parse(peer).value(), call.voice);
+    return added.ok() ? 0 : complain_of_answer(added.error(), *call.session);
+  }
+  if (call.session->ssh() && peer.empty() && options.rest.front() != "recover")
+    return usage_error("peers",
+                       "with ssh://, name the peer that you mean ('gpl peers' lists them)");
+  posix::Timer word;
+  wire::Question question = wire::ResumePeer{peer, gpu};
+  std::optional<client::NotTaken> not_taken;
+  if (options.rest.front() == "forget") {
+    question = wire::ForgetPeer{peer};
+    not_taken.emplace(*call.session, nullptr, call.voice);
+  }
+  if (options.rest.front() == "recover") question = wire::RecoverCluster{};
+  if (options.rest.front() == "drain") {
+    question = wire::DrainPeer{peer, !options.has("no-wait"), gpu};
+    word = say_if_long(
+        *call.session, call.voice,
+        gpu.empty()
+            ? "waiting for the peer's jobs to end. Ctrl-C stops waiting; the peer keeps draining"
+            : "waiting for the GPU's jobs to end. Ctrl-C stops waiting; the GPU keeps draining");
+  }
+  const Status done = call.session->do_it(question);
+  if (!done.ok()) return complain_of_answer(done.error(), *call.session);
+  if (options.rest.front() == "forget")
+    call.voice.say(
+        !is_only_given_up(*call.session, peer)
+            ? "removed " + printable(peer) +
+                  " from the cluster. Find the jobs that it lost with 'gpl status --failed'. "
+                  "'gpl rerun --missing JOB' repeats the tasks whose files it stored"
+            : printable(peer) +
+                  " will be removed when the leases of its jobs have expired. Jobs with --on-loss "
+                  "retry then restart on another peer");
+  if (options.rest.front() == "recover")
+    call.voice.say(
+        "this machine is now the leader, using its own copy of the queue. If that copy was out of "
+        "date, some jobs will run again. Other peers rejoin when they return. Remove those that "
+        "will not with 'gpl peers forget PEER'. If you have recently revoked a member or rotated "
+        "the key, check 'gpl members'");
+  return 0;
+}
+
+}  // namespace
+
+const Command peers_command = {.name = "peers",
+                               .summary = "list machines, or add, drain, resume or forget one",
+                               .run = do_peers,
+                               .options = peers_rows,
+                               .help = peers_help_head,
+                               .takes = Takes::peer_word,
+                               .needs = Needs::cluster,
+                               .fault = peers_fault};
+
+}  // namespace gpl::cmd

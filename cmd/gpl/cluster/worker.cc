@@ -1,0 +1,173 @@
+#include <cstdlib>
+#include <span>
+
+#include "commands.h"
+#include "gpl/attempt/keeper.h"
+#include "gpl/config/system_worker.h"
+#include "gpl/posix/crash_report.h"
+#include "gpl/probe/last_crash.h"
+#include "gpl/startup/worker_control.h"
+#include "gpl/startup/worker_start.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow worker_rows[] = {
+    {"offer", Kind::value, "DEVICES", "Resources:",
+     "GPUs to offer to jobs: 'all' (default), 'none', or a list of IDs from 'gpl devices' (cuda:0) "
+     "and GPU types (rocm), such as cuda:0,rocm"},
+    {"cpus", Kind::value, "N", "Resources:", "offer at most N CPUs (default: all)"},
+    {"memory", Kind::value, "SIZE",
+     "Resources:", "offer at most this much memory, such as 24Gi (default: all)"},
+    {"limits", Kind::value, "MODE", "Resources:",
+     "'warn' or 'enforce' (kill the job) when a job exceeds its --memory or the process limit "
+     "(default: warn; the system worker enforces)"},
+    {"max-processes", Kind::value, "N",
+     "Resources:", "processes and threads allowed per task, or 0 for no limit (default: 16384)"},
+    {"ephemeral", Kind::flag, "", "Batch jobs and spot machines:",
+     "offer only this allocation, keep no state, and requeue running jobs on SIGTERM or SIGUSR1"},
+    {"ticket-file", Kind::value, "FILE", "Batch jobs and spot machines:",
+     "the output of 'gpl invite NAME --role worker', or '-' for standard input (default: request a "
+     "ticket with this account's key)"},
+    {"time-limit", Kind::value, "DUR", "Batch jobs and spot machines:",
+     "requeue running jobs and leave before DUR has passed (default: Slurm's limit, or none)"},
+    {"idle-timeout", Kind::value, "DUR",
+     "Batch jobs and spot machines:", "leave after DUR without jobs (default: 5m)"},
+    {"scratch-dir", Kind::value, "DIR", "Batch jobs and spot machines:",
+     "node-local directory for the files of jobs (default: $TMPDIR or /tmp)"},
+    {"join", Kind::optional_value, "HOST:PORT,...", "Cluster:",
+     "join a cluster instead of creating one. Searches the local network and any peers listed. "
+     "Install the cluster key first, with 'gpl key set'"},
+    {"listen", Kind::value, "ADDR:PORT", "Cluster:",
+     "address for peers and clients (default: all addresses, port 7457, or a free port if that is "
+     "taken). With several machines, 'gpl peers' shows the ports in use"},
+    {"detach", Kind::flag, "", "Process:", "run in the background, and return once it is ready"},
+    {"log", Kind::value, "FILE", "Process:",
+     "append the log to FILE (default: stderr). With --detach the default is "
+     "~/.local/state/gpl/ID/peer.log, where ID identifies this machine"},
+    {"log-level", Kind::value, "LEVEL", "Process:",
+     "'trouble' (default) means warnings and errors only; 'info' also logs normal events"},
+
+    {"system", Kind::later_flag, "", "", ""},
+};
+
+/// All but what it lends.
+constexpr std::span<const OptionRow> coordinator_rows = std::span(worker_rows).subspan(10);
+
+constexpr const char* worker_help =
+    R"(Start a worker on this machine, creating a cluster or joining one.
+
+  gpl worker --detach                    first machine: create a cluster
+  gpl worker --join --detach             other machines, after 'gpl key set'
+  gpl worker --join=lab1:7457 --detach   if multicast discovery is blocked
+  gpl worker --ephemeral --join=login1   in a batch script; see also 'gpl pool'
+
+Usage: gpl worker [OPTIONS]
+       gpl worker stop|restart
+
+  stop     stop the worker; running jobs continue and the queue is kept
+  restart  restart the worker with this gpl binary and the same options
+
+A machine that already belongs to a cluster rejoins it. Jobs run as the user who
+starts the worker, except under the system worker. Options override
+~/.config/gpl/gpl.toml. To wait for running jobs before you stop the worker, run
+'gpl peers drain'.
+)";
+
+constexpr const char* coordinator_help =
+    R"(Start a cluster member that stores the queue and can lead, but runs no jobs.
+
+  gpl coordinator --detach          create a cluster
+  gpl coordinator --join --detach   join one, after 'gpl key set'
+
+Usage: gpl coordinator [OPTIONS]
+       gpl coordinator stop|restart
+
+  stop     stop the coordinator; the queue is kept
+  restart  restart the coordinator with this gpl binary and the same options
+
+A coordinator is optional, because workers do the same work. Use one on a
+machine that is always on, or as a third peer so that a cluster of two workers
+can lose any one machine.
+)";
+
+Result<bool> check_arguments(const std::vector<std::string>& arguments) {
+  const bool lends = arguments.front() == "worker";
+  const Result<ParsedOptions> options =
+      parse_options(lends ? std::span<const OptionRow>(worker_rows) : coordinator_rows,
+                    {arguments.begin() + 1, arguments.end()});
+  if (!options.ok()) return options.error();
+  return startup::check_restart(options.value(), lends);
+}
+
+std::string worker_fault(const ParsedOptions& options) {
+  for (const std::string name : {"ticket-file", "time-limit", "idle-timeout", "scratch-dir"})
+    if (options.has(name) && !options.has("ephemeral")) return "--" + name + " needs --ephemeral";
+  if (options.has("ephemeral") && options.has("detach") && std::getenv("SLURM_JOB_ID") != nullptr)
+    return "--detach would let the Slurm job end before its worker. Use 'exec gpl worker "
+           "--ephemeral', or '&' and 'wait'";
+  if (options.rest.empty()) return "";
+  const std::string& action = options.rest.front();
+  if (options.rest.size() > 1 || (action != "stop" && action != "restart"))
+    return "unexpected argument: " + shell_words(options.rest) + ". Expected stop or restart";
+  return options.values.empty() ? "" : action + " takes no options";
+}
+
+int control(const ParsedOptions& options, bool lends) {
+  if (options.has("ephemeral")) return startup::start_ephemeral(options);
+  if (options.rest.empty()) return startup::start_worker(options, lends);
+  return options.rest.front() == "stop" ? startup::stop_worker(!lends)
+                                        : startup::restart_worker(check_arguments);
+}
+
+int work(Call& call) { return control(call.options, true); }
+int coordinate(Call& call) { return control(call.options, false); }
+
+int keep(Call& call) {
+  if (call.options.rest.size() != 1) {
+    complain(
+        "keeper: this internal command is started by 'gpl worker'. Usage: gpl keeper STATE_DIR");
+    return 2;
+  }
+  attempt::KeeperOptions options;
+  options.state_folder = call.options.rest.front();
+  options.version = GPL_VERSION;
+  posix::record_crash_in(probe::last_crash_path(options.state_folder));
+  options.hides_other_gpus = config::is_system_state(options.state_folder);
+  // A configuration that cannot be read is the peer's to complain of.
+  if (const Result<config::Folders> folders = config::user_folders(); folders.ok()) {
+    const Result<config::Configuration> configuration = own_configuration(folders.value());
+    if (configuration.ok()) {
+      options.forward_env = configuration.value().forward_env;
+      options.hides_other_gpus =
+          configuration.value().hide_other_gpus.value_or(options.hides_other_gpus);
+    }
+  }
+  const Status kept = attempt::run_keeper(options);
+  if (kept.ok()) return 0;
+  complain("keeper: " + kept.error().message);
+  return 1;
+}
+
+}  // namespace
+
+const Command worker_command = {.name = "worker",
+                                .summary = "start, stop or restart this machine's worker",
+                                .run = work,
+                                .options = worker_rows,
+                                .help = worker_help,
+                                .takes = Takes::stop_word,
+                                .fault = worker_fault};
+
+const Command coordinator_command = {.name = "coordinator",
+                                     .summary = "start a cluster member that runs no jobs",
+                                     .run = coordinate,
+                                     .options = coordinator_rows,
+                                     .help = coordinator_help,
+                                     .takes = Takes::stop_word,
+                                     .fault = worker_fault};
+
+/// gpl keeper STATE_FOLDER: a peer starts it (gpl/attempt/keeper.h).
+const Command keeper_command = {.name = "keeper", .summary = "", .run = keep};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,110 @@
+#include "commands.h"
+#include "gpl/core/text.h"
+#include "gpl/jobspec/input_warnings.h"
+#include "gpl/jobspec/service_request.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow modify_rows[] = {
+    {"priority", Kind::value, "N", "Options:", "set the queue priority; higher starts first"},
+    {"time-limit", Kind::value, "DUR", "Options:",
+     "set the time limit, counted from the job's start. DUR is like 90s or 1h30m; +1h extends the "
+     "current limit, and 'none' removes it"},
+    {"name", Kind::value, "NAME", "Options:", "rename the job"},
+    {"replicas", Kind::value, "N", "Options:", "set the number of replicas of a service"},
+    everyone_row,
+    {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    peers_row,
+};
+
+constexpr const char* modify_help =
+    R"(Change the priority, time limit, name or replicas of queued or running jobs.
+
+  gpl modify 12 --time-limit +2h    give job 12 two more hours
+  gpl modify 13 14 --priority 10
+  gpl modify llm --replicas 3
+
+Usage: gpl modify [OPTIONS] JOB...
+
+JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
+or 'all' (your jobs that have not ended). A job that has already run longer than
+its new time limit is terminated immediately.
+)";
+
+bool adds_time(const ParsedOptions& options) { return options.last("time-limit").starts_with('+'); }
+
+Result<JobChange> change_of(const ParsedOptions& options) {
+  JobChange change;
+  change.priority = number_in<std::int32_t>(options.last("priority"));
+  if (options.has("priority") && !change.priority)
+    return Error{Code::invalid, "--priority " + in_quotes(options.last("priority")) +
+                                    " is not a valid priority: expected an integer"};
+  if (options.has("time-limit")) {
+    const Result<Duration> limit =
+        options.last("time-limit") == "none"
+            ? Duration{}
+            : parse_duration(options.last("time-limit").substr(adds_time(options) ? 1 : 0));
+    if (!limit.ok()) return Error{Code::invalid, "--time-limit: " + limit.error().message};
+    change.time_limit = limit.value();
+  }
+  if (options.has("name")) change.name = options.last("name");
+  if (options.has("replicas")) {
+    const Result<std::uint32_t> replicas = jobspec::parse_replicas(options.last("replicas"));
+    if (!replicas.ok()) return Error{Code::invalid, "--replicas: " + replicas.error().message};
+    *change.replicas = replicas.value();
+  }
+  if (change == JobChange())
+    return Error{Code::invalid,
+                 "nothing to change. Pass --priority, --time-limit, --name or --replicas"};
+  return change;
+}
+
+std::string modify_fault(const ParsedOptions& options) {
+  const Result<JobChange> change = change_of(options);
+  return change.ok() ? "" : change.error().message;
+}
+
+/// One that has no limit gets none.
+JobChange added_to(const wire::JobSummary& job, JobChange change) {
+  const auto had = job.description ? job.description->spec.time_limit : std::nullopt;
+  change.time_limit = milliseconds(had ? had->count_ms + change.time_limit->count_ms : 0);
+  return change;
+}
+
+int modify(Call& call) {
+  if (Status whole = require_whole_jobs("modify", call.jobs); !whole.ok())
+    return usage_error("modify", whole.error().message);
+  const JobChange change = change_of(call.options).value();
+  if (change.name && !call.voice.is_quiet()) jobspec::warn_of_job_name(*change.name);
+  if (adds_time(call.options) && !call.jobs.empty()) {
+    auto close =
+        client::choose_jobs(*call.session, {client::selector_of(call.jobs)}, {.details = true});
+    if (!close.ok()) return complain_of_answer(close.error(), *call.session);
+    call.jobs = std::move(close).value();
+    for (const auto& [job, tasks] : call.jobs)
+      if (job.description && !job.description->spec.time_limit)
+        call.voice.say(name_of_job(job.id) + " has no time limit to extend");
+  }
+  return change_each(
+      *call.session, call.jobs,
+      [&](const client::ChosenJob& job) {
+        return wire::ModifyJob{job.job.id,
+                               adds_time(call.options) ? added_to(job.job, change) : change};
+      },
+      [](const client::ChosenJob&, const wire::Answer&) {});
+}
+
+}  // namespace
+
+const Command modify_command = {.name = "modify",
+                                .summary = "change a job's priority, time limit, name or replicas",
+                                .run = modify,
+                                .options = modify_rows,
+                                .help = modify_help,
+                                .takes = Takes::job,
+                                .needs = Needs::active_jobs,
+                                .fault = modify_fault,
+                                .tries_each_job = true};
+
+}  // namespace gpl::cmd

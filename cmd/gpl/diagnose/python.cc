@@ -1,0 +1,84 @@
+// gpl python: the package gpulayer, and its way to the cluster.
+#include "commands.h"
+#include "gpl/bridge/package_server.h"
+#include "gpl/core/text.h"
+#include "gpl/jobspec/job_request.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/probe/machine.h"
+#include "gpl/probe/python_env.h"
+#include "gpl/python/package.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow python_rows[] = {
+    {"install", Kind::flag, "", "Options:",
+     "install into the active Python environment, or else into your user site-packages for "
+     "python3"},
+    {"path", Kind::flag, "", "Options:", "print a directory to add to PYTHONPATH instead"},
+    {"serve", Kind::flag, "",
+     "Used internally by the package:", "run the calls received on standard input"},
+    {"local", Kind::flag, "",
+     "Used internally by the package:", "with --serve: run them here, bypassing any cluster"},
+    peers_row,
+};
+
+constexpr const char* python_help_head =
+    R"help(Install gpulayer, the Python package that runs functions as gpl jobs.
+
+  gpl python --install
+  PYTHONPATH=$(gpl python --path) python3 train.py
+
+Usage: gpl python --install|--path
+
+The package is built into gpl. Install it only where your Python program runs;
+workers do not need it. Install it again after you upgrade gpl. For the API, see
+'man 3 gpulayer'.
+)help";
+
+Result<std::string> site_to_install_in() {
+  if (const auto active = probe::active_python(probe::own_environment_search()))
+    for (const std::string& site : active->sites)
+      if (site.starts_with(active->environment.root)) return site;
+  posix::ToolRun python({{"python3", "-m", "site", "--user-site"}, probe::own_environment(), "/"});
+  if (python.failure() != 0 || python.wait_for_status() != 0)
+    return Error{Code::not_found,
+                 "no Python environment is active, and python3 is missing or has no user "
+                 "site-packages directory. Activate an environment, or use --path"};
+  return std::string(trimmed(python.out()));
+}
+
+int python_package(Call& call) {
+  if (call.options.has("serve"))
+    return bridge::serve_package(cluster_choice(call.options), call.voice);
+  if (call.options.has("path")) {
+    const Result<config::Folders> folders = own_folders();
+    const Result<std::string> site =
+        folders.ok() ? python::package_site(folders.value().state) : folders.error();
+    return site.ok() ? print(site.value() + "\n") : complain_for("python", site.error(), 1);
+  }
+  const Result<std::string> site = site_to_install_in();
+  const Status installed = site.ok() ? python::install_package(site.value()) : site.error();
+  if (!installed.ok()) return complain_for("python", installed.error(), 1);
+  call.voice.say("installed gpulayer in " + site.value());
+  return 0;
+}
+
+std::string python_fault(const ParsedOptions& options) {
+  return options.values.count("install") + options.values.count("path") +
+                     options.values.count("serve") ==
+                 1
+             ? ""
+             : "pass exactly one of --install and --path";
+}
+
+}  // namespace
+
+const Command python_command = {.name = "python",
+                                .summary = "install the gpulayer Python package",
+                                .run = python_package,
+                                .options = python_rows,
+                                .help = python_help_head,
+                                .fault = python_fault};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,275 @@
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <limits>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "commands.h"
+#include "files/jobs_and_runs.h"
+#include "gpl/artifact/delivery.h"
+#include "gpl/artifact/entry.h"
+#include "gpl/artifact/unnamed_environments.h"
+#include "gpl/client/fetch.h"
+#include "gpl/client/kept_run_delivery.h"
+#include "gpl/client/progress_line.h"
+#include "gpl/client/run_folders.h"
+#include "gpl/client/run_report.h"
+#include "gpl/core/id.h"
+#include "gpl/core/job.h"
+#include "gpl/core/text.h"
+#include "gpl/core/time.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
+#include "gpl/views/json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow get_rows[] = {
+    {"into", Kind::value, "DIR", "Options:", "download into DIR (default: the current directory)"},
+    {"force", Kind::flag, "", "Options:",
+     "overwrite local files that changed after the job was submitted. By default the job's version "
+     "is saved beside yours, as in model.pt.gpl-12 for job 12"},
+    follow_links_row,
+    everyone_row,
+    {"local", Kind::flag, "",
+     "Options:", "select local runs (see 'gpl history') instead of cluster jobs"},
+    {"json", Kind::flag, "", "Options:", "list the downloaded files as JSON"},
+    {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    peers_row,
+};
+
+constexpr const char* get_help_head =
+    R"(Download the files that a job created or changed, even while it is running.
+
+  gpl get last
+  gpl get 12 'ckpt/*' --into results
+  gpl get 14.17                     only task 17 of array job 14
+
+Usage: gpl get [OPTIONS] JOB... [PATTERN...]
+
+JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
+or 'all' (all your jobs, including ended ones). JOB.N selects task N of an
+array. JOB can also be a local run such as L3 (see 'gpl history'). With several
+jobs, each job's files go into a subdirectory named after its number.
+
+PATTERN is a glob (default: all files). 'gpl get 7 12' downloads two jobs; for
+the file named 12 of job 7, write 'gpl get 7 ./12'. Without a PATTERN, files
+that --out delivered are skipped if they are intact. Files that nobody has
+downloaded are kept for at least a week, unless 'gpl forget' deletes them.
+)";
+
+/// A job of a peer, or a run that no cluster knew.
+struct KeptJob {
+  JobId job;
+  std::string name;  ///< "12", "14.17", "L3"
+  bool runs = false;
+  std::vector<std::string> command;
+  Instant taken_at;  ///< its files, from here
+  std::vector<artifact::Entry> files;
+  /// Writes some of them below a folder.
+  std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>& wanted,
+                                            const std::string& target,
+                                            const artifact::Sparing& sparing)>
+      bring;
+  std::vector<std::string> own_outputs = {};  ///< its --out patterns, if this user chose them
+};
+
+/// "job 12 (make): out.bin 3 KB", to stderr.
+void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files,
+             const std::string& target) {
+  std::string line = "job " + job.name + " (" + printable(shell_words(job.command)) + "): ";
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    if (i == 10) {
+      line += ", and " + std::to_string(files.size() - i) + " more";
+      break;
+    }
+    if (i > 0) line += ", ";
+    line += printable(files[i].path) + " " + format_file_size(files[i].size_bytes);
+  }
+  complain(line + (target == "." ? "" : ", in " + target) +
+           (job.runs ? "; the job has not ended" : ""));
+}
+
+/// What is wanted of one job after the other, brought to where it is wanted.
+class Getting {
+ public:
+  Getting(const ParsedOptions& options, std::vector<std::string> patterns)
+      : options_(options), patterns_(std::move(patterns)) {}
+
+  bool quiet() const { return options_.has("quiet"); }
+  bool has_target() const { return options_.has("into"); }
+  bool has_patterns() const { return !patterns_.empty(); }
+  void fail(const Error& error) {
+    (void)complain_for("get", error, 1);
+    failed_ = true;
+  }
+
+  /// `several`: its files go below a folder with its number.
+  void get(const KeptJob& job, bool several) {
+    std::string target = options_.last("into");
+    if (target.empty()) target = ".";
+    if (several) target += "/" + job.name;
+    last_ = job.name;
+    some_runs_ = some_runs_ || job.runs;
+    std::vector<artifact::Entry> wanted;
+    const artifact::UnnamedEnvironments environments(job.files, patterns_);
+    std::set<std::string> omitted;
+    for (const artifact::Entry& file : job.files) {
+      const bool matches = patterns_.empty() || client::matches_any(patterns_, file.path);
+      const std::string environment = environments.root_of(file.path);
+      if (environment.empty() && !example_) example_ = file.path;
+      if (matches && environment.empty()) wanted.push_back(file);
+      if (matches && !environment.empty()) omitted.insert(environment);
+    }
+    client::report_environments(omitted, job.name, client::Voice(quiet()));
+    has_environment_ = has_environment_ || !environments.roots().empty();
+    std::vector<artifact::Entry> done;
+    if (!wanted.empty()) done = bring(job, wanted, target);
+    if (!quiet() && !done.empty()) say_got(job, done, target);
+    written_ += done.size();
+    jobs_.push_back({{"job", job.job}, {"files", list_of(done, views::file_json)}});
+  }
+
+  /// What was written, as --json wants it. Returns the exit code.
+  int finish() const {
+    if (written_ == 0 && !failed_) {
+      complain(std::string(patterns_.empty() ? "get: no" : "get: no matching") +
+               " output files for " + (jobs_.size() == 1 ? "job " + last_ : "these jobs") +
+               (some_runs_             ? " yet. A job that has not ended may still create them"
+                : example_.has_value() ? ". One of the files is " + in_quotes(*example_)
+                : has_environment_
+                    ? ", apart from the environment that was built"
+                    : ". Either none were created, --out already downloaded them, or 'gpl "
+                      "forget' deleted them"));
+      return 1;
+    }
+    if (options_.has("json"))
+      if (const int code = print(to_text({{"schema", 1}, {"jobs", jobs_}})); code != 0) return code;
+    return failed_ ? 1 : 0;
+  }
+
+ private:
+  std::vector<artifact::Entry> bring(const KeptJob& job, const std::vector<artifact::Entry>& wanted,
+                                     const std::string& target) {
+    artifact::Sparing sparing = client::sparing_of(
+        job.job,
+        options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : job.taken_at);
+    sparing.is_provisional = job.runs;
+    sparing.links = {options_.has("follow-links"), patterns_, "add --follow-links"};
+    std::ranges::copy(job.own_outputs, std::back_inserter(sparing.links.own_patterns));
+    const Status made = posix::make_folders(target, 0777);
+    Result<artifact::Delivered> delivered =
+        made.ok() ? job.bring(wanted, target, sparing) : Result<artifact::Delivered>(made.error());
+    if (!delivered.ok()) {
+      fail(delivered.error());
+      return {};
+    }
+    for (const artifact::Undelivered& undelivered : delivered.value().failed)
+      fail({Code::io, undelivered.entry.path + " " + undelivered.reason});
+    for (const auto& [path, beside] : delivered.value().spared)
+      fail({Code::busy,
+            client::spared_words(path, beside) + ". Use --force to overwrite the local file"});
+    return std::move(delivered.value().done);
+  }
+
+  const ParsedOptions& options_;
+  std::vector<std::string> patterns_;  ///< none: everything
+  Json jobs_ = Json::array();
+  std::size_t written_ = 0;
+  bool failed_ = false;
+  bool some_runs_ = false;
+  bool has_environment_ = false;
+  std::string last_;                    ///< job
+  std::optional<std::string> example_;  ///< of a stored file
+};
+
+std::optional<JobSpec> spec_of(client::Session& session, JobId job) {
+  const Result<client::ChosenJob> chosen =
+      client::choose_job(session, std::to_string(job.value), {.details = true});
+  if (!chosen.ok() || !chosen.value().job.description) return std::nullopt;
+  return chosen.value().job.description->spec;
+}
+
+void get_job(client::Session& session, const client::ChosenJob& chosen, bool several,
+             Getting& getting) {
+  const auto& [job, tasks] = chosen;
+  const auto task = tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt;
+  Result<client::JobFiles> files =
+      client::JobFiles::ask(session, {job.id, task, false, true}, tasks);
+  if (!files.ok()) return getting.fail(files.error());
+  const std::optional<JobSpec> spec =
+      files.value().has_declared() ? spec_of(session, job.id) : std::nullopt;
+  if (!getting.has_patterns() && files.value().has_delivered()) {
+    const std::string directory = spec ? spec->folder : ".";
+    const std::size_t before = files.value().entries().size();
+    files.value().exclude_delivered(directory);
+    const std::size_t skipped = before - files.value().entries().size();
+    if (skipped > 0 && getting.has_target() && !getting.quiet())
+      complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
+               printable(directory) + ". Add the pattern '**' to download all files");
+  }
+  const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
+  const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
+    return files.value().bring(wanted, target, shows, sparing);
+  };
+  getting.get({job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
+               files.value().entries(), bring,
+               spec && job.is_own ? spec->outputs : std::vector<std::string>()},
+              several);
+  for (const std::string& warning : files.value().take_warnings()) complain(warning);
+  // The peers only use it to choose what to delete first on a full disk.
+  (void)files.value().report_use(wire::FileUse::fetched);
+  const std::string& lacking = files.value().lacking();
+  if (lacking.empty()) return;
+  // A task that never finished has promised nothing beyond its checkpoint.
+  const bool has_checkpoint_only =
+      job.tasks == 1 && !files.value().entries().empty() &&
+      std::ranges::all_of(files.value().missing(), [](const wire::MissingFiles& missing) {
+        return missing.cause == wire::MissingFiles::Cause::interrupted;
+      });
+  has_checkpoint_only ? complain(lacking) : getting.fail({Code::not_found, lacking});
+}
+
+int get(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.empty())
+    return usage_error("get",
+                       "missing JOB: a number, a name, 'last' or 'all'. Run 'gpl status' or 'gpl "
+                       "history' to list jobs");
+  const auto patterns = std::find_if_not(words.begin() + 1, words.end(), names_jobs_or_runs);
+  const Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.begin(), patterns});
+  if (!meant.ok()) return complain_for("get", meant.error(), 1);
+  const auto& [jobs, runs, folders] = meant.value();
+  const bool several = jobs.size() + runs.size() > 1;
+  Getting getting(call.options, {patterns, words.end()});
+  for (const client::ChosenJob& job : jobs) get_job(*call.session, job, several, getting);
+  for (const client::KeptRun& run : runs) {
+    const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
+      return client::deliver_kept_run(run, wanted, target, sparing);
+    };
+    getting.get({run.job, client::local_name(run.job), run.outcome.empty(), run.command,
+                 Instant{run.started_ms}, run.files, bring},
+                several);
+    if (!run.warning.empty()) complain(run.warning);
+    for (const std::string& message : run.left_out) getting.fail({Code::too_large, message});
+  }
+  return getting.finish();
+}
+
+}  // namespace
+
+const Command get_command = {.name = "get",
+                             .summary = "download a job's output files",
+                             .run = get,
+                             .options = get_rows,
+                             .help = get_help_head,
+                             .takes = Takes::kept_job};
+
+}  // namespace gpl::cmd

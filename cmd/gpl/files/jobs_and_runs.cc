@@ -1,0 +1,83 @@
+#include "files/jobs_and_runs.h"
+
+#include <algorithm>
+
+namespace gpl::cmd {
+namespace {
+
+bool names_runs(const std::string& word) {
+  return word.starts_with('L') && !client::is_job_name(word);
+}
+
+/// "L1-L3,L8" as "1-3,8".
+Result<JobSelector> selector_of_any(std::string word) {
+  if (names_runs(word)) std::erase(word, 'L');
+  return parse_job_selector(word);
+}
+
+Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folders,
+                                                 const std::vector<JobSelector>& selectors) {
+  const client::Voice voice(false);
+  Result<std::vector<client::KeptRun>> kept = folders.kept(&voice);
+  if (!kept.ok()) return kept;
+  std::vector<client::KeptRun>& runs = kept.value();
+  for (client::KeptRun& run : folders.running()) runs.push_back(std::move(run));
+  if (runs.empty()) return Error{Code::not_found, "no local run has output files"};
+  std::ranges::sort(runs, {}, &client::KeptRun::job);
+  const JobId newest = runs.back().job;
+  for (const JobSelector& selector : selectors)
+    if (std::ranges::none_of(runs,
+                             [&](const auto& run) { return selector.takes(run.job, newest); }))
+      return Error{Code::not_found,
+                   "no such local run has output files. Run 'gpl history' to list those that do"};
+  std::erase_if(runs, [&](const client::KeptRun& run) {
+    return std::ranges::none_of(
+        selectors, [&](const auto& selector) { return selector.takes(run.job, newest); });
+  });
+  return kept;
+}
+
+}  // namespace
+
+bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
+
+Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words) {
+  for (const std::string& word : words)
+    if (const Result<JobSelector> selector = selector_of_any(word);
+        !selector.ok() && !client::is_job_name(word))
+      return selector.error();
+  const Result<config::Folders> folders = own_folders();
+  if (!folders.ok()) return folders.error();
+  if (!std::ranges::all_of(words, names_runs)) {
+    auto session = client::find_cluster(cluster_choice(call.options), folders.value(), call.voice);
+    if (!session.ok()) return session.error();
+    call.session = std::move(session).value();
+  }
+  std::vector<std::string> of_cluster;
+  std::vector<JobSelector> local;
+  for (const std::string& word : words) {
+    if (call.session && !names_runs(word)) {
+      of_cluster.push_back(word);
+      continue;
+    }
+    Result<JobSelector> selector = selector_of_any(word);
+    if (!selector.ok()) return selector.error();
+    local.push_back(std::move(selector).value());
+  }
+  JobsAndRuns meant;
+  if (!of_cluster.empty()) {
+    auto jobs =
+        client::choose_jobs(*call.session, of_cluster, {.everyone = call.options.has("everyone")});
+    if (!jobs.ok()) return jobs.error();
+    meant.jobs = std::move(jobs).value();
+  }
+  if (local.empty()) return meant;
+  Result<client::RunFolders> here = client::RunFolders::open(folders.value().state);
+  auto runs = here.ok() ? choose_runs(here.value(), local) : here.error();
+  if (!runs.ok()) return runs.error();
+  meant.runs = std::move(runs).value();
+  meant.folders.emplace(std::move(here).value());
+  return meant;
+}
+
+}  // namespace gpl::cmd

@@ -1,0 +1,218 @@
+#include <fnmatch.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "commands.h"
+#include "gpl/client/job_resources.h"
+#include "gpl/client/left_behind.h"
+#include "gpl/client/local_terminal.h"
+#include "gpl/client/service_status.h"
+#include "gpl/client/status_table.h"
+#include "gpl/jobspec/job_attachments.h"
+#include "gpl/posix/clock.h"
+#include "gpl/views/json.h"
+#include "gpl/views/resources_json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow status_rows[] = {
+    {"all", Kind::flag, "", "Options:", "list all your jobs, including those that ended long ago",
+     'a'},
+    {"failed", Kind::flag, "",
+     "Options:", "list failed jobs (cancelled jobs do not count as failed)"},
+    {"running", Kind::flag, "", "Options:", "list jobs that are starting or running"},
+    {"queued", Kind::flag, "",
+     "Options:", "list jobs that are queued, held, or blocked (waiting for an --after job)"},
+    {"name", Kind::value, "GLOB",
+     "Options:", "list jobs whose name matches GLOB, such as 'sweep-*'"},
+    {"since", Kind::value, "DUR", "Options:", "omit jobs that ended more than DUR ago, such as 2h"},
+    {"everyone", Kind::flag, "",
+     "Options:", "include other users' jobs in a list, 'last' or 'all'"},
+    {"json", Kind::flag, "", "Options:", "print the result as JSON"},
+    {"quiet", Kind::flag, "", "Options:",
+     "print only job numbers, one per line (-q). With --failed, --running, --queued, --name or "
+     "--since, print them as one list, such as 3-5,9"},
+    peers_row,
+};
+
+constexpr const char* status_help_head =
+    R"(Show the cluster's machines and jobs, or the details of the given jobs.
+
+  gpl status                        machines, running, queued and recent jobs
+  gpl status 12                     job 12's details and resource use
+  gpl rerun $(gpl status -q --failed --since 1h)
+
+Usage: gpl status [OPTIONS] [JOB...]
+
+JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
+or 'all' (all your jobs, including ended ones). The TIME column is the run time,
+or the waiting time of a job that has not started.
+)";
+
+/// The line that was typed, and the next prompt, are on it too.
+client::Screen screen() {
+  client::Screen screen{posix::wall_clock(), terminal_width()};
+  if (screen.width) screen.height = std::max(client::terminal_size(STDOUT_FILENO).rows, 3U) - 2;
+  return screen;
+}
+
+bool asks_for_state(const ParsedOptions& options) {
+  return options.has("failed") || options.has("running") || options.has("queued");
+}
+
+bool is_active_as_asked(const wire::JobSummary& job, const ParsedOptions& options) {
+  return !job.ended_at && options.has(client::is_waiting(job) ? "queued" : "running");
+}
+
+/// Of arrays that are there for having failed, the tasks that did.
+int print_selector(client::Session& session, const std::vector<wire::JobSummary>& jobs,
+                   const ParsedOptions& options) {
+  std::vector<client::ChosenJob> chosen;
+  for (const wire::JobSummary& job : jobs) {
+    client::ChosenJob choice;
+    choice.job.id = job.id;
+    if (!options.has("failed") || job.tasks == 1 || is_active_as_asked(job, options)) {
+      chosen.push_back(choice);
+      continue;
+    }
+    const auto close = client::list_jobs(session, client::ask_about(job.id).queries, true);
+    if (!close.ok()) return complain_of_answer(close.error(), session);
+    std::uint64_t named = 0;
+    for (const wire::JobSummary& same : close.value())
+      for (const TaskRange& tasks : same.failed_tasks) {
+        chosen.push_back({choice.job, tasks});
+        named += tasks.count();
+      }
+    if (named < client::count_to_run_again(job))
+      complain(name_of_job(job.id) + ": only the first " + counted(named, "failed task") +
+               " are listed");
+  }
+  return print(chosen.empty() ? "" : client::selector_of(chosen) + "\n");
+}
+
+int show_some(client::Session& session, const Call& call) {
+  const ParsedOptions& options = call.options;
+  std::vector<Error> none;
+  client::JobScope scope;
+  scope.everyone = options.has("everyone");
+  if (options.rest.empty()) scope.missing = &none;
+  auto all = client::choose_jobs(
+      session, options.rest.empty() ? std::vector<std::string>{"all"} : options.rest, scope);
+  if (!all.ok()) return complain_of_answer(all.error(), session);
+  const std::optional<Instant> since = since_of(options).value();
+  std::vector<wire::JobSummary> jobs;
+  for (auto& [job, tasks] : all.value()) {
+    if (asks_for_state(options) && !(options.has("failed") && client::has_failed(job)) &&
+        !is_active_as_asked(job, options))
+      continue;
+    if (options.has("name") && ::fnmatch(options.last("name").c_str(), job.name.c_str(), 0) != 0)
+      continue;
+    if ((job.ended_at && job.ended_at < since) || (!jobs.empty() && jobs.back().id == job.id))
+      continue;
+    jobs.push_back(std::move(job));
+  }
+  if (options.has("json")) return print(views::jobs_json(jobs));
+  if (options.has("quiet")) return print_selector(session, jobs, options);
+  if (jobs.empty())
+    call.voice.say(scope.everyone
+                       ? "no jobs match"
+                       : "none of your jobs match. Pass --everyone to include other users' jobs");
+  return print(client::jobs_text(jobs, screen()));
+}
+
+int print_numbers(const std::vector<wire::JobSummary>& jobs) {
+  std::string numbers;
+  for (const wire::JobSummary& job : jobs) numbers += std::to_string(job.id.value) + "\n";
+  return print(numbers);
+}
+
+int show_cluster(client::Session& session, const ParsedOptions& options) {
+  Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!status.ok()) return complain_of_answer(status.error(), session);
+  if (options.has("json")) return print(views::cluster_json(status.value()));
+  if (options.has("quiet")) return print_numbers(status.value().active);
+  client::read_last_lines(session, status.value().active, 3);
+  return print(client::cluster_text(status.value(), screen()));
+}
+
+int show_all(client::Session& session, const ParsedOptions& options) {
+  const wire::JobQuery all{wire::JobQuery::Which::all, {}, {}, options.has("everyone")};
+  Result<std::vector<wire::JobSummary>> jobs = client::list_jobs(session, {all}, false);
+  if (!jobs.ok()) return complain_of_answer(jobs.error(), session);
+  if (options.has("json")) return print(views::jobs_json(jobs.value()));
+  if (options.has("quiet")) return print_numbers(jobs.value());
+  return print(client::jobs_text(jobs.value(), screen()));
+}
+
+int show_jobs(client::Session& session, const ParsedOptions& options) {
+  client::JobScope scope;
+  scope.everyone = options.has("everyone");
+  scope.details = !options.has("quiet");
+  Result<std::vector<client::ChosenJob>> chosen = client::choose_jobs(session, options.rest, scope);
+  if (!chosen.ok()) return complain_of_answer(chosen.error(), session);
+  std::vector<wire::JobSummary> jobs;
+  if (std::ranges::any_of(chosen.value(), [](const auto& each) { return each.tasks.has_value(); }))
+    client::Voice(options.has("quiet"))
+        .say("showing the whole job. For single tasks, use 'gpl wait' or 'gpl logs'");
+  for (client::ChosenJob& job : chosen.value())
+    if (jobs.empty() || jobs.back().id != job.job.id) jobs.push_back(std::move(job.job));
+  if (scope.details) client::read_last_lines(session, jobs, 10);
+  if (options.has("quiet") && !options.has("json")) return print_numbers(jobs);
+  const std::vector<wire::JobResources> used = client::fetch_resources(session, jobs);
+  if (options.has("json")) {
+    Json list = Json::array();
+    for (std::size_t i = 0; i < jobs.size(); ++i) {
+      jobspec::complete_long_command(session, jobs[i]);
+      list.push_back(views::job_json(jobs[i]));
+      list.back()["used"] = views::resources_json(used[i], false);
+    }
+    return print(to_text({{"schema", 1}, {"jobs", std::move(list)}}));
+  }
+  const Instant now = posix::wall_clock();
+  std::string text;
+  for (std::size_t i = 0; i < jobs.size(); ++i) text += client::job_text(jobs[i], now, used[i]);
+  const int code = print(text);
+  if (jobs.size() == 1 && jobs.front().failed > 0)
+    client::say_left_behind(session, jobs.front().id, client::Voice(false));
+  return code;
+}
+
+std::string status_fault(const ParsedOptions& options) {
+  if (const auto since = since_of(options); !since.ok()) return since.error().message;
+  const bool both = options.has("all") && !options.rest.empty();
+  return both ? "--all cannot be combined with job arguments: " + shell_words(options.rest) : "";
+}
+
+int show_status(Call& call) {
+  const ParsedOptions& options = call.options;
+  Result<config::Folders> folders = own_folders();
+  if (!folders.ok()) return complain_of(folders.error(), exit_failed);
+  Result<std::unique_ptr<client::Session>> session =
+      client::find_cluster(cluster_choice(options), folders.value(), call.voice);
+  if (!session.ok()) return complain_of(session.error(), exit_failed);
+  if (session.value() == nullptr) {
+    complain(
+        "this machine is not in a cluster. Create one with 'gpl worker --detach', or join one with "
+        "'gpl key set' and 'gpl worker --join --detach'");
+    return 1;
+  }
+  if (asks_for_state(options) || options.has("name") || options.has("since"))
+    return show_some(*session.value(), call);
+  if (!options.rest.empty()) return show_jobs(*session.value(), options);
+  return options.has("all") ? show_all(*session.value(), options)
+                            : show_cluster(*session.value(), options);
+}
+
+}  // namespace
+
+const Command status_command = {.name = "status",
+                                .summary = "show machines and jobs",
+                                .run = show_status,
+                                .options = status_rows,
+                                .help = status_help_head,
+                                .takes = Takes::job,
+                                .fault = status_fault};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,106 @@
+#include <algorithm>
+
+#include "commands.h"
+#include "gpl/client/job_words.h"
+#include "gpl/client/left_behind.h"
+#include "gpl/client/submission.h"
+#include "gpl/views/json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow wait_rows[] = {
+    {"timeout", Kind::value, "DUR", "Options:",
+     "stop waiting after DUR, such as 90s or 1h30m. The jobs keep running (default: no limit)"},
+    everyone_row,
+    {"json", Kind::flag, "", "Options:", "print each job's outcome as JSON"},
+    {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    peers_row,
+};
+
+constexpr const char* wait_help_head =
+    R"(Wait until jobs have ended, and exit with their exit code.
+
+  gpl wait 1-3,8 && echo all succeeded
+  gpl wait 14.17                    only task 17 of array job 14
+  gpl wait all --timeout 1h
+
+Usage: gpl wait [OPTIONS] JOB...
+
+JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
+or 'all' (your jobs that have not ended). JOB.N selects task N of an array.
+)";
+constexpr const char* wait_help_tail =
+    R"(
+The exit code is 0 if all jobs succeeded. If any failed, it is the exit code of
+the failed job with the lowest number. It is 1 if --timeout expires, and 125 if
+a job does not exist or the cluster is unreachable.
+)";
+
+Json ends_json(const std::vector<client::EndedChoice>& ends) {
+  const auto of_choice = [&](const client::EndedChoice& end) {
+    Json job = {
+        {"job", end.job.job.id},
+        {"outcome", end.outcome ? views::outcome_json(*end.outcome) : Json(nullptr)},
+        {"exit_status", end.outcome ? Json(gpl::exit_status(*end.outcome)) : Json(nullptr)}};
+    if (const auto& tasks = end.job.tasks) job["tasks"] = {tasks->first.value, tasks->last.value};
+    return job;
+  };
+  return {{"schema", 1}, {"jobs", list_of(ends, of_choice)}};
+}
+
+std::string wait_fault(const ParsedOptions& options) {
+  if (!options.has("timeout")) return "";
+  const Result<Duration> limit = parse_duration(options.last("timeout"));
+  return limit.ok() ? "" : "--timeout: " + limit.error().message;
+}
+
+int wait(Call& call) {
+  const ParsedOptions& options = call.options;
+  std::optional<Duration> at_most;
+  if (options.has("timeout")) at_most = parse_duration(options.last("timeout")).value();
+  std::optional<client::QueueWatch> queue;
+  if (call.jobs.size() == 1 && call.voice.shows_progress())
+    queue.emplace(*call.session, call.jobs.front().job.id, true, call.voice);
+  const Result<std::vector<client::EndedChoice>> waited =
+      client::wait_for(*call.session, call.jobs, at_most);
+  if (!waited.ok()) return complain_of(waited.error(), exit_failed);
+  const std::vector<client::EndedChoice>& ends = waited.value();
+  if (options.has("json"))
+    if (const int code = print(to_text(ends_json(ends)), exit_failed); code != 0) return code;
+  const auto left = std::count_if(ends.begin(), ends.end(),
+                                  [](const client::EndedChoice& end) { return !end.outcome; });
+  std::vector<client::ChosenJob> failed;
+  for (const client::EndedChoice& end : ends)
+    if (end.outcome && gpl::exit_status(*end.outcome) != 0) failed.push_back(end.job);
+  if (!failed.empty() && ends.size() > 1)
+    call.voice.say(std::to_string(failed.size()) + " of " + std::to_string(ends.size()) +
+                   " did not succeed: " + client::selector_of(failed));
+  // These outcomes have no output of the job to explain the exit code.
+  if (failed.size() == 1 && ends.size() == 1)
+    if (const Outcome& outcome = *ends.front().outcome;
+        std::holds_alternative<Lost>(outcome) || std::holds_alternative<FailedToStart>(outcome))
+      call.voice.say(name_of_job(failed.front().job.id) + ": " + client::outcome_words(outcome));
+  if (!failed.empty()) client::say_left_behind(*call.session, failed.front().job.id, call.voice);
+  if (left == 0) return client::exit_status(ends);
+  complain("wait: timed out after " + format_duration(*at_most) + ". " +
+           (ends.size() == 1 ? "The job has"
+                             : std::to_string(left) + (left == 1 ? " job has" : " jobs have")) +
+           " not ended");
+  return 1;
+}
+
+}  // namespace
+
+const Command wait_command = {.name = "wait",
+                              .summary = "wait for jobs and exit with their exit code",
+                              .run = wait,
+                              .options = wait_rows,
+                              .help = wait_help_head,
+                              .more_help = wait_help_tail,
+                              .takes = Takes::job,
+                              .needs = Needs::active_jobs,
+                              .fault = wait_fault,
+                              .no_job = exit_failed};
+
+}  // namespace gpl::cmd

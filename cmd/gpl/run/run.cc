@@ -1,0 +1,367 @@
+#include <unistd.h>
+
+#include <csignal>
+#include <utility>
+
+#include "commands.h"
+#include "gpl/client/callers_python.h"
+#include "gpl/client/embedded_run.h"
+#include "gpl/client/job_choice.h"
+#include "gpl/client/job_platform.h"
+#include "gpl/client/job_words.h"
+#include "gpl/client/left_behind.h"
+#include "gpl/client/peer_run.h"
+#include "gpl/client/port_forward.h"
+#include "gpl/client/run_report.h"
+#include "gpl/client/submission.h"
+#include "gpl/client/taken_files.h"
+#include "gpl/core/attempt.h"
+#include "gpl/jobspec/dry_run.h"
+#include "gpl/jobspec/job_request.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
+#include "gpl/views/json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr const char* run_help_head =
+    R"(Run a command in a private copy of this directory and stream its output.
+
+  gpl run --gpus 1 -- python train.py --lr 0.1
+  gpl run --out 'out/*.mp4' --time-limit 2h -- bash transcode.sh
+  gpl run -- make test
+
+Usage: gpl run [OPTIONS] -- COMMAND [ARG...]
+       gpl run [OPTIONS] FILE.toml
+       gpl run [OPTIONS] SCRIPT [ARG...]
+
+In a cluster, the job is queued and runs on a machine that meets its needs.
+Without one, it is a local run, which starts here immediately. Arrays,
+multi-node jobs, --checkpoint, --retries, --on-loss, --priority, --after,
+--service and --allow-pending need a cluster (see 'gpl worker'). Ctrl-C
+interrupts the job. In a cluster, Ctrl-\ detaches and leaves it running.
+FILE.toml is a job file, which holds a command and its options; see gpl-job(5).
+SCRIPT is a Slurm batch script with #SBATCH lines; see gpl-sbatch(7).
+)";
+constexpr const char* run_help_tail =
+    R"(
+Exit code: the command's own, or 128+N if signal N killed it; 124 time limit;
+125 gpl failed; 126 not executable; 127 not found; 130 cancelled; 131 detached;
+2 usage error.
+)";
+
+constexpr const char* submit_help_head =
+    R"(Queue a command with a copy of this directory and print its job number.
+
+  gpl submit --gpus 1 -- python train.py
+  gpl submit --after 12 --retries 2 -- ./evaluate.sh
+  job=$(gpl submit --array 0-999 -- ./score.sh) && gpl wait "$job"
+
+Usage: gpl submit [OPTIONS] -- COMMAND [ARG...]
+       gpl submit [OPTIONS] FILE.toml
+       gpl submit [OPTIONS] SCRIPT [ARG...]
+
+This command needs a cluster ('gpl worker --detach' starts one). It returns once
+the job and its files are stored there, and does not wait for jobs named by
+--after or --data. Pass the printed number to gpl status, logs, wait, attach,
+cancel or get. FILE.toml is a job file, which holds a command and its options;
+see gpl-job(5). SCRIPT is a Slurm batch script with #SBATCH lines, which OPTIONS
+override; see gpl-sbatch(7).
+)";
+constexpr const char* submit_help_tail =
+    R"(
+Exit code: 0 queued; 125 job rejected or cluster unreachable; 2 usage error.
+)";
+
+constexpr OptionRow attach_rows[] = {
+    follow_links_row,
+    {"everyone", Kind::flag, "", "Options:", "make 'last' include other users' jobs"},
+    {"json", Kind::flag, "", "Options:",
+     "print a JSON report to stdout when the job ends. The job's own stdout is redirected to "
+     "stderr"},
+    {"quiet", Kind::flag, "", "Options:", "suppress gpl's own messages, except errors"},
+    peers_row,
+};
+
+constexpr const char* attach_help_head =
+    R"(Stream a job's output from the start, wait for it, and download its --out files.
+
+  gpl attach 12
+  gpl attach last --json
+
+Usage: gpl attach [OPTIONS] JOB
+
+JOB is a job number, a job name or 'last' (your newest job). Unlike in 'gpl
+run', Ctrl-C detaches and leaves the job running. A job started with --tty
+receives Ctrl-C itself; use Ctrl-\ to detach from it.
+)";
+constexpr const char* attach_help_tail =
+    R"(
+Exit code: the job's, as for 'gpl run'; 125 if there is no such job.
+)";
+
+std::optional<wire::JobSummary> summary_of(client::Session& session, JobId job) {
+  Result<wire::JobList> list = session.ask_for<wire::JobList>(client::ask_about(job));
+  if (!list.ok() || list.value().jobs.empty()) return std::nullopt;
+  return std::move(list.value().jobs.front());
+}
+
+/// The object, as gpl-run(1) documents it, with a newline.
+std::string format_run_report(const JobSpec& spec, const client::RunReport& report) {
+  const auto& usage = report.usage;
+  return to_text({
+      {"schema", 1},
+      {"job", report.job},
+      {"name", or_null(spec.name)},
+      {"command", spec.command},
+      {"outcome", report.outcome ? views::outcome_json(*report.outcome) : Json(nullptr)},
+      {"exit_status", report.exit_status},
+      {"started_ms", or_null(report.started_ms)},
+      {"ended_ms", or_null(report.ended_ms)},
+      {"user_us", usage ? Json(usage->user_us) : Json(nullptr)},
+      {"system_us", usage ? Json(usage->system_us) : Json(nullptr)},
+      {"max_rss_bytes", usage ? Json(usage->max_rss_kib * 1024) : Json(nullptr)},
+      {"brought_back", list_of(report.results.brought, views::file_json)},
+      {"kept", list_of(report.results.kept, views::file_json)},
+      {"peer", or_null(report.peer)},
+      {"attempt", or_null(report.attempt)},
+  });
+}
+
+/// How `gpl run` and `gpl attach` stay with a job of a peer, as their options say.
+client::Attachment attachment_of(const JobDescription& job, std::string here, const Call& call,
+                                 const ParsedOptions& options) {
+  ::signal(SIGPIPE, SIG_IGN);
+  const bool to_err = options.has("json");
+  client::Attachment attachment;
+  attachment.spec = job.spec;
+  attachment.taken_at = posix::wall_clock();
+  attachment.hide_repetitions = client::may_repeat_itself(job);
+  attachment.target_folder = std::move(here);
+  attachment.targets.out = to_err ? STDERR_FILENO : STDOUT_FILENO;
+  attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
+  attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
+  attachment.is_retried = job.retries > 0;
+  attachment.follows_links = options.has("follow-links");
+  attachment.on_loss = job.on_loss;
+  if (const auto* array = std::get_if<Array>(&job.shape)) attachment.array = *array;
+  attachment.targets.task_folder = options.last("output-dir");
+  attachment.targets.tags_tasks =
+      attachment.array || (is_service(job) && count_tasks(job.shape) > 1);
+  attachment.targets.of_gang = is_gang(job);
+  attachment.shows_progress =
+      attachment.array && attachment.on_terminal &&
+      (!attachment.targets.task_folder.empty() || (!to_err && ::isatty(STDOUT_FILENO) != 0));
+  return attachment;
+}
+
+/// Says how it went: the error, or with --json the report. `session`: with the peer that ran it;
+/// nullptr: it ran here. Returns the exit code.
+int finish_attached(client::Session* session, const JobSpec& spec,
+                    const Result<client::RunReport>& told, const ParsedOptions& options) {
+  if (!told.ok()) return complain_of(told.error(), exit_failed);
+  if (session != nullptr && told.value().exit_status != 0 && !told.value().interrupted)
+    client::say_left_behind(*session, told.value().job, client::Voice(options.has("quiet")));
+  if (!options.has("json")) return told.value().exit_status;
+  client::RunReport report = told.value();
+  if (session != nullptr && report.outcome) {
+    if (const auto summary = summary_of(*session, report.job)) {
+      if (summary->started_at) report.started_ms = summary->started_at->since_epoch_ms;
+      if (summary->ended_at) report.ended_ms = summary->ended_at->since_epoch_ms;
+    }
+  }
+  (void)print(format_run_report(spec, report));
+  return report.exit_status;
+}
+
+Result<Explanation> explain(client::Session* session, client::SubmissionRequest request,
+                            const config::Configuration& configuration) {
+  if (session == nullptr) return client::explain_here(request.job.requirement, configuration);
+  // Who has its data is known by their content. Files are read only for who asks about some.
+  if (request.data.empty()) {
+    client::detect_platform(request);
+    if (Status settled = client::settle_python(*session, request, client::Voice(true));
+        !settled.ok())
+      return std::move(settled).error();
+  } else {
+    const client::Voice silent(true);
+    Result<client::Submission> made = client::Submission::begin(*session, request, silent);
+    if (!made.ok()) return std::move(made).error();
+    if (Status named = made.value().name_trees(silent); !named.ok())
+      return std::move(named).error();
+    request.job = made.value().job();
+  }
+  Result<wire::Explained> explained = session->ask_for<wire::Explained>(
+      wire::AskExplanation{std::nullopt, request.job.requirement, request.job.spec.time_limit});
+  if (!explained.ok()) return std::move(explained).error();
+  return for_nodes(std::move(explained.value().explanation), least_peers(request.job.shape));
+}
+
+// Shows where the job would run: 0 it fits now, 1 it does not.
+int show_explanation(const Result<Explanation>& explanation, const jobspec::JobRequest& asked) {
+  if (!explanation.ok()) {
+    (void)complain_of(explanation.error(), exit_failed);
+    return exit_failed;
+  }
+  const int shown = print(asked.options.has("json")
+                              ? views::explanation_json(explanation.value(), asked.job.requirement)
+                              : client::explanation_words(explanation.value()));
+  if (shown != 0) return shown;
+  return explanation.value().verdict == Verdict::fits ? 0 : 1;
+}
+
+/// A person at a terminal starts what does nothing without one.
+bool wants_terminal(const JobSpec& spec) {
+  const auto is_among = [](std::string_view names, const std::string& word) {
+    return std::ranges::count(split(names, ' '), word) > 0;
+  };
+  return !spec.pass_stdin &&
+         ((spec.command.size() == 1 &&
+           is_among("sh bash zsh fish python python3 ipython", spec.command[0])) ||
+          is_among("vim nano htop", spec.command[0])) &&
+         ::isatty(STDIN_FILENO) != 0;
+}
+
+/// `session`: nullptr: here.
+Result<client::RunReport> run(client::Session* session, client::SubmissionRequest request,
+                              const jobspec::Surroundings& around, client::Attachment attachment,
+                              const client::Voice& voice) {
+  if (session == nullptr)
+    return client::run_embedded(std::move(request), attachment.targets, around.configuration,
+                                around.folders.state, voice);
+  jobspec::forward_variables(request.job.spec, around.configuration);
+  std::optional<client::PortForward> forward;
+  if (request.forward) {
+    if (Status bound = forward.emplace(*session, around.folders, voice).listen(*request.forward);
+        !bound.ok())
+      return std::move(bound).error();
+    attachment.on_submitted = [&](JobId job) {
+      voice.say("forwarding " + net::to_text(forward->address()) + " to " + name_of_job(job));
+      forward->follow({"", job, {}});
+    };
+  }
+  Result<client::Submission> submission =
+      client::Submission::begin(*session, std::move(request), voice);
+  if (!submission.ok()) return std::move(submission).error();
+  Result<client::RunReport> report =
+      client::run_on_peer(*session, submission.value(), attachment, voice);
+  if (forward && report.ok() && report.value().outcome) forward->finish();
+  if (const auto& wish = submission.value().job().checkpoint;
+      wish && report.ok() && !report.value().interrupted)
+    if (const auto job = summary_of(*session, report.value().job);
+        job && status_of(*job).checkpoint != CheckpointState::saved)
+      voice.say("--checkpoint " + wish->folder + " was " + job->checkpoint +
+                (report.value().outcome && std::holds_alternative<Lost>(*report.value().outcome)
+                     ? " before the job was lost. To save it sooner, pass --checkpoint-every"
+                     : ". A checkpoint is saved only if the job writes files to that directory"));
+  return report;
+}
+
+int run(Call& call) {
+  std::shared_ptr<artifact::GitListing> listing;
+  if (!call.options.has("no-stage") && !call.options.has("explain"))
+    if (const Result<std::string> here = current_folder(); here.ok())
+      listing = client::begin_listing(here.value());
+  const Result<jobspec::JobRequest> read =
+      jobspec::read_job_request("run", jobspec::run_options, call.options);
+  if (!read.ok()) return complain_of(read.error(), exit_failed);
+  const jobspec::JobRequest& asked = read.value();
+  const Result<jobspec::Surroundings> around = jobspec::look_around();
+  if (!around.ok()) return complain_of(around.error(), exit_failed);
+  const auto& [folders, configuration, here] = around.value();
+  const client::Voice voice(asked.options.has("quiet"));  // a job file may say so
+  const Result<std::unique_ptr<client::Session>> found =
+      client::find_cluster(cluster_choice(asked.options), folders, voice);
+  if (!found.ok()) return complain_of(found.error(), exit_failed);
+  client::Session* session = found.value().get();
+  if (const std::string option = jobspec::needing_cluster(asked);
+      session == nullptr && !option.empty())
+    return usage_error("run", option + needs_cluster_message);
+  Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
+  if (!request.ok()) return complain_of(request.error(), exit_failed);
+  request.value().listing = std::move(listing);
+  if (session != nullptr && !asked.options.has("notify"))
+    request.value().job.notify = configuration.notify;
+  client::choose_python(request.value(), session == nullptr, voice);
+  if (asked.options.has("explain"))
+    return show_explanation(explain(session, std::move(request).value(), configuration), asked);
+  if (asked.options.has("dry-run")) {
+    const Result<std::string> text = jobspec::dry_run_text(session, std::move(request).value(),
+                                                           asked.options.has("json"), voice);
+    return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
+  }
+  if (wants_terminal(asked.job.spec))
+    voice.say(
+        "this command has no terminal and its standard input is empty. For an interactive session, "
+        "use 'gpl run -t'");
+  const client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
+  if (const std::string& folder = attachment.targets.task_folder; !folder.empty())
+    if (Status made = posix::make_folders(folder, 0777); !made.ok())
+      return complain_of(made.error(), exit_failed);
+  return finish_attached(
+      session, asked.job.spec,
+      run(session, std::move(request).value(), around.value(), attachment, voice), asked.options);
+}
+
+int submit(Call& call) {
+  Result<jobspec::JobRequest> asked =
+      jobspec::read_job_request("submit", jobspec::submit_options, call.options);
+  if (!asked.ok()) return complain_of(asked.error(), exit_failed);
+  const ParsedOptions& options = asked.value().options;
+  const client::Voice voice(options.has("quiet"));  // a job file may say so
+  const Result<jobspec::SubmittedJob> job = jobspec::submit_request(asked.value(), voice);
+  if (!job.ok()) return complain_of(job.error(), exit_failed);
+  if (options.has("json"))
+    return print(to_text({{"schema", 1}, {"job", job.value().id}}), exit_failed);
+  return print(std::to_string(job.value().id.value) + "\n", exit_failed);
+}
+
+int attach(Call& call) {
+  Result<std::string> here = current_folder();
+  if (!here.ok()) return complain_for("attach", here.error(), exit_failed);
+  const wire::JobSummary& job = call.jobs.front().job;
+  client::Attachment attachment = attachment_of(job.description.value_or(JobDescription()),
+                                                std::move(here).value(), call, call.options);
+  attachment.taken_at = job.submitted_at;
+  attachment.only_looks = true;
+  attachment.is_own = job.is_own;
+  // Who began it has the input; but anybody may type at a terminal.
+  attachment.spec.pass_stdin =
+      attachment.spec.terminal && !job.ended_at && ::isatty(STDIN_FILENO) != 0;
+  const Result<client::RunReport> report =
+      client::attach_to(*call.session, job.id, attachment, call.voice);
+  return finish_attached(call.session.get(), attachment.spec, report, call.options);
+}
+
+}  // namespace
+
+const Command run_command = {.name = "run",
+                             .summary = "run a command as a job and wait for it",
+                             .run = run,
+                             .options = jobspec::run_options,
+                             .help = run_help_head,
+                             .more_help = run_help_tail,
+                             .takes = Takes::job_file_or_command,
+                             .place = OptionPlace::before_words};
+
+const Command submit_command = {.name = "submit",
+                                .summary = "queue a job and print its number",
+                                .run = submit,
+                                .options = jobspec::submit_options,
+                                .help = submit_help_head,
+                                .more_help = submit_help_tail,
+                                .takes = Takes::job_file_or_command,
+                                .place = OptionPlace::before_words};
+
+const Command attach_command = {.name = "attach",
+                                .summary = "reconnect to a job and wait for it",
+                                .run = attach,
+                                .options = attach_rows,
+                                .help = attach_help_head,
+                                .more_help = attach_help_tail,
+                                .takes = Takes::job,
+                                .needs = Needs::job,
+                                .no_job = exit_failed};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "gpl/core/confinement.h"
+#include "gpl/core/job.h"
+#include "gpl/core/result.h"
+#include "gpl/posix/job_mounts.h"
+
+/// The accounts under which the system worker runs jobs. See docs/isolation.md.
+namespace gpl::config {
+
+/// Not in /etc/gpl, which the worker can write to.
+inline constexpr const char* account_table_path = "/etc/gpl-accounts";
+inline constexpr std::size_t max_account_table_bytes = std::size_t{1} << 20U;
+
+/// Above the default ranges of subordinate IDs, systemd and SSSD, and below 2^31.
+inline constexpr std::uint32_t first_reserved_id = 2'100'000'000;
+inline constexpr std::uint32_t reserved_id_count = 10'000'000;
+constexpr bool is_reserved_id(std::uint32_t id) {
+  return id >= first_reserved_id && id < first_reserved_id + reserved_id_count;
+}
+
+/// Keyed by "member:NAME", "client:KEY" or "local:USER". An account that the table only names has
+/// user ID 0, and must be looked up.
+using AccountTable = std::map<std::string, JobAccount>;
+/// Code::invalid with the line number.
+Result<AccountTable> parse_account_table(std::string_view text);
+/// Looks `name` up in the text of passwd(5) and group(5). Refuses root and the reserved IDs.
+Result<JobAccount> find_listed_account(std::string_view name, std::string_view passwd,
+                                       std::string_view group);
+
+/// Returns the owner's account from the table, or else a reserved one, which is created on first
+/// use. `self` is this machine's peer. Fails if the table is invalid or not root's alone.
+Result<JobAccount> account_for(const Submitter& owner, PeerId self);
+/// Returns the owner for whom a reserved account was created.
+std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self);
+/// An account that owns nothing, and can read what every job can read.
+JobAccount anonymous_account();
+
+/// Returns the mounts of the account's home directory and of the readable directories.
+posix::JobMounts mounts_for(const Isolation& isolation);
+
+/// Fails, with the remedy, if this process cannot isolate jobs or the table cannot be used.
+Status check_isolation();
+
+}  // namespace gpl::config

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gpl/cli/option_table.h"
+#include "gpl/core/result.h"
+
+namespace gpl::jobspec {
+
+/// Whether a shell accepts this as the name of a variable.
+bool is_variable_name(std::string_view name);
+
+/// Whether a variable's name suggests a password or a token.
+bool looks_secret(std::string_view name);
+
+/// Parses decoded text in the .env format of gpl-run(1) into arguments of --env: NAME=VALUE, or
+/// NAME alone. Errors and warnings start with `file` and the line number.
+Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file,
+                                                std::vector<std::string>& warnings);
+
+Result<std::vector<std::string>> read_env_file(const std::string& path,
+                                               std::vector<std::string>& warnings);
+
+/// Turns --env-file into --env, so that it too overrides the variables of a job file or a batch
+/// script. Prints the files' warnings.
+Status inline_env_files(cli::ParsedOptions& flags);
+
+}  // namespace gpl::jobspec

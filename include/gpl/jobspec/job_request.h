@@ -1,0 +1,93 @@
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gpl/cli/option_table.h"
+#include "gpl/client/submission.h"
+#include "gpl/client/taken_files.h"
+#include "gpl/config/configuration.h"
+#include "gpl/config/folders.h"
+#include "gpl/core/job.h"
+#include "gpl/core/result.h"
+
+namespace gpl::jobspec {
+
+/// The options of `gpl run`, those of later versions included.
+extern const std::span<const cli::OptionRow> run_options;
+
+/// The same for `gpl submit`: without those that need somebody who waits.
+extern const std::span<const cli::OptionRow> submit_options;
+/// And for `gpl call` and `gpl map`.
+extern const std::span<const cli::OptionRow> call_options, map_options;
+extern const std::span<const cli::OptionRow> serve_options;
+
+/// What this process knows besides what it was asked.
+struct Surroundings {
+  config::Folders folders;
+  config::Configuration configuration;
+  std::string here;
+};
+Result<Surroundings> look_around();
+
+/// What the words of `gpl run` or `gpl submit` ask for.
+struct JobRequest {
+  cli::ParsedOptions options;
+  JobDescription job;  ///< but its folder and its tree
+  std::vector<client::DataWish> data;
+  attempt::Attachments attachments;
+  std::vector<std::string> warnings;  ///< about the files that the options name
+  std::optional<net::PeerAddress> forward;
+  std::vector<std::string> invocation;  ///< see SubmissionRequest
+};
+
+/// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`
+/// is set to that option; otherwise the message names it.
+Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty);
+
+/// Makes the job that these options describe, with the command in `rest`, and checks it. An error
+/// names the option and the value.
+Result<JobRequest> read_job(const cli::ParsedOptions& options);
+
+/// Reads a job file (gpl-job(5)) as what it stands for: the options of `gpl run`, which are its
+/// keys with `_` for `-`, and the command as `rest`. `read_job` takes what it gives. Errors begin
+/// with `file_name` and the line: Code::invalid for what is wrong, Code::unsupported for an option
+/// that a later version has, Code::too_large over 1 MiB. The file of a service has the keys of `gpl
+/// serve`.
+Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::string& file_name,
+                                          bool is_service = false);
+
+/// Makes a request of the options and words given to `gpl COMMAND`, with those of the job file
+/// or batch script among them in front. Errors begin with the command's name, or the file's.
+Result<JobRequest> read_job_request(const std::string& command,
+                                    std::span<const cli::OptionRow> table,
+                                    const cli::ParsedOptions& given);
+
+/// The first thing asked for that makes no sense without a cluster, as a person wrote it
+/// ("--retries"); "" when there is none.
+std::string needing_cluster(const JobRequest& asked);
+
+/// What the job is to whoever runs it, with the secrets' values, from the environment here.
+/// Code::invalid for a secret that is not set.
+Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
+                                                const config::Folders& folders,
+                                                const std::string& here);
+
+struct SubmittedJob {
+  std::unique_ptr<client::Session> session;
+  JobId id;
+};
+/// Connects to the cluster, uploads the job's files and queues it. `voice` must outlive the result.
+Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice& voice);
+
+/// The job of a function's calls, but for those and its Python: `options.rest` is what listings
+/// show.
+Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& options,
+                                                   const Surroundings& around, bool has_cluster);
+/// Puts the variables here that the configuration forwards before those that were asked for, for a
+/// peer, which does not have them.
+void forward_variables(JobSpec& spec, const config::Configuration& configuration);
+
+}  // namespace gpl::jobspec

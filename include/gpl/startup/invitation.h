@@ -1,0 +1,13 @@
+#pragma once
+
+#include "gpl/auth/join_ticket.h"
+#include "gpl/client/session.h"
+#include "gpl/client/voice.h"
+
+namespace gpl::startup {
+
+/// Generates a secret, has the cluster record its hash as `invite`, and returns the ticket.
+Result<auth::JoinTicket> request_ticket(client::Session& session, roster_change::Invite invite,
+                                        const client::Voice& voice);
+
+}  // namespace gpl::startup

@@ -1,0 +1,15 @@
+#pragma once
+
+#include "gpl/cli/option_table.h"
+#include "gpl/core/result.h"
+
+namespace gpl::startup {
+
+/// Runs `gpl worker`, or with `lends` false `gpl coordinator`, and returns its exit code.
+int start_worker(const cli::ParsedOptions& options, bool lends);
+/// Runs `gpl worker --ephemeral`, and returns its exit code.
+int start_ephemeral(const cli::ParsedOptions& options);
+/// Fails if a worker could not start again with these options. Returns whether it would detach.
+Result<bool> check_restart(const cli::ParsedOptions& options, bool lends);
+
+}  // namespace gpl::startup

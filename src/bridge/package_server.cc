@@ -1,0 +1,360 @@
+#include "gpl/bridge/package_server.h"
+
+#include <poll.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <map>
+#include <set>
+
+#include "bridge/abandoned_values.h"
+#include "bridge/package_channel.h"
+#include "gpl/bridge/python_origins.h"
+#include "gpl/cli/output.h"
+#include "gpl/cli/session.h"
+#include "gpl/client/actor_relay.h"
+#include "gpl/client/call_values.h"
+#include "gpl/client/callers_python.h"
+#include "gpl/client/function_calls.h"
+#include "gpl/client/prepared_calls.h"
+#include "gpl/jobspec/job_request.h"
+#include "gpl/peer/identity.h"
+#include "gpl/posix/this_process.h"
+#include "gpl/views/json.h"
+
+namespace gpl::bridge {
+namespace {
+
+using client::FunctionCalls;
+
+/// A call is pipelined only if the cluster has accepted one with the same options this recently.
+constexpr Duration max_acceptance_age = milliseconds(250);
+constexpr std::size_t max_pipelined_calls = 256;
+
+Error invalid_package_request(const Json::exception& error) {
+  return {Code::invalid,
+          std::string("invalid request. --serve requires the gpulayer package of the same gpl "
+                      "version; run 'gpl python --install': ") +
+              error.what()};
+}
+
+/// Makes the job for a request of the package, without its calls.
+Result<client::SubmissionRequest> package_job(const Json& asked, jobspec::Surroundings around,
+                                              bool has_cluster) {
+  Result<cli::ParsedOptions> options =
+      cli::parse_options(jobspec::call_options, asked.at("words").get<std::vector<std::string>>());
+  if (!options.ok()) return options.error();
+  options.value().rest = {asked.at("name").get<std::string>()};
+  if (!has_cluster && asked.at("only_now")) options.value().values.erase("priority");
+  around.here = asked.at("folder");
+  if (::chdir(around.here.c_str()) != 0)
+    return Error{Code::not_found,
+                 "directory " + around.here + " does not exist or is not accessible"};
+  Result<client::SubmissionRequest> request =
+      jobspec::function_request(options.value(), around, has_cluster);
+  if (!request.ok()) return request;
+  for (const Json& module : asked.value("modules", Json::array()))
+    request.value().modules.push_back({"", module.at(0), module.at(1)});
+  return request;
+}
+
+/// `records` are the request, the function, and the arguments of each call.
+client::CallList package_calls(const Json& asked, std::vector<std::string> records,
+                               const client::SubmissionRequest& job) {
+  Json header = asked.at("header");
+  add_python_origins(header, job);
+  client::CallList calls{
+      to_text(header),
+      std::move(records[1]),
+      {std::move_iterator(records.begin() + 2), std::move_iterator(records.end())},
+      asked.value("files", ""),
+      asked.at("batch"),
+      asked.value("segments", std::vector<std::string>())};
+  for (const Json& producer : asked.value("stored", Json::array()))
+    calls.values.push_back(JobId{producer});
+  if (asked.value("packed", false)) calls.format = CallFormat::packed;
+  if (asked.contains("actor")) calls.format = CallFormat::actor;
+  calls.restarts = asked.value("restarts", 0U);
+  return calls;
+}
+
+FunctionCalls::Told package_events(PackageChannel& channel, std::uint64_t id) {
+  return {
+      [&channel, id](std::size_t call, FunctionCalls::Answer kind, std::string_view data) {
+        channel.send(id, static_cast<PackageEvent>(kind), call, data);
+      },
+      [&channel, id](std::string_view text) { channel.send(id, PackageEvent::printed, 0, text); },
+      [&channel, id](JobId job) { channel.send(id, PackageEvent::taken, job.value); }};
+}
+
+void greet_package(PackageChannel& channel, bool has_cluster, bool supports_packed) {
+  channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0,
+               Json{{"packed", supports_packed}}.dump());
+  channel.flush();
+}
+
+/// Without a cluster, the process runs one job itself and exits.
+Status run_package_job_here(const jobspec::Surroundings& around) try {
+  // While it runs the job it does not see its input end.
+  posix::signal_when_parent_ends(SIGTERM);
+  const client::Voice voice{false};
+  PackageChannel channel(nullptr);
+  greet_package(channel, false, true);
+  std::vector<std::string> records = PackageChannel::read();
+  if (records.size() < 3) return success();
+  const Json asked = Json::parse(records.front());
+  const std::uint64_t id = asked.at("id");
+  Result<client::SubmissionRequest> job = package_job(asked, around, false);
+  Status ran = job.ok() ? success() : Status(job.error());
+  if (job.ok()) {
+    client::choose_python(job.value(), false, voice);
+    ran = FunctionCalls(job.value(), package_calls(asked, std::move(records), job.value()),
+                        package_events(channel, id), voice)
+              .run_here(around.configuration, around.folders.state);
+  }
+  channel.send(id, PackageEvent::ended, 0,
+               ran.ok() ? "the call was cancelled" : ran.error().message);
+  return success();
+} catch (const Json::exception& error) {
+  return invalid_package_request(error);
+}
+
+/// Returns the ID of the session's peer if it is the one of this user's state directory.
+std::optional<PeerId> own_peer_of(const client::Session& session, const config::Folders& folders) {
+  const auto* socket = std::get_if<std::string>(&session.peer_place());
+  const auto identity = peer::read_identity(folders.state).value_or(std::nullopt);
+  if (socket == nullptr || !identity ||
+      *socket != config::socket_path(folders.state, "peer.sock").value_or(""))
+    return std::nullopt;
+  return identity->peer;
+}
+
+/// Serves the requests of one Python program through a cluster.
+class PackageServer {
+ public:
+  /// `session` must outlive it.
+  PackageServer(jobspec::Surroundings around, client::Session& session)
+      : around_(std::move(around)),
+        session_(session),
+        channel_(&session.loop()),
+        prepared_(session, voice_),
+        values_(session, own_peer_of(session, around_.folders), voice_),
+        relay_(session) {}
+
+  Status serve() {
+    greet_package(channel_, true, client::supports_packed_calls(session_).value_or(false));
+    bool has_input = false;
+    posix::Watch input;
+    Result<posix::Watch> watch =
+        session_.loop().watch_shared(STDIN_FILENO, posix::Ready::read, [&] {
+          has_input = true;
+          input.want(false);
+        });
+    if (!watch.ok()) return watch.error();
+    input = std::move(watch).value();
+    while (is_listening_ || !open_.empty()) {
+      Status done = session_.run_until([&] { return has_input || !due_.empty(); });
+      if (done.ok() && std::exchange(has_input, false)) {
+        pollfd ready{STDIN_FILENO, POLLIN, 0};
+        if (::poll(&ready, 1, 0) > 0) done = handle(PackageChannel::read());
+        input.want(is_listening_);
+      }
+      if (!done.ok()) return done;
+      for (const std::uint64_t id : std::exchange(due_, {})) advance(id);
+    }
+    values_.release_all();
+    return success();
+  }
+
+ private:
+  struct OpenCalls {
+    std::string key;
+    std::uint64_t actor = 0;  ///< the same for all replicas; 0 for a function
+    std::unique_ptr<FunctionCalls> calls = {};
+    JobId job = {};
+  };
+
+  Status handle(std::vector<std::string> records) try {
+    if (records.empty()) {
+      is_listening_ = false;
+      for (auto& [id, open] : open_) open.calls->abandon();
+      // Without a leader, the cancellations may take long.
+      clean_up_ = session_.loop().after(seconds(1), [] { remove_abandoned_values(0); });
+      return success();
+    }
+    const Json asked = Json::parse(records.front());
+    if (asked.contains("cancel")) {
+      cancel(asked.at("cancel"));
+    } else if (asked.contains("release")) {
+      values_.release(JobId{asked.at("release")});
+    } else if (Status begun = begin(asked, std::move(records)); !begun.ok()) {
+      end(asked.at("id"), begun);
+    }
+    return success();
+  } catch (const Json::exception& error) {
+    return invalid_package_request(error);
+  }
+
+  void cancel(std::uint64_t id) {
+    if (const auto open = open_.find(id); open != open_.end()) open->second.calls->cancel();
+    if (waiting_.erase(id) > 0) end(id, Error{Code::busy, "the call was cancelled"});
+  }
+
+  void end(std::uint64_t id, const Status& status) {
+    channel_.send(id, PackageEvent::ended, 0, status.ok() ? "" : status.error().message);
+    unacknowledged_.erase(id);
+    const auto open = open_.extract(id);
+    if (!open) return;
+    relay_.remove(open.mapped().job);
+    actor_jobs_.erase(open.mapped().job);
+    if (!status.ok()) accepted_at_.erase(open.mapped().key);
+  }
+
+  void advance(std::uint64_t id) {
+    const auto open = open_.find(id);
+    if (open == open_.end() || !open->second.calls->is_due()) return;
+    const Result<bool> is_over = open->second.calls->go_on();
+    if (!is_over.ok() || is_over.value()) end(id, is_over.ok() ? success() : is_over.error());
+  }
+
+  /// A request without records waits for the results of other calls, and comes again with them. Its
+  /// files are those of the first time.
+  Status begin(const Json& asked, std::vector<std::string> records) {
+    const std::uint64_t id = asked.at("id");
+    const std::string key =
+        Json::array({asked.at("folder"), asked.at("words"), asked.value("modules", Json())}).dump();
+    const auto waited = waiting_.extract(id);
+    if (!waited && asked.value("resumes", false)) return success();  // it was cancelled
+    const auto prepared =
+        waited ? waited.mapped()
+               : prepared_.prepare(key, [&] { return package_job(asked, around_, true); });
+    if (!prepared.ok()) return prepared.error();
+    if (records.size() < 3) return wait(id, prepared.value());
+    client::SubmissionRequest job = *prepared.value();
+    job.job.spec.command = {asked.at("name").get<std::string>()};
+    if (asked.at("only_now") && !fits_now(job.job.requirement)) {
+      channel_.send(id, PackageEvent::busy);
+      return success();
+    }
+    client::CallList list = package_calls(asked, std::move(records), job);
+    const bool has_files = !list.files.empty();
+    OpenCalls& open = open_[id] = {key, asked.value("group", std::uint64_t{0})};
+    open.calls = std::make_unique<FunctionCalls>(std::move(job), std::move(list),
+                                                 events_of(id, asked.value("actor", "")), voice_);
+    if (Status sent = open.calls->submit(session_, values_); !sent.ok()) return sent;
+    // The next call's placement of large arguments depends on this one's.
+    if (asked.value("pipelines", false) && !has_files && may_pipeline(key)) {
+      unacknowledged_.insert(id);
+      channel_.send(id, PackageEvent::queued);
+    }
+    return success();
+  }
+
+  Status wait(std::uint64_t id, const client::PreparedCalls::Prepared& prepared) {
+    const JobDescription& job = prepared->job;
+    const auto said = session_.ask_for<wire::Explained>(
+        wire::AskExplanation{std::nullopt, job.requirement, job.spec.time_limit});
+    if (!said.ok()) return said.error();
+    if (const Explanation& why = said.value().explanation;
+        why.verdict == Verdict::never && !job.allow_pending)
+      return client::refusal({cli::exit_failed, headline_without_verdict(why), why});
+    waiting_.emplace(id, prepared);
+    channel_.send(id, PackageEvent::queued);
+    return success();
+  }
+
+  bool may_pipeline(const std::string& key) {
+    const Moment now = session_.loop().now();
+    std::erase_if(accepted_at_, [&](auto& each) { return now - each.second > max_acceptance_age; });
+    return accepted_at_.contains(key) && unacknowledged_.size() < max_pipelined_calls;
+  }
+
+  FunctionCalls::Told events_of(std::uint64_t id, const std::string& actor_directory) {
+    FunctionCalls::Told told = package_events(channel_, id);
+    told.answer = [this, id, send = told.answer](std::size_t call, FunctionCalls::Answer kind,
+                                                 std::string_view data) {
+      if (kind == FunctionCalls::Answer::value && data.starts_with('F'))
+        values_.add_stored(open_.at(id).job);
+      send(call, kind, data);
+    };
+    told.taken = [this, id, actor_directory, send = told.taken](JobId job) {
+      OpenCalls& open = open_.at(id);
+      open.job = job;
+      accepted_at_[open.key] = session_.loop().now();
+      unacknowledged_.erase(id);
+      if (open.actor != 0) actor_jobs_[job] = open.actor;
+      if (!actor_directory.empty())
+        relay_.add(job, actor_directory, [&open](const Error& why) { open.calls->fail(why); });
+      send(job);
+    };
+    told.due = [this, id] { due_.insert(id); };
+    // Of many queued calls, only the first says what it waits for. Each actor says so itself.
+    told.of_waiting = [this, id] {
+      const auto is_call = [](const auto& each) { return each.second.actor == 0; };
+      return open_.at(id).actor != 0 || std::ranges::find_if(open_, is_call)->first == id;
+    };
+    told.waiting_advice = [this, id] { return advice_on_actors(open_.at(id).actor); };
+    return told;
+  }
+
+  /// A program can wait forever for the resources of its own actors.
+  std::string advice_on_actors(std::uint64_t except) const {
+    const auto other =
+        std::ranges::find_if(actor_jobs_, [&](const auto& each) { return each.second != except; });
+    return other == actor_jobs_.end()
+               ? ""
+               : "this program's actors, such as " + name_of_job(other->first) +
+                     ", keep their CPUs and GPUs until they end. Call close() on an old handle "
+                     "before you replace it";
+  }
+
+  bool fits_now(Requirement requirement) {
+    requirement.environment.clear();
+    requirement.python = {};
+    requirement.data.clear();
+    const auto said = session_.ask_for<wire::Explained>(
+        wire::AskExplanation{std::nullopt, std::move(requirement)});
+    return said.ok() && said.value().explanation.verdict == Verdict::fits;
+  }
+
+  jobspec::Surroundings around_;
+  client::Session& session_;
+  const client::Voice voice_{false};
+  PackageChannel channel_;
+  client::PreparedCalls prepared_;
+  client::CallValues values_;
+  client::ActorRelay relay_;
+  std::map<std::uint64_t, OpenCalls> open_;
+  std::map<std::uint64_t, client::PreparedCalls::Prepared> waiting_;
+  std::map<JobId, std::uint64_t> actor_jobs_;  ///< to OpenCalls::actor
+  std::set<std::uint64_t> due_;
+  std::set<std::uint64_t> unacknowledged_;
+  std::map<std::string, Moment> accepted_at_;  ///< by key
+  bool is_listening_ = true;
+  posix::Timer clean_up_;
+};
+
+}  // namespace
+
+int serve_package(const client::ClusterChoice& cluster, const client::Voice& voice) {
+  const pid_t caller = ::getppid();
+  ::signal(SIGPIPE, SIG_IGN);
+  Result<jobspec::Surroundings> around = jobspec::look_around();
+  const Result<std::unique_ptr<client::Session>> session =
+      around.ok() ? client::find_cluster(cluster, around.value().folders, voice) : around.error();
+  if (!session.ok()) {
+    PackageChannel(nullptr).send(0, PackageEvent::ended, 0, session.error().message);
+    return cli::exit_failed;
+  }
+  const Status served = session.value() == nullptr
+                            ? run_package_job_here(around.value())
+                            : PackageServer(std::move(around).value(), *session.value()).serve();
+  // Without a cluster or after an error, the caller normally continues, and waits for this process.
+  pollfd input{STDIN_FILENO, POLLIN, 0};
+  const bool has_closed =
+      served.ok() || (::poll(&input, 1, 0) > 0 && (input.revents & POLLHUP) != 0);
+  remove_abandoned_values(session.value() != nullptr && has_closed ? caller : 0);
+  return served.ok() ? 0 : cli::complain_for("python", served.error(), cli::exit_failed);
+}
+
+}  // namespace gpl::bridge

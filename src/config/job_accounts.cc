@@ -1,0 +1,159 @@
+#include "gpl/config/job_accounts.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+
+#include "gpl/config/system_worker.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
+#include "gpl/probe/machine.h"
+
+namespace gpl::config {
+namespace {
+
+Result<AccountTable> read_account_table() {
+  const std::string path = account_table_path;
+  struct stat status;
+  if (::lstat(path.c_str(), &status) != 0) {
+    if (errno == ENOENT) return AccountTable();
+    return posix::io_error("cannot read " + path);
+  }
+  if (!S_ISREG(status.st_mode) || status.st_uid != 0 || (status.st_mode & 0022U) != 0)
+    return Error{Code::denied, path + " must be a regular file that only root can write to"};
+  const Result<std::string> text = posix::read_file_at(AT_FDCWD, path, max_account_table_bytes);
+  return text.ok() ? parse_account_table(text.value()) : text.error();
+}
+
+/// The worker's groups give access to the GPUs. Its primary group gives access to its socket.
+std::vector<gid_t> device_groups() {
+  std::vector<gid_t> groups = posix::supplementary_groups();
+  std::erase_if(groups, [](gid_t id) { return id == 0 || id == ::getegid(); });
+  return groups;
+}
+
+Result<JobAccount> complete_account(const JobAccount& row) {
+  const auto read = [](const char* path) {
+    return posix::read_file_at(AT_FDCWD, path, std::size_t{16} << 20U).value_or("");
+  };
+  Result<JobAccount> account =
+      row.uid != 0 ? row : find_listed_account(row.name, read("/etc/passwd"), read("/etc/group"));
+  if (!account.ok()) return account;
+  if (account.value().uid == ::geteuid())
+    return Error{Code::denied,
+                 std::string(account_table_path) + ": the worker's own account cannot run jobs"};
+  for (const gid_t group : device_groups()) account.value().groups.push_back(group);
+  return account;
+}
+
+/// This text is stored in the account's file `owner`.
+std::string owner_key(const Submitter& owner) {
+  if (!owner.person->empty()) return "member:" + *owner.person;
+  if (!owner.client.empty()) return "client:" + owner.client;
+  return "user:" + hex(owner.peer.value) + ":" + std::to_string(owner.uid);
+}
+
+std::string account_directory(std::uint32_t uid) {
+  return std::string(system_home) + "/accounts/" + std::to_string(uid);
+}
+
+Result<std::string> read_owner_key(std::uint32_t uid) {
+  return posix::read_file_at(AT_FDCWD, account_directory(uid) + "/owner", 4096);
+}
+
+/// Returns false if the ID belongs to another owner.
+Result<bool> claim_account(std::uint32_t uid, const std::string& key) {
+  const std::string path = account_directory(uid);
+  if (Status made = posix::make_folders(path + "/home", 0700); !made.ok()) return made.error();
+  const Result<std::string> holder = read_owner_key(uid);
+  if (holder.ok()) return holder.value() == key;
+  if (holder.error().code != Code::not_found) return holder.error();
+  const Result<posix::Fd> directory = posix::open_folder(path);
+  const Status created = directory.ok()
+                             ? posix::create_file_at(directory.value().get(), "owner", key)
+                             : directory.error();
+  if (!created.ok()) return created.error();
+  return true;
+}
+
+JobAccount reserved_account(std::uint32_t uid) {
+  JobAccount account{uid, uid, device_groups(), "gpl-" + std::to_string(uid - first_reserved_id),
+                     account_directory(uid) + "/home"};
+  account.groups.push_back(::getegid());
+  return account;
+}
+
+/// The search starts at the key's FNV-1a hash, so that an owner normally has the same ID on all
+/// machines that share a file system. The first reserved ID is the anonymous account's.
+Result<JobAccount> reserve_account(const std::string& key) {
+  constexpr std::uint64_t max_collisions = 64;
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : key) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  for (std::uint64_t step = 0; step < max_collisions; ++step) {
+    const auto uid =
+        static_cast<std::uint32_t>(first_reserved_id + 1 + (hash + step) % (reserved_id_count - 1));
+    const Result<bool> claimed = claim_account(uid, key);
+    if (!claimed.ok()) return claimed.error();
+    if (claimed.value()) return reserved_account(uid);
+  }
+  return Error{Code::too_large, "no reserved user ID is free. Remove unused accounts from " +
+                                    std::string(system_home) + "/accounts"};
+}
+
+Result<AccountTable> usable_account_table() {
+  if (posix::is_privileged()) return read_account_table();
+  return Error{Code::denied,
+               "the worker lacks the capabilities that gpl-worker.service grants. Install the "
+               "current unit, then run 'sudo systemctl daemon-reload' and 'sudo systemctl restart "
+               "gpl-worker'"};
+}
+
+}  // namespace
+
+Result<JobAccount> account_for(const Submitter& owner, PeerId self) {
+  const Result<AccountTable> table = usable_account_table();
+  if (!table.ok()) return table.error();
+  const std::string key = owner_key(owner);
+  std::vector<std::string> names = {key};
+  if (!table.value().empty() && key.starts_with("user:") && owner.peer == self)
+    names = {"local:" + std::to_string(owner.uid), "local:" + probe::user_name(owner.uid)};
+  for (const std::string& name : names)
+    if (const auto row = table.value().find(name); row != table.value().end())
+      return complete_account(row->second);
+  return reserve_account(key);
+}
+
+std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self) {
+  const std::string key = read_owner_key(uid).value_or("");
+  TextCursor cursor(key);
+  if (cursor.take("member:")) return Submitter{"", self, uid, std::string(cursor.rest())};
+  if (cursor.take("client:")) return Submitter{std::string(cursor.rest()), self, 0};
+  const std::vector<std::string_view> parts = split(key, ':');
+  if (parts.size() != 3) return std::nullopt;
+  const auto peer = number_in<std::uint64_t>(parts[1], 16);
+  const auto user = number_in<std::uint32_t>(parts[2]);
+  if (!peer || !user) return std::nullopt;
+  return Submitter{"", PeerId{*peer}, *user};
+}
+
+JobAccount anonymous_account() { return {first_reserved_id, first_reserved_id, device_groups()}; }
+
+posix::JobMounts mounts_for(const Isolation& isolation) {
+  posix::JobMounts mounts{isolation.account, system_home};
+  mounts.adds_account = is_reserved_id(isolation.account.uid);
+  if (mounts.adds_account) mounts.directories.push_back({isolation.account.home, true});
+  for (const std::string& path : isolation.readable) mounts.directories.push_back({path});
+  return mounts;
+}
+
+Status check_isolation() {
+  const Result<AccountTable> table = usable_account_table();
+  if (!table.ok()) return table.error();
+  return posix::run_with_job_mounts({anonymous_account(), system_home, {{system_home}}}, [] {});
+}
+
+}  // namespace gpl::config

@@ -1,0 +1,209 @@
+#include "gpl/config/job_environment.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+#include <optional>
+
+#include "gpl/core/text.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/probe/glob.h"
+#include "gpl/probe/machine.h"
+
+namespace gpl::config {
+namespace {
+
+constexpr std::size_t max_worker_variable_bytes = std::size_t{64} << 10U;
+constexpr std::size_t max_library_directories = 256;
+
+constexpr std::string_view driver_libraries =
+    "libcuda.so.1 libnvidia-ml.so.1 libhsa-runtime64.so.1 libze_intel_gpu.so.1 libdxcore.so";
+
+constexpr std::string_view gpu_settings =
+    "NCCL_* RCCL_* CUDA_MPS_PIPE_DIRECTORY CUDA_MPS_LOG_DIRECTORY HSA_OVERRIDE_GFX_VERSION* "
+    "HSA_ENABLE_DXG_DETECTION ZE_ENABLE_ALT_DRIVERS";
+
+/// These describe the worker's own session, allocation or Python, or gpl sets them for each job.
+constexpr std::string_view worker_only_variables =
+    "GPL_* SLURM* SBATCH_* SRUN_* SALLOC_* PBS_* LSB_* KUBE* PMIX_* ENVIRONMENT "
+    "_* BASH* ENV PS? PROMPT_COMMAND SHLVL PWD OLDPWD HOME USER LOGNAME SHELL HOSTNAME MAIL PATH "
+    "LANG TMP TEMP TMPDIR TERM* COLORTERM COLUMNS LINES LS_COLORS TMUX* STY DISPLAY "
+    "WAYLAND_DISPLAY XAUTHORITY SSH_* SUDO_* GPG_* KRB5CCNAME XDG_* DBUS_* NOTIFY_SOCKET "
+    "INVOCATION_ID JOURNAL_STREAM LD_* DYLD_* PYTHON* VIRTUAL_ENV* CONDA_* "
+    "*_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK CUDA_DEVICE_ORDER NCCL_COMM_ID "
+    "MASTER_ADDR MASTER_PORT RANK LOCAL_RANK NODE_RANK WORLD_SIZE LOCAL_WORLD_SIZE";
+
+/// Each applies to one word of a name, so TOKENIZERS_PARALLELISM is not a credential.
+constexpr std::string_view credential_words =
+    "*token *tokens *secret *secrets *key *keys *password *passwd *passphrase pass pwd pat "
+    "credential* *auth authorization jwt ticket cookie dsn webhook connection";
+/// These match a whole value in lower case: a URL with a login, and connection strings.
+constexpr std::string_view credential_values = "*://*@* *password=* *key=* *token=* *gpl-ticket-*";
+
+bool matches_listed_glob(std::string_view globs, std::string_view name) {
+  return std::ranges::any_of(split(globs, ' '),
+                             [&](std::string_view glob) { return probe::matches(glob, name); });
+}
+
+bool looks_like_credential(std::string_view name) {
+  const std::string lower = to_lower(name);
+  return std::ranges::any_of(split(lower, '_'), [](std::string_view word) {
+    return matches_listed_glob(credential_words, word);
+  });
+}
+
+bool is_site_variable(std::string_view name, std::string_view value) {
+  return !matches_listed_glob(worker_only_variables, name) && !looks_like_credential(name) &&
+         !matches_listed_glob(credential_values, to_lower(value));
+}
+
+bool holds_gpu_driver(std::string_view directory) {
+  const auto holds = [&](std::string_view name) {
+    return ::access((std::filesystem::path(directory) / name).c_str(), F_OK) == 0;
+  };
+  // The toolkit's stubs only serve for linking. The loader searches the C library's directory
+  // anyway, and naming it would put the system's libraries before those of the job's environment.
+  // A conda environment has its own copies of many system libraries.
+  return directory.starts_with('/') && !directory.ends_with("/stubs") &&
+         !directory.ends_with("/stubs/") &&
+         std::ranges::any_of(split(driver_libraries, ' '), holds) && !holds("libc.so.6") &&
+         !holds("../conda-meta");
+}
+
+std::string driver_library_path(std::string_view path) {
+  std::vector<std::string_view> directories = split(path, ':');
+  directories.resize(std::min(directories.size(), max_library_directories));
+  std::vector<std::string> kept;
+  for (const std::string_view directory : directories)
+    if (std::ranges::count(kept, directory) == 0 && holds_gpu_driver(directory))
+      kept.emplace_back(directory);
+  return joined(kept, ":");
+}
+
+std::optional<ListedDevice> resolve_device_entry(std::string_view entry,
+                                                 const std::vector<ListedDevice>& cards) {
+  if (const auto index = number_in<std::size_t>(entry)) {
+    for (std::size_t position = 0; position < cards.size(); ++position) {
+      // nvidia-smi's indexes have gaps where a card has failed.
+      const Accelerator& card = *cards[position].card;
+      const bool is_nvidia = card.kind == AcceleratorKind::cuda;
+      if (*index == (is_nvidia ? static_cast<std::size_t>(card.index) : position))
+        return ListedDevice{&card, cards[position].name, true};
+    }
+    return std::nullopt;
+  }
+  if (!entry.starts_with("GPU-") && !entry.starts_with("MIG-")) return std::nullopt;
+  std::vector<ListedDevice> found;
+  for (const ListedDevice& whole : cards) {
+    if (whole.card->uuid.starts_with(entry)) found.push_back({whole.card, whole.name});
+    for (const Partition& slice : whole.card->partitions) {
+      const bool is_legacy_name =
+          slice.gpu_instance && entry.starts_with("MIG-" + whole.card->uuid + "/" +
+                                                  std::to_string(*slice.gpu_instance) + "/");
+      if (slice.uuid == entry) return ListedDevice{whole.card, slice.uuid};
+      if (slice.uuid.starts_with(entry) || is_legacy_name)
+        found.push_back({whole.card, slice.uuid});
+    }
+  }
+  return found.size() == 1 ? std::optional(found.front()) : std::nullopt;
+}
+
+std::vector<std::string> names_visible_to_cuda(std::string_view value,
+                                               const std::vector<Accelerator>& devices) {
+  std::vector<ListedDevice> cards;
+  for (const Accelerator& card : devices)
+    if (card.kind == AcceleratorKind::cuda) cards.push_back({&card, card.id});
+  const std::vector<ListedDevice> listed = resolve_device_list(value, cards);
+  std::vector<std::string> names;
+  for (const ListedDevice& each : listed) {
+    if (each.is_by_index != listed.front().is_by_index) break;
+    if (std::ranges::count(names, each.name) > 0) return {};
+    names.push_back(each.name);
+  }
+  return names;
+}
+
+}  // namespace
+
+std::vector<ListedDevice> resolve_device_list(std::string_view list,
+                                              const std::vector<ListedDevice>& cards) {
+  std::vector<ListedDevice> listed;
+  for (const std::string_view entry : split(list, ',')) {
+    std::optional<ListedDevice> device = resolve_device_entry(trimmed(entry), cards);
+    if (!device) break;
+    listed.push_back(std::move(*device));
+  }
+  return listed;
+}
+
+void keep_visible_cards(std::string_view value, std::vector<Accelerator>& cards) {
+  if (value.empty()) return;
+  const std::vector<std::string> names = names_visible_to_cuda(value, cards);
+  const auto is_named = [&](const std::string& name) {
+    return std::ranges::count(names, name) > 0;
+  };
+  const auto is_excluded = [&](const Accelerator& card) {
+    return card.kind == AcceleratorKind::cuda && !is_named(card.id);
+  };
+  for (Accelerator& card : cards)
+    if (is_excluded(card))
+      std::erase_if(card.partitions, [&](const Partition& slice) { return !is_named(slice.uuid); });
+  std::erase_if(
+      cards, [&](const Accelerator& card) { return is_excluded(card) && card.partitions.empty(); });
+}
+
+std::string inherited_visible_cards() {
+  const char* of_job = std::getenv("GPL_GPUS");
+  const char* value = std::getenv("CUDA_VISIBLE_DEVICES");
+  return value == nullptr || (of_job != nullptr && *of_job != '\0') ? "" : value;
+}
+
+bool is_gpu_setting(std::string_view name) {
+  // NCCL_COMM_ID is the rendezvous address of one program.
+  return name != "NCCL_COMM_ID" && matches_listed_glob(gpu_settings, name);
+}
+
+std::vector<EnvironmentVariable> worker_variables(const Configuration& configuration,
+                                                  bool is_ephemeral) {
+  return worker_variables(configuration, is_ephemeral, probe::own_environment());
+}
+
+std::vector<EnvironmentVariable> worker_variables(const Configuration& configuration,
+                                                  bool is_ephemeral,
+                                                  const std::vector<std::string>& environment) {
+  std::vector<EnvironmentVariable> variables;
+  std::size_t bytes = 0;
+  const auto add = [&](std::string_view name, std::string_view value) {
+    const std::size_t size = name.size() + value.size() + 2;
+    if (bytes + size > max_worker_variable_bytes ||
+        std::ranges::count(variables, name, &EnvironmentVariable::name) > 0)
+      return;
+    bytes += size;
+    variables.push_back({std::string(name), std::string(value)});
+  };
+  const auto add_all = [&](const auto& is_wanted) {
+    for (const std::string_view entry : environment) {
+      const std::string_view name = entry.substr(0, entry.find('='));
+      if (name.empty() || name == entry || name == "LD_LIBRARY_PATH" || is_of_other_launcher(name))
+        continue;
+      if (const std::string_view value = entry.substr(name.size() + 1); is_wanted(name, value))
+        add(name, value);
+    }
+  };
+  // The order decides which variables are dropped at the size limit.
+  if (const std::string path =
+          driver_library_path(posix::value_in(environment, "LD_LIBRARY_PATH").value_or(""));
+      !path.empty())
+    add("LD_LIBRARY_PATH", path);
+  add_all([](std::string_view name, std::string_view) { return is_gpu_setting(name); });
+  add_all([&](std::string_view name, std::string_view) {
+    return std::ranges::any_of(configuration.forward_env,
+                               [&](const std::string& glob) { return probe::matches(glob, name); });
+  });
+  if (is_ephemeral) add_all(is_site_variable);
+  return variables;
+}
+
+}  // namespace gpl::config

@@ -1,0 +1,148 @@
+#include "gpl/jobspec/dry_run.h"
+
+#include <algorithm>
+#include <map>
+
+#include "gpl/cli/output.h"
+#include "gpl/client/callers_python.h"
+#include "gpl/client/text_table.h"
+#include "gpl/views/json.h"
+
+namespace gpl::jobspec {
+namespace {
+
+/// A file, or a folder with all in it.
+struct SizeTree {
+  std::uint64_t bytes = 0;
+  std::uint64_t files = 0;
+  std::map<std::string, SizeTree> below;  ///< the names of folders end with a slash
+};
+
+SizeTree sizes_of(const std::vector<artifact::Entry>& entries) {
+  SizeTree root;
+  for (const artifact::Entry& entry : entries) {
+    if (entry.type == artifact::EntryType::directory) continue;
+    std::string_view rest = entry.path;
+    for (SizeTree* at = &root;;) {
+      at->bytes += entry.size_bytes;
+      ++at->files;
+      if (rest.empty()) break;
+      const std::size_t end = std::min(rest.find('/'), rest.size() - 1) + 1;
+      at = &at->below[std::string(rest.substr(0, end))];
+      rest.remove_prefix(end);
+    }
+  }
+  return root;
+}
+
+/// The largest first; what has less than a tenth of `all_bytes` is not opened.
+void add_size_rows(const SizeTree& tree, const std::string& indent, const std::string& name,
+                   std::uint64_t all_bytes, client::TextTable& table) {
+  constexpr std::size_t most_shown = 10;
+  if (!indent.empty() && tree.below.size() == 1)
+    return add_size_rows(tree.below.begin()->second, indent, name + tree.below.begin()->first,
+                         all_bytes, table);
+  table.rows.push_back(
+      {{format_file_size(tree.bytes), std::to_string(tree.files), indent + printable(name)}});
+  if (tree.bytes < all_bytes / 10 || indent.size() >= 4) return;
+  std::vector<const std::pair<const std::string, SizeTree>*> order;
+  for (const auto& each : tree.below) order.push_back(&each);
+  std::stable_sort(order.begin(), order.end(),
+                   [](const auto* a, const auto* b) { return a->second.bytes > b->second.bytes; });
+  SizeTree rest;
+  for (std::size_t i = 0; i < order.size(); ++i) {
+    if (i < most_shown) {
+      add_size_rows(order[i]->second, indent + "  ", order[i]->first, all_bytes, table);
+    } else {
+      rest.bytes += order[i]->second.bytes;
+      rest.files += order[i]->second.files;
+    }
+  }
+  if (rest.files > 0)
+    add_size_rows(rest, indent + "  ", "and " + std::to_string(order.size() - most_shown) + " more",
+                  all_bytes, table);
+}
+
+std::string ignored_text(const std::vector<artifact::Ignored>& ignored) {
+  constexpr std::size_t most_named = 4;
+  std::map<std::string, std::vector<std::string>> by_rule;
+  for (const artifact::Ignored& each : ignored)
+    by_rule[each.rule].push_back(each.path + (each.is_folder ? "/" : ""));
+  client::TextTable table{{"EXCLUDED BY", "PATHS"}, {}};
+  for (auto& [rule, paths] : by_rule) {
+    const std::size_t more = paths.size() - std::min(paths.size(), most_named);
+    paths.resize(paths.size() - more);
+    table.rows.push_back(
+        {{printable(rule), printable(joined(paths, ", ")) +
+                               (more > 0 ? ", and " + std::to_string(more) + " more" : "")}});
+  }
+  return ignored.empty() ? "" : "\n" + client::to_text(table, std::nullopt);
+}
+
+std::string inputs_text(const std::vector<JobInput>& inputs) {
+  client::TextTable table{{"FROM JOB", "PATH", "STAGED AS"}, {}};
+  for (const JobInput& input : inputs)
+    table.rows.push_back(
+        {{std::to_string(input.job.value), printable(input.path), printable(input.name)}});
+  return inputs.empty() ? "" : "\n" + client::to_text(table, std::nullopt);
+}
+
+std::string travel_text(const JobDescription& job, artifact::Selection selection,
+                        const std::vector<artifact::Entry>& python, bool as_json) {
+  const Boxed<JobPython>& own = job.requirement.python;
+  const SizeTree packages = sizes_of(python);
+  if (as_json) {
+    std::erase_if(selection.entries, [](const artifact::Entry& entry) {
+      return entry.type == artifact::EntryType::directory;
+    });
+    return to_text(
+        {{"schema", 1},
+         {"files", list_of(selection.entries, views::file_json)},
+         {"inputs",
+          list_of(*job.spec.inputs,
+                  [](const JobInput& input) {
+                    return Json{{"job", input.job}, {"path", input.path}, {"name", input.name}};
+                  })},
+         {"left_out", list_of(selection.ignored,
+                              [](const artifact::Ignored& each) {
+                                return Json{{"path", each.path}, {"rule", each.rule}};
+                              })},
+         {"python", own ? Json{{"root", own->environment.root},
+                               {"travels", own->travels},
+                               {"files", packages.files},
+                               {"size_bytes", packages.bytes}}
+                        : Json(nullptr)}});
+  }
+  const SizeTree folder = sizes_of(selection.entries);
+  client::TextTable table{{"SIZE", "FILES", "STAGED"}, {}};
+  add_size_rows(folder, "", job.spec.folder, folder.bytes, table);
+  if (own)
+    add_size_rows(packages, "",
+                  "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),
+                  packages.bytes, table);
+  return client::to_text(table, std::nullopt) + inputs_text(*job.spec.inputs) +
+         ignored_text(selection.ignored);
+}
+
+}  // namespace
+
+Result<std::string> dry_run_text(client::Session* session, client::SubmissionRequest request,
+                                 bool as_json, const client::Voice& voice) {
+  if (session != nullptr) {
+    const Result<client::Submission> made =
+        client::Submission::begin(*session, std::move(request), voice);
+    if (!made.ok()) return made.error();
+    client::say_notes(made.value().selection().notes, voice);
+    return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
+                       as_json);
+  }
+  Result<artifact::Selection> selection = client::select_for_job(request, voice);
+  if (!selection.ok()) return selection.error();
+  for (const client::DataWish& wish : request.data)
+    if (Status added = client::add_data(selection.value(), wish.path, wish.name); !added.ok())
+      return added.error();
+  client::say_notes(selection.value().notes, voice);
+  return travel_text(request.job, std::move(selection).value(), {}, as_json);
+}
+
+}  // namespace gpl::jobspec

@@ -1,0 +1,157 @@
+#include "gpl/jobspec/env_file.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "gpl/core/text.h"
+#include "gpl/jobspec/input_warnings.h"
+#include "gpl/jobspec/user_files.h"
+
+namespace gpl::jobspec {
+namespace {
+
+bool is_name_character(char c) { return is_alphanumeric(c) || c == '_'; }
+bool is_space_or_tab(char c) { return c == ' ' || c == '\t'; }
+std::string_view take_rest_of_line(TextCursor& in) {
+  return in.take_while([](char c) { return c != '\n'; });
+}
+
+/// Reads up to the closing quote, which may be on a later line. Returns nothing if there is none.
+std::optional<std::string> take_quoted_value(TextCursor& in, char quote) {
+  std::string value;
+  for (;;) {
+    value += in.take_while([&](char c) { return c != quote && (c != '\\' || quote == '\''); });
+    if (in.take(quote)) return value;
+    if (!in.take('\\')) return std::nullopt;
+    // Before any other character the backslash stays, as in a Windows path.
+    const std::string_view escaped =
+        in.take_while([](char c) { return c == 'n' || c == '"' || c == '$' || c == '\\'; }, 1);
+    value += escaped.empty() ? "\\" : escaped == "n" ? "\n" : escaped;
+  }
+}
+
+/// Reads from after the '=' to the end of the line. A '#' after a space starts a comment.
+Result<std::string> take_env_value(TextCursor& in) {
+  const bool has_space = !in.take_while(is_space_or_tab).empty();
+  for (const char quote : {'"', '\''}) {
+    if (!in.take(quote)) continue;
+    std::optional<std::string> value = take_quoted_value(in, quote);
+    if (!value) return Error{Code::invalid, "the value has no closing quote"};
+    if (const auto rest = trimmed(take_rest_of_line(in)); !rest.empty() && !rest.starts_with('#'))
+      return Error{Code::invalid, "text follows the closing quote"};
+    return *std::move(value);
+  }
+  const std::string_view line = take_rest_of_line(in);
+  if (has_space && line.starts_with('#')) return std::string();
+  return std::string(trimmed(line.substr(0, std::min(line.find(" #"), line.find("\t#")))));
+}
+
+/// Some programs expand such text in a .env file, and others do not.
+bool has_expansion(std::string_view raw) {
+  if (raw.starts_with('\'')) return false;
+  if (raw.starts_with("~/")) return true;
+  raw = raw.substr(0, raw.find(" #"));
+  for (std::size_t at = 0; at + 1 < raw.size(); ++at)
+    if (raw[at] == '$' && (at == 0 || raw[at - 1] != '\\') &&
+        (raw[at + 1] == '{' || raw[at + 1] == '(' || is_upper(raw[at + 1])))
+      return true;
+  return false;
+}
+
+/// Recognizes "C:\new", in which \n was not meant as an escape.
+bool is_broken_windows_path(std::string_view raw, std::string_view value) {
+  return raw.starts_with('"') && raw.find(":\\") == 2 && value.find('\n') != value.npos;
+}
+
+}  // namespace
+
+bool is_variable_name(std::string_view name) {
+  return !name.empty() && !is_digit(name.front()) && std::ranges::all_of(name, is_name_character);
+}
+
+bool looks_secret(std::string_view name) {
+  const std::string lower = to_lower(name);
+  // TOKENIZERS_PARALLELISM and MAX_TOKENS are not secret.
+  if (lower.find("passw") != lower.npos || lower.find("secret") != lower.npos ||
+      lower.ends_with("token"))
+    return true;
+  return std::ranges::any_of(split(lower, '_'), [](std::string_view part) {
+    return std::ranges::count(split("token key apikey pass pwd pat credentials auth", ' '), part) >
+           0;
+  });
+}
+
+Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file,
+                                                std::vector<std::string>& warnings) {
+  std::vector<std::string> entries;
+  std::vector<std::size_t> unexpanded;
+  std::vector<std::size_t> secret;
+  std::vector<std::size_t> paths;
+  std::size_t number = 1;
+  // Errors never quote a line, which may hold a secret.
+  const auto refused = [&](const std::string& why) {
+    return Error{Code::invalid, file + ":" + std::to_string(number) + ": " + why};
+  };
+  for (TextCursor in(text); !in.at_end(); in.take('\n'), ++number) {
+    in.take_while(is_space_or_tab);
+    if (in.next_is('#')) take_rest_of_line(in);
+    if (in.at_end() || in.next_is('\n')) continue;
+    if (in.take("export ") || in.take("export\t")) in.take_while(is_space_or_tab);
+    std::string entry(
+        in.take_while([](char c) { return is_name_character(c) || c == '.' || c == '-'; }));
+    in.take_while(is_space_or_tab);
+    if (entry.empty() || !(in.at_end() || in.next_is('\n') || in.next_is('=')))
+      return refused("expected NAME=VALUE");
+    if (in.take('=')) {
+      const std::size_t start = in.at();
+      const Result<std::string> value = take_env_value(in);
+      if (!value.ok()) return refused(value.error().message);
+      if (value.value().find('\0') != std::string::npos)
+        return refused(
+            "the value contains a NUL byte. If part of the file is UTF-16, save it as UTF-8");
+      const std::string_view raw = trimmed(text.substr(start, in.at() - start));
+      if (has_expansion(raw)) unexpanded.push_back(number);
+      if (is_broken_windows_path(raw, value.value())) paths.push_back(number);
+      if (looks_secret(entry) && !value.value().empty()) secret.push_back(number);
+      number += static_cast<std::size_t>(std::ranges::count(raw, '\n'));
+      entry.append("=").append(value.value());
+    }
+    entries.push_back(std::move(entry));
+  }
+  if (!unexpanded.empty())
+    warnings.push_back(file + ", " + format_line_numbers(unexpanded) +
+                       ": $NAME and ~ are not expanded. Write the value out, or use single quotes");
+  if (!paths.empty())
+    warnings.push_back(
+        file + ", " + format_line_numbers(paths) +
+        ": \\n in double quotes is a line break. Put a Windows path in single quotes");
+  if (!secret.empty())
+    warnings.push_back(file + ", " + format_line_numbers(secret) +
+                       ": values are stored with the job. Pass passwords and tokens with --secret");
+  return entries;
+}
+
+Result<std::vector<std::string>> read_env_file(const std::string& path,
+                                               std::vector<std::string>& warnings) {
+  constexpr std::size_t max_env_file_bytes = std::size_t{1} << 20U;
+  const Result<std::string> text = read_text_file(path, max_env_file_bytes);
+  if (!text.ok()) return text.error();
+  return parse_env_file(text.value(), path, warnings);
+}
+
+Status inline_env_files(cli::ParsedOptions& flags) {
+  cli::ParsedOptions from_files;
+  std::vector<std::string> warnings;
+  for (const std::string& file : flags.all("env-file")) {
+    const Result<std::vector<std::string>> entries = read_env_file(expand_home(file), warnings);
+    if (!entries.ok()) return Error{Code::invalid, "--env-file: " + entries.error().message};
+    for (const std::string& entry : entries.value()) from_files.values["env"].push_back(entry);
+  }
+  if (!flags.has("quiet")) std::ranges::for_each(warnings, warn_once);
+  flags.values.erase("env-file");
+  from_files.add(flags);
+  flags.values = std::move(from_files.values);
+  return success();
+}
+
+}  // namespace gpl::jobspec

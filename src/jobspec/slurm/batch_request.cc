@@ -1,0 +1,83 @@
+#include "gpl/jobspec/batch_request.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "gpl/cli/session.h"
+#include "gpl/client/voice.h"
+#include "gpl/core/text.h"
+#include "gpl/core/user_text.h"
+#include "gpl/jobspec/env_file.h"
+#include "gpl/jobspec/user_files.h"
+#include "gpl/slurm/batch_directives.h"
+
+namespace gpl::jobspec {
+namespace {
+
+bool is_option_in(std::span<const cli::OptionRow> table, std::string_view word) {
+  return word.starts_with("--") &&
+         std::ranges::count(table, word.substr(2, word.find('=') - 2), &cli::OptionRow::name) > 0;
+}
+
+bool reads_arguments(std::string_view script) {
+  return std::ranges::any_of(
+      split("$1 ${1 $@ ${@ $* getopts argv argparse", ' '),
+      [&](std::string_view sign) { return script.find(sign) != script.npos; });
+}
+
+}  // namespace
+
+bool is_batch_script(const std::string& path) {
+  if (path.ends_with(".sbatch") || path.ends_with(".slurm")) return true;
+  const Result<std::string> head = decode_text(read_file_head(path));
+  return head.ok() && slurm::has_batch_directives(head.value());
+}
+
+Result<std::string> read_batch_script(const std::string& path) {
+  constexpr std::size_t max_script_bytes = std::size_t{4} << 20U;  // Slurm's default
+  Result<std::string> text = read_text_file(path, max_script_bytes);
+  if (!text.ok()) return Error{Code::invalid, text.error().message};
+  if (is_blank_line(text.value())) return Error{Code::invalid, path + " is empty"};
+  if (text.value().find('\0') != std::string::npos)
+    return Error{Code::invalid, path + " contains a NUL byte, so it is not a script"};
+  return text;
+}
+
+Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
+                                      const cli::ParsedOptions& given) {
+  const std::string& file = given.rest.front();
+  Result<std::string> text = read_batch_script(file);
+  if (!text.ok()) return text.error();
+  // sbatch passes all later arguments to the script, but a job file may be followed by options.
+  cli::ParsedOptions flags = given;
+  std::vector<std::string> arguments(given.rest.begin() + 1, given.rest.end());
+  const bool has_more_flags = !arguments.empty() && is_option_in(table, arguments.front());
+  const std::string advice = "To pass options to the script, put them after --";
+  if (has_more_flags) {
+    Result<cli::ParsedOptions> more =
+        cli::parse_options(table, arguments, cli::OptionPlace::before_words);
+    if (!more.ok()) return Error{more.error().code, more.error().message + ". " + advice};
+    flags.add(more.value());
+    arguments = std::move(more.value().rest);
+  }
+  if (!arguments.empty() && arguments.front() == "--") arguments.erase(arguments.begin());
+  if (Status read = inline_env_files(flags); !read.ok()) return read.error();
+  const Result<std::string> here = cli::current_folder();
+  if (!here.ok()) return here.error();
+  Result<BatchOptions> translated = translate_batch_script(text.value(), file, flags, here.value());
+  if (!translated.ok()) return translated.error();
+  auto& [options, batch, notes] = translated.value();
+  if (has_more_flags && reads_arguments(text.value()))
+    notes.push_back(given.rest[1] + " is read as an option of gpl. " + advice);
+  options.rest = {file};
+  options.rest.insert(options.rest.end(), arguments.begin(), arguments.end());
+  Result<JobRequest> asked = read_job(options);
+  if (!asked.ok()) return Error{Code::invalid, file + ": " + asked.error().message};
+  asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
+  if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
+  asked.value().attachments[std::string(attempt::script_path)] = std::move(text).value();
+  for (const std::string& note : notes) client::Voice(options.has("quiet")).say(note);
+  return asked;
+}
+
+}  // namespace gpl::jobspec

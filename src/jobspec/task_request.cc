@@ -1,0 +1,117 @@
+#include "jobspec/task_request.h"
+
+#include <utility>
+#include <vector>
+
+#include "gpl/core/text.h"
+#include "gpl/core/user_text.h"
+#include "gpl/jobspec/user_files.h"
+
+namespace gpl::jobspec {
+namespace {
+
+constexpr std::size_t max_list_bytes = std::size_t{256} << 20U;
+
+/// Blank lines become empty.
+Status check_lines(const std::string& file, std::vector<std::string_view>& lines) {
+  for (std::size_t i = 0; i < lines.size(); ++i) {
+    if (is_blank_line(lines[i])) lines[i] = {};
+    if (lines[i].size() > attempt::most_line_bytes || lines[i].find('\0') != std::string::npos)
+      return Error{
+          Code::invalid,
+          "line " + std::to_string(i + 1) + " of " + file +
+              " cannot be passed as an argument: it contains a NUL byte or is longer than " +
+              std::to_string(attempt::most_line_bytes) + " bytes"};
+  }
+  if (lines.empty()) return Error{Code::invalid, file + " is empty, so there are no tasks to run"};
+  return success();
+}
+
+/// Takes the tasks of blank lines out of the array. The others keep their numbers.
+Status skip_blank_lines(const std::string& file, const std::vector<std::string_view>& lines,
+                        Array& array, JobRequest& asked) {
+  std::vector<TaskRange> kept;
+  std::vector<std::size_t> blank;
+  for (const TaskRange& range : tasks_among(array, array.tasks)) {
+    for (TaskId task = range.first; task <= range.last; ++task.value) {
+      if (lines[task.value].empty())
+        blank.push_back(task.value + 1);
+      else if (!kept.empty() && kept.back().last.value + 1 == task.value)
+        kept.back().last = task;
+      else
+        kept.push_back({task, task});
+    }
+  }
+  if (blank.empty()) return success();
+  if (kept.empty())
+    return Error{Code::invalid,
+                 "the lines of " + file + " are blank, so there are no tasks to run"};
+  const bool fits = kept.size() <= Array::most_gaps + 1;
+  if (fits) array = array_with(std::move(kept), array.limit);
+  asked.job.spec.skips_empty_lines = !fits;
+  asked.warnings.push_back("skipped " + counted(blank.size(), "blank line") + " of " + file + " (" +
+                           format_line_numbers(blank) + "). The other tasks keep their numbers" +
+                           (fits ? "" : ", and the skipped ones count as succeeded"));
+  return success();
+}
+
+/// Such spaces are invisible in an editor, but a file name may have them.
+void warn_of_trailing_spaces(const std::string& file, const std::vector<std::string_view>& lines,
+                             JobRequest& asked) {
+  std::vector<std::size_t> numbers;
+  for (std::size_t i = 0; i < lines.size(); ++i)
+    if (lines[i].ends_with(' ')) numbers.push_back(i + 1);
+  if (!numbers.empty())
+    asked.warnings.push_back(file + ", " + format_line_numbers(numbers) +
+                             ": the trailing space is passed as part of the argument");
+}
+
+Status read_line_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
+  faulty = "each-line";
+  const std::string path = options.last("each-line");
+  const std::string file = path == "-" ? "standard input" : path;
+  const Result<std::string> text = read_text_file(path, max_list_bytes);
+  if (!text.ok() && text.error().code == Code::too_large)
+    return Error{Code::too_large, text.error().message + ". Split it into several jobs"};
+  if (!text.ok()) return text.error();
+  std::vector<std::string_view> lines = split_lines(text.value());
+  if (Status usable = check_lines(file, lines); !usable.ok()) return usable;
+  warn_of_trailing_spaces(file, lines, asked);
+  const TaskRange all{TaskId{0}, TaskId{lines.size() - 1}};
+  if (options.has("array")) faulty = "array";
+  Result<Array> array =
+      options.has("array") ? parse_array(options.last("array"), all) : Array{all, std::nullopt};
+  if (!array.ok()) return array.error();
+  if (array.value().tasks.last > all.last)
+    return Error{Code::invalid, file + " has " + std::to_string(all.count()) +
+                                    " lines, so the highest task number is " +
+                                    std::to_string(all.last.value)};
+  if (Status some = skip_blank_lines(file, lines, array.value(), asked); !some.ok()) return some;
+  asked.attachments[std::string(attempt::lines_path)] = attempt::encode_lines(lines);
+  asked.job.has_lines = true;
+  asked.job.shape = std::move(array).value();
+  return success();
+}
+
+/// As in Slurm, the first step in the range counts.
+void pass_array_step(std::string_view range, JobSpec& spec) {
+  const std::size_t colon = range.find(':');
+  if (colon == range.npos) return;
+  const std::string_view step = TextCursor(range.substr(colon + 1)).take_while(is_digit);
+  spec.env.insert(spec.env.begin(), {"SLURM_ARRAY_TASK_STEP", std::string(step)});
+}
+
+}  // namespace
+
+Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
+  pass_array_step(options.last("array"), asked.job.spec);
+  if (options.has("each-line")) return read_line_tasks(options, asked, faulty);
+  if (!options.has("array")) return success();
+  faulty = "array";
+  Result<Array> array = parse_array(options.last("array"));
+  if (!array.ok()) return array.error();
+  asked.job.shape = std::move(array).value();
+  return success();
+}
+
+}  // namespace gpl::jobspec

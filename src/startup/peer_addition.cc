@@ -1,0 +1,124 @@
+#include "gpl/startup/peer_addition.h"
+
+#include "gpl/cli/session.h"
+#include "gpl/startup/invitation.h"
+#include "gpl/wire/status_fields.h"
+#include "startup/remote_install.h"
+
+namespace gpl::startup {
+namespace {
+
+constexpr Duration addition_ticket_validity = seconds(600);
+constexpr Duration addition_timeout = seconds(30);
+
+/// The steps that follow the installation of gpl on the host.
+struct PeerAddition {
+  client::Session& session;
+  const client::SshHost& host;
+  const RemoteInstallation& remote;
+  const client::Voice& voice;
+
+  Status run() const {
+    const Result<std::string> id = run_gpl("ssh-relay --peer-id");
+    if (!id.ok()) return id.error();
+    const Result<Presence> before = presence_of(id.value());
+    if (!before.ok()) return before.error();
+    // The cluster lists a stopped worker as up for a while, so the host is asked too.
+    if (before.value() != Presence::absent && run_gpl("ssh-relay").ok()) {
+      if (before.value() == Presence::down) return wait_until_up();
+      voice.say(remote.host_name + " is already a peer of this cluster");
+      return success();
+    }
+    // A ticket would change the role of a machine that only needs to be started.
+    if (before.value() == Presence::absent)
+      if (Status enrolled = enrol(); !enrolled.ok()) return enrolled;
+    const Result<std::string> started = run_gpl("worker --detach");
+    if (!started.ok()) return started.error();
+    const std::string messages = attributed(started.value());
+    for (const std::string_view line : split(messages, '\n')) voice.say(line);
+    return wait_until_up();
+  }
+
+ private:
+  enum class Presence { absent, down, up };
+
+  /// Replaces the prefix of the remote gpl's messages with the machine's name.
+  std::string attributed(const std::string& output) const {
+    std::vector<std::string> lines;
+    for (const std::string_view line : split(output, '\n')) {
+      TextCursor cursor(line);
+      cursor.take("gpl: ");
+      lines.push_back(remote.host_name + ": " + std::string(cursor.rest()));
+    }
+    return joined(lines, "\n");
+  }
+
+  Result<std::string> run_gpl(const std::string& arguments, std::string_view input = {}) const {
+    Result<std::string> output =
+        host.run("unset GPL_PEERS; " + shell_words({remote.program}) + " " + arguments, input);
+    return output.ok() ? output : Error{Code::io, attributed(output.error().message)};
+  }
+
+  Result<Presence> presence_of(const std::string& id) const {
+    const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+    if (!status.ok()) return status.error();
+    for (const wire::PeerSummary& each : status.value().peers) {
+      if (hex(each.id.value) != id) continue;
+      const wire::PeerState state = state_of(each);
+      const bool is_down =
+          state == wire::PeerState::unreachable || state == wire::PeerState::given_up;
+      return is_down ? Presence::down : Presence::up;
+    }
+    return Presence::absent;
+  }
+
+  Status enrol() const {
+    const Result<auth::JoinTicket> ticket = request_ticket(
+        session,
+        {"", to_member_name(remote.host_name), MemberRole::worker, addition_ticket_validity, {}},
+        voice);
+    if (!ticket.ok()) return ticket.error();
+    const Result<std::string> output = run_gpl("join --quiet", ticket.value().text() + "\n");
+    return output.ok() ? success() : Status(output.error());
+  }
+
+  Status wait_until_up() const {
+    const Result<std::string> id = run_gpl("ssh-relay --peer-id");
+    if (!id.ok()) return id.error();
+    const posix::Timer deadline = session.loop().after(addition_timeout, [] {});
+    while (deadline.pending()) {
+      const Result<Presence> presence = presence_of(id.value());
+      if (!presence.ok()) return presence.error();
+      if (presence.value() == Presence::up) {
+        voice.say("added " + remote.host_name + " to the cluster");
+        return success();
+      }
+      session.loop().run_one(milliseconds(100));
+    }
+    return Error{Code::not_found, "the worker on " + remote.host_name +
+                                      " is running, but has not joined within " +
+                                      format_short(addition_timeout) + ". Run 'gpl doctor' there"};
+  }
+};
+
+}  // namespace
+
+Status add_peer(client::Session& session, const client::SshAddress& address,
+                const client::Voice& voice) {
+  if (session.level() < wire::InviteMember::added_in)
+    return Error{Code::unsupported, "the peer runs gpl " + session.peer_version() +
+                                        ", which cannot issue tickets. Upgrade gpl there and run "
+                                        "'gpl worker restart'"};
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const Result<client::SshHost> host = client::SshHost::configure(address, folders.value().state);
+  if (!host.ok()) return host.error();
+  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!cluster.ok()) return cluster.error();
+  const Result<RemoteInstallation> remote =
+      ensure_installed(host.value(), *cluster.value().feature_level, voice);
+  if (!remote.ok()) return remote.error();
+  return PeerAddition{session, host.value(), remote.value(), voice}.run();
+}
+
+}  // namespace gpl::startup

@@ -1,0 +1,143 @@
+#include "startup/worker_loop.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+
+#include "gpl/cli/output.h"
+#include "gpl/client/job_words.h"
+#include "gpl/config/key_file.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/process_info.h"
+#include "gpl/posix/signals.h"
+#include "gpl/probe/last_crash.h"
+#include "gpl/startup/enrolment.h"
+#include "gpl/startup/worker_control.h"
+#include "startup/cluster_to_join.h"
+
+namespace gpl::startup {
+namespace {
+
+std::string describe(const peer::Peer& peer, const Service& service) {
+  using Begin = peer::Peer::Begin;
+  const PeerOffer& offer = *peer.offer();
+  std::string line = peer.begin() == Begin::founded  ? "created cluster "
+                     : peer.begin() == Begin::joined ? "joined cluster "
+                                                     : "resumed cluster ";
+  line += peer::short_name(peer.identity().cluster) + ", listening on " + peer.address() +
+          ", offering " + counted(offer.accelerators.size(), "device") + ", " +
+          counted(static_cast<std::uint64_t>(offer.host.cpus), "CPU") + ", " +
+          format_memory_size(offer.host.memory_bytes);
+  if (!offer.closed.empty()) line += " (not accepting jobs now: " + offer.closed + ")";
+  if (*offer.awaits_gpus)
+    line += "\nthe driver has not listed the GPUs yet. GPU jobs wait until it does";
+  if (const std::string& visible = service.options.visible_cards; !visible.empty())
+    line += "\nonly the NVIDIA GPUs in CUDA_VISIBLE_DEVICES=" + printable(visible) +
+            " are offered. To offer the others too, pass --offer all";
+  if (const std::vector<std::string> others = peer.neighbours(); !others.empty())
+    line += "\nthis machine also has a worker run by " + in_words(others) +
+            ". The workers share its CPUs, memory and devices without overbooking them";
+  if (::geteuid() == 0)
+    line += "\nwarning: jobs run as root here, because root started this worker";
+  if (const Status usable = posix::check_inspection_tools(); !usable.ok())
+    line += "\nwarning: " + usable.error().message;
+  if (service.new_key)
+    line +=
+        "\nto add a machine, run here:  gpl key show | ssh HOST gpl key set"
+        "\nthen on that machine:        gpl worker --join --detach";
+  return line;
+}
+
+}  // namespace
+
+posix::Fd open_log_file(const Service& service) {
+  return posix::Fd(::open(service.log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC,
+                          service.detached ? 0600 : 0666));
+}
+
+std::optional<int> serve_once(Service service, Announcement& announcement) {
+  const auto failed = [&](const Error& error) {
+    announcement.tell(error.message, exit_no_service);
+    return exit_no_service;
+  };
+  if (!service.log_path.empty() && !service.detached) {
+    // Unlike freopen, this leaves standard error open for the message if it fails.
+    const posix::Fd log = open_log_file(service);
+    if (!log.valid() || ::dup2(log.get(), STDERR_FILENO) < 0)
+      return failed(posix::io_error("cannot open log file " + service.log_path));
+  }
+  posix::set_crash_role("the peer");
+  posix::record_crash_in(probe::last_crash_path(service.folders.state));
+  auto loop = posix::Loop::create();
+  if (!loop.ok()) return failed(loop.error());
+  std::unique_ptr<peer::Peer> peer;
+  // Before the first thread: others must not be interrupted.
+  std::optional<Moment> interrupted_at;
+  bool restarts = false;
+  auto signals = posix::Signals::create(
+      *loop.value(), {SIGINT, SIGTERM, SIGHUP, restart_signal}, [&](int number) {
+        if (service.options.ephemeral && peer) {
+          // The supervisor passes on a Ctrl-C that this process has received too.
+          const Moment now = loop.value()->now();
+          if (number == SIGINT && !interrupted_at) interrupted_at = now;
+          const bool insists = number == SIGINT && now - *interrupted_at > seconds(1);
+          return insists ? loop.value()->stop() : peer->hand_back(number == SIGTERM);
+        }
+        if (number == restart_signal && (!peer || service.told_to_end)) return;
+        restarts = number == restart_signal;
+        service.told_to_end = true;
+        peer ? peer->stop() : loop.value()->stop();
+      });
+  if (!signals.ok()) return failed(signals.error());
+  ::signal(SIGPIPE, SIG_IGN);
+  ::signal(SIGCHLD, SIG_DFL);  // An inherited SIG_IGN would discard the exit status of each probe.
+  if (Status chosen = choose_cluster(*loop.value(), service, announcement); !chosen.ok())
+    return failed(chosen.error());
+  service.options.log = [path = service.log_path, events = service.events](
+                            peer::PeerOptions::Matter matter, const std::string& line) {
+    if (matter == peer::PeerOptions::Matter::event && !events) return;
+    if (!path.empty()) keep_log_short(path);
+    const Instant now = posix::wall_clock();
+    cli::complain((path.empty() ? "" : client::local_time(now, client::Shown::second) + " ") +
+                  line);
+  };
+  auto opened = peer::Peer::open(*loop.value(), service.options);
+  if (!opened.ok()) {
+    // With it every command would look for a cluster that never was.
+    if (service.new_key) std::remove(config::key_file_path(service.folders.configuration).c_str());
+    return failed(opened.error());
+  }
+  peer = std::move(opened).value();
+  peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
+  if (service.told_to_end) peer->stop();
+  loop.value()->run();
+  const bool left = peer->has_left();
+  const bool key_is_of_no_use = left && peer->was_whole_cluster();
+  const std::optional<Error> failure = peer->failure();
+  peer.reset();
+  if (failure) return failed(*failure);
+  if (!left) return restarts ? std::nullopt : std::optional(0);
+  if (const Status cleaned = peer::Peer::clean_up(service.options.state_folder); !cleaned.ok()) {
+    cli::complain(cleaned.error().message);
+    return exit_no_service;
+  }
+  if (const Status removed = remove_membership(service.folders.state, !key_is_of_no_use);
+      !removed.ok())
+    cli::complain(removed.error().message);
+  // With it every command would look for a cluster that is no more.
+  if (key_is_of_no_use) std::remove(config::key_file_path(service.folders.configuration).c_str());
+  return 0;
+}
+
+int serve(const Service& service, Announcement& announcement) {
+  const SelfRestart restart(service.folders.state);
+  const std::optional<int> exit_code = serve_once(service, announcement);
+  return exit_code ? *exit_code : restart.execute();
+}
+
+}  // namespace gpl::startup

@@ -1,0 +1,115 @@
+// The endpoints of `gpl web` that describe one job, except its log.
+#include "gpl/client/job_choice.h"
+#include "gpl/client/job_words.h"
+#include "gpl/client/service_status.h"
+#include "gpl/posix/clock.h"
+#include "gpl/views/resources_json.h"
+#include "web/api/web_endpoints.h"
+
+namespace gpl::web {
+namespace {
+
+constexpr std::size_t max_web_files = 1000;
+
+Json web_range_json(const TaskRange& range) {
+  return {{"first", range.first}, {"last", range.last}};
+}
+
+const char* web_job_kind(const JobShape& shape) {
+  return std::visit(
+      Overloaded{[](const Single&) { return "single"; }, [](const Array&) { return "array"; },
+                 [](const Gang&) { return "gang"; }, [](const Service&) { return "service"; }},
+      shape);
+}
+
+Json web_file_json(const wire::ResultFile& file) {
+  return {{"task", file.task},
+          {"path", file.path},
+          {"bytes", file.is_link ? Json() : Json(file.size_bytes)},
+          {"modified_ms", or_null(file.mtime_ns / 1'000'000)},
+          {"unavailable", *file.stored ? or_null(file.stored->value().unavailable) : Json()}};
+}
+
+std::vector<std::string> web_file_problems(const wire::Results& results) {
+  std::vector<std::string> problems;
+  for (const wire::MissingFiles& missing : *results.missing)
+    if (!missing.message.empty() && problems.size() < max_web_files)
+      problems.push_back(missing.message);
+  if (problems.empty() && !results.lacking.empty()) problems.push_back(results.lacking);
+  return problems;
+}
+
+}  // namespace
+
+wire::JobFilter::State job_category(const wire::JobSummary& job) {
+  using State = wire::JobFilter::State;
+  if (!job.outcome) return client::is_waiting(job) ? State::waiting : State::running;
+  if (client::has_failed(job)) return State::failed;
+  return *job.outcome == Outcome{Exited{0}} && job.cancelled == 0 ? State::succeeded
+                                                                  : State::cancelled;
+}
+
+bool is_job_readable(const wire::JobSummary& job) { return job.description || job.is_own; }
+
+Json web_job_json(const wire::JobSummary& job) {
+  const Instant now = posix::wall_clock();
+  Json json = views::job_json(job);
+  json.update({{"category", enumerator_name(job_category(job))},
+               {"state_text", client::state_words(job)},
+               {"command_text", shell_words(job.command)},
+               {"user_text", client::format_user(job)},
+               {"outcome_text", job.outcome ? Json(client::outcome_words(*job.outcome)) : Json()},
+               {"rate_text", or_null(client::rate_words(job, now))},
+               {"kept_text", or_null(client::kept_words(job))},
+               {"checkpoint_text", or_null(job.checkpoint)},
+               {"service_text", *job.service ? or_null(client::format_service_note(job)) : Json()},
+               {"elapsed_ms", or_null(client::elapsed_time(job, now))},
+               {"failed_tasks", list_of(job.failed_tasks, web_range_json)}});
+  return json;
+}
+
+void get_web_job(WebExchange& exchange, const wire::JobSummary& job) {
+  const std::optional<JobDescription>& details = job.description;
+  Json json = web_job_json(job);
+  json["readable"] = is_job_readable(job);
+  json["kind"] = details ? Json(web_job_kind(details->shape)) : Json();
+  json["task_range"] = details ? web_range_json(tasks_of(details->shape)) : Json();
+  json["asked_text"] = details ? or_null(client::requirement_words(details->requirement)) : Json();
+  exchange.succeed(std::move(json));
+}
+
+void get_web_explanation(WebExchange& exchange, const wire::JobSummary& job) {
+  const Requirement requirement = job.description ? job.description->requirement : Requirement();
+  exchange.query<wire::Explained>(
+      wire::AskExplanation{job.id, {}}, [&exchange, requirement](const wire::Explained& response) {
+        exchange.succeed(Json::parse(views::explanation_json(response.explanation, requirement)));
+      });
+}
+
+void get_web_resources(WebExchange& exchange, const wire::JobSummary& job) {
+  exchange.query<wire::JobResources>(wire::AskResources{job.id, true},
+                                     [&exchange](const wire::JobResources& resources) {
+                                       exchange.succeed(views::resources_json(resources, true));
+                                     });
+}
+
+void get_web_files(WebExchange& exchange, const wire::JobSummary& job) {
+  const auto number = exchange.number("task", 0);
+  if (!number) return;
+  std::optional<TaskId> task;
+  if (!exchange.request().parameter("task").empty()) task = TaskId{*number};
+  auto add_page = [&exchange, files = Json::array(),
+                   total = std::size_t{0}](const wire::Results& page) mutable {
+    for (const wire::ResultFile& file : page.files)
+      if (!file.is_folder && ++total <= max_web_files) files.push_back(web_file_json(file));
+    if (*page.has_more) return;
+    exchange.succeed({{"files", files},
+                      {"more", total - files.size()},
+                      {"kept_until_ms", or_null(page.kept_until)},
+                      {"problems", web_file_problems(page)}});
+  };
+  exchange.query<wire::Results>(
+      wire::AskResults{.job = job.id, .task = task, .so_far = !job.outcome}, std::move(add_page));
+}
+
+}  // namespace gpl::web
