@@ -1,0 +1,84 @@
+# The configuration of scripts/site.
+site_name: GPUlayer
+site_description: A peer-to-peer job runner for GPU machines
+docs_dir: ../../docs
+site_dir: ../../build/site
+use_directory_urls: false
+hooks: [pages.py, links.py]
+plugins:
+  - search:
+      separator: '[^\w.-]+'  # Names such as gpl-run, --time-limit and gpl.toml are single words.
+
+theme:
+  name: material
+  custom_dir: theme
+  font: false  # The default fonts are on another host.
+  features: [navigation.tabs]
+extra:
+  generator: false
+
+# Paths start at the root of the repository. Workloads come before frameworks.
+nav:
+  - Start:
+      - Overview: README.md
+      - docs/quick-start.md
+      - docs/installing.md
+      - docs/connecting.md
+      - docs/concepts.md
+      - docs/slurm.md
+      - docs/comparison.md
+      - docs/benchmarks.md
+      - CHANGELOG.md
+  - Workloads:
+      - docs/commands-and-files.md
+      - docs/arrays-and-pipelines.md
+      - Python functions: docs/python.md
+      - docs/distributed-jobs.md
+      - docs/services.md
+      - docs/examples/README.md
+      - docs/debugging.md
+      - docs/failures.md
+      - docs/troubleshooting.md
+  - Frameworks:
+      - docs/gpus-and-frameworks.md
+      - docs/ml-recipes.md
+      - docs/gpu-compatibility.md
+      - docs/gpu-devices.md
+      - docs/containers.md
+  - Clusters:
+      - docs/cluster.md
+      - docs/ssh.md
+      - docs/pools.md
+      - docs/kubernetes.md
+      - docs/platforms.md
+      - docs/monitoring.md
+      - docs/members.md
+      - docs/fair-share.md
+      - docs/isolation.md
+      - docs/security.md
+      - docs/upgrading.md
+  - Man pages: man  # pages.py replaces this with the list of pages.
+  - Internals:
+      - Overview: docs/internals/README.md
+      - CONTRIBUTING.md
+      - docs/internals/raft.md
+      - docs/internals/storage.md
+      - docs/internals/scheduler.md
+      - docs/internals/peer.md
+      - docs/internals/keeper.md
+      - docs/internals/leases.md
+      - docs/internals/networking.md
+      - docs/internals/encryption.md
+      - docs/internals/members.md
+      - docs/internals/files.md
+      - docs/internals/results.md
+      - docs/internals/python.md
+      - docs/internals/gangs.md
+      - docs/internals/services.md
+      - docs/internals/pools.md
+      - docs/internals/web.md
+      - docs/internals/measurements.md
+      - docs/internals/platforms.md
+      - docs/internals/testing.md
+      - docs/internals/changing-formats.md
+      - docs/internals/terms.md
