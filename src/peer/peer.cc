@@ -14,9 +14,9 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "peer/base/local_peer.h"
-#include "peer/clients/client_context.h"
-#include "peer/clients/notification_input.h"
+#include "peer/clients/jobs/notification_input.h"
 #include "peer/clients/reception.h"
+#include "peer/clients/request_router.h"
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
 #include "peer/pools/departure.h"
@@ -83,7 +83,7 @@ struct Peer::State {
   std::optional<JobResults> results;
   std::unique_ptr<Execution> execution;
   std::optional<Departure> departure;
-  std::unique_ptr<ClientContext> client_context;
+  std::unique_ptr<RequestRouter> router;
   std::unique_ptr<Reception> reception;
   std::optional<NotificationInput> notifications;
 
@@ -126,12 +126,12 @@ Status Peer::State::build() {
                                                            .visible_cards = options.visible_cards},
                                           [this] { tell_ready(); });
   if (options.ephemeral) departure.emplace(local, *cluster, *execution, *options.ephemeral);
-  client_context = std::make_unique<ClientContext>(
+  router = std::make_unique<RequestRouter>(
       local, *cluster, *storage, *results, *execution,
-      [this](const std::function<void(Status)>& done) { leave(done); });
-  client_context->is_settling = [this] { return is_settling(); };
-  reception = std::make_unique<Reception>(*client_context);
-  notifications.emplace(*client_context);
+      [this](const std::function<void(Status)>& done) { leave(done); },
+      [this] { return is_settling(); });
+  reception = std::make_unique<Reception>(router->session_context());
+  notifications.emplace(router->notification_context());
 
   ClusterEvents& events = cluster->events();
   events.command_applied.subscribe(ticket, [this](const Command& command, const Applied&) {

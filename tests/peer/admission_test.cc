@@ -1,4 +1,4 @@
-#include "peer/clients/admission.h"
+#include "peer/clients/jobs/admission.h"
 
 #include <doctest/doctest.h>
 

@@ -104,7 +104,7 @@ TEST_CASE("what a client submits is of its key, at the peer that took it") {
   SessionScene scene;
   const auto client = scene.connect(SessionScene::key_holder("mine"));
   const JobId job = client->ask_for<wire::Submitted>(a_job()).job;
-  CHECK(scene.context.cluster.replicated().state()->find_job(job)->submitter ==
+  CHECK(scene.cluster->replicated().state()->find_job(job)->submitter ==
         Submitter{"mine", SessionScene::self, 0});
 }
 
@@ -125,8 +125,8 @@ TEST_CASE("a client's key is no owner's") {
   const auto client = scene.connect(SessionScene::key_holder("mine"));
   for (const wire::Question& question : of_owners())
     CHECK(scene.refusal_of(*client, question).exit_code == 125);
-  CHECK_FALSE(scene.context.execution.lender().is_draining());
-  CHECK(scene.context.cluster.replicated().state()->find_peer(SessionScene::lab2) != nullptr);
+  CHECK_FALSE(scene.execution.lender().is_draining());
+  CHECK(scene.cluster->replicated().state()->find_peer(SessionScene::lab2) != nullptr);
 }
 
 TEST_CASE("what peers ask each other is not for clients, not even for owners") {
@@ -150,7 +150,7 @@ TEST_CASE("another peer asks for its clients, whose rights it has looked at") {
   const auto client = scene.connect(SessionScene::other_peer());
   client->ask_for<wire::Done>(wire::SignalTask{job, TaskId{0}, 15});
   client->ask_for<wire::Done>(wire::DrainPeer{"", false});
-  CHECK(scene.context.execution.lender().is_draining());
+  CHECK(scene.execution.lender().is_draining());
 }
 
 TEST_CASE("owners may do everything with everyone's jobs") {

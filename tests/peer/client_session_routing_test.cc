@@ -161,7 +161,7 @@ TEST_CASE("what another peer asks is answered for this one alone, and asked of n
         "job 1 is not running");
   CHECK(scene.refusal_of(*client, wire::ExecInTask{job, {}, {"true"}}).exit_code == 125);
   const std::uint32_t results = client->ask(wire::AskResults{job, {}});
-  const ClusterState& state = *scene.context.cluster.replicated().state();
+  const ClusterState& state = *scene.cluster->replicated().state();
   scene.end(first_attempt(state, state.placed_of(job)[0]), Exited{0});
   CHECK(client->await<wire::Results>(results).files.empty());
   CHECK(scene.at(lab3).heard.empty());
@@ -172,7 +172,7 @@ TEST_CASE("what a job made elsewhere is told, fetched and forgotten where it is"
   scene.link(lab2);
   const JobId job = scene.submit(self);
   const Fence fence = scene.place(job, lab2);
-  scene.context.storage.attempts().take_mirror(fence, job, TaskId{0}, lab2);
+  scene.storage->attempts().take_mirror(fence, job, TaskId{0}, lab2);
   scene.end(fence, Exited{0});
   const auto client = scene.connect();
   const std::uint32_t question = client->ask(wire::AskResults{job, {}});
@@ -237,8 +237,8 @@ TEST_CASE("of a file that two attempts made the later one's is told and fetched"
   const JobId job = scene.submit(self);
   const Fence first = scene.place(job, lab2);
   const Fence second{first.epoch, AttemptId{first.attempt.value + 1}};
-  scene.context.storage.attempts().take_mirror(first, job, TaskId{0}, lab2);
-  scene.context.storage.attempts().take_mirror(second, job, TaskId{0}, lab3);
+  scene.storage->attempts().take_mirror(first, job, TaskId{0}, lab2);
+  scene.storage->attempts().take_mirror(second, job, TaskId{0}, lab3);
   scene.end(first, Exited{0});
   const auto client = scene.connect();
   const std::uint32_t question = client->ask(wire::AskResults{job, {}});
@@ -259,12 +259,12 @@ TEST_CASE("of a file that two attempts made the later one's is told and fetched"
 
 TEST_CASE("a tree that another connection brought in is pinned for the one that names it") {
   SessionScene scene;
-  const ContentId tree = put_tree(scene.context.storage.store(), {{tree_file("empty", "")}}, {});
+  const ContentId tree = put_tree(scene.storage->store(), {{tree_file("empty", "")}}, {});
   const auto pins = [&] {
     bool settled = false;
-    scene.context.storage.pins().then([&] { settled = true; });
+    scene.storage->pins().then([&] { settled = true; });
     scene.until([&] { return settled; });
-    return scene.context.storage.store().pins().value();
+    return scene.storage->store().pins().value();
   };
   auto client = scene.connect();
   wire::SubmitJob asked;
@@ -289,12 +289,11 @@ TEST_CASE("a submit whose tree is here does not wait for lengthy work") {
     }
   } const ends{may_end};
   for (int i = 0; i < 4; ++i)
-    scene.context.storage.pool().submit([&may_end] { may_end.wait(false); },
-                                        peer::Pool::Length::lengthy);
+    scene.storage->pool().submit([&may_end] { may_end.wait(false); }, peer::Pool::Length::lengthy);
   wire::SubmitJob asked;
   asked.request = {9, 99};
   asked.job.spec.command = {"true"};
-  asked.job.tree = put_tree(scene.context.storage.store(), {{tree_file("empty", "")}}, {});
+  asked.job.tree = put_tree(scene.storage->store(), {{tree_file("empty", "")}}, {});
   const auto client = scene.connect();
   client->await<wire::Submitted>(client->ask(asked));
 }
@@ -318,13 +317,13 @@ TEST_CASE("a file is fetched where it is, also when others of the job are here")
   const JobId job = scene.submit(lab3);
   wire::ResultFile here;
   here.path = "here.txt";
-  scene.context.results.store().add({job,
-                                     Fence{1, AttemptId{77}},
-                                     PeerId{},
-                                     {here},
-                                     {peer::FilePresence::stored},
-                                     {},
-                                     Instant{1}});
+  scene.results.store().add({job,
+                             Fence{1, AttemptId{77}},
+                             PeerId{},
+                             {here},
+                             {peer::FilePresence::stored},
+                             {},
+                             Instant{1}});
   const auto client = scene.connect();
   const wire::FetchFile fetch{job, TaskId{0}, "there.txt", 0, 100};
   const std::uint32_t question = client->ask(fetch);
@@ -341,7 +340,7 @@ TEST_CASE("results that a peer cannot tell now are reported as missing") {
   SessionScene scene;
   const JobId job = scene.submit(self);
   const Fence fence = scene.place(job, lab2);
-  scene.context.storage.attempts().take_mirror(fence, job, TaskId{0}, lab2);
+  scene.storage->attempts().take_mirror(fence, job, TaskId{0}, lab2);
   scene.end(fence, Exited{0});
   scene.at(lab2).reachable = false;
   const auto client = scene.connect();
@@ -398,7 +397,7 @@ TEST_CASE("another peer is drained and resumed by its name or its id, and does i
   client->await<wire::Done>(drain);
   client->ask(wire::ResumePeer{"000000000000000c"});
   CHECK(scene.asked<wire::ResumePeer>(lab2).second == wire::ResumePeer{""});
-  CHECK_FALSE(scene.context.execution.lender().is_draining());
+  CHECK_FALSE(scene.execution.lender().is_draining());
   CHECK(scene.refusal_of(*client, wire::DrainPeer{"lab9", true}).message.find("lab9") !=
         std::string::npos);
 }
@@ -425,7 +424,7 @@ TEST_CASE("a worker discards its original only if an attached client has receive
   scene.end_here(job, fence, Exited{3}, "out");
   CHECK(client->await<wire::AttemptOver>(question).outcome == Outcome{Exited{3}});
   client->ask_for<wire::ClusterStatus>(wire::AskCluster{});
-  CHECK(scene.context.storage.attempts().find(fence) != nullptr);
+  CHECK(scene.storage->attempts().find(fence) != nullptr);
 
   client->ask(wire::FollowAttempt{fence, job, TaskId{0}, 0, 0, true, true});
   scene.until([&] { return !scene.keeper->heard<wire::to_keeper::Discard>().empty(); });
@@ -444,9 +443,9 @@ TEST_CASE("another peer with attached clients that is gone without a word may co
   scene.until([&] { return client->output(attached) == "out"; });
   client.reset();
   scene.until([&] { return scene.sessions.empty(); });
-  CHECK(scene.context.execution.watch().is_attached(job));
-  scene.context.lingering.clear();
-  CHECK_FALSE(scene.context.execution.watch().is_attached(job));
+  CHECK(scene.execution.watch().is_attached(job));
+  scene.router.lingering().clear();
+  CHECK_FALSE(scene.execution.watch().is_attached(job));
 }
 
 TEST_CASE("another peer that was told all is not waited for") {
@@ -460,7 +459,7 @@ TEST_CASE("another peer that was told all is not waited for") {
       client->ask(wire::FollowAttempt{fence, job, TaskId{0}, 0, 0, true}));
   client.reset();
   scene.until([&] { return scene.sessions.empty(); });
-  CHECK_FALSE(scene.context.execution.watch().is_attached(job));
+  CHECK_FALSE(scene.execution.watch().is_attached(job));
 }
 
 TEST_CASE("who loses interest in an attempt just as it is over harms nobody") {
@@ -508,7 +507,7 @@ TEST_CASE("a job that is submitted starts at once, on a peer that has a link") {
   asked.job.spec.command = {"true"};
   asked.job.requirement.cpus = 12;
   const JobId job = client->ask_for<wire::Submitted>(asked).job;
-  const ClusterState& state = *scene.context.cluster.replicated().state();
+  const ClusterState& state = *scene.cluster->replicated().state();
   REQUIRE(state.placed_of(job).size() == 1);
   CHECK(state.find_placed(state.placed_of(job)[0])->peer == lab3);
 }
@@ -552,7 +551,7 @@ TEST_CASE("another peer has a tree kept here, which is fetched from it") {
   scene.at(lab2).say(scene.asked<wire::FetchManifest>(lab2).first,
                      wire::TreePiece{encoded(manifest), true});
   client->await<wire::Done>(question);
-  CHECK(scene.context.storage.store().is_whole(*artifact::Digest::from_bytes(tree)).value());
+  CHECK(scene.storage->store().is_whole(*artifact::Digest::from_bytes(tree)).value());
 }
 
 TEST_CASE("clients may go at any moment, whatever other peers are asked for them") {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "peer/clients/members/permissions.h"
-#include "peer/clients/output_ledger.h"
+#include "peer/clients/output/output_ledger.h"
 #include "session_scene.h"
 
 TEST_SUITE("handover") {

@@ -5,7 +5,7 @@
 
 #include "core/state_fixture.h"
 #include "gpl/wire/status_fields.h"
-#include "peer/clients/listing.h"
+#include "peer/clients/status/listing.h"
 
 namespace gpl::test::listing_status {
 

@@ -1,4 +1,4 @@
-#include "peer/clients/listing.h"
+#include "peer/clients/status/listing.h"
 
 #include <doctest/doctest.h>
 

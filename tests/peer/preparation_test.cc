@@ -1,4 +1,4 @@
-#include "peer/execution/preparation.h"
+#include "peer/execution/preparation/preparation.h"
 
 #include <doctest/doctest.h>
 

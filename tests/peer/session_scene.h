@@ -19,6 +19,7 @@
 #include "gpl/posix/fd.h"
 #include "mesh_scene.h"
 #include "peer/clients/client_session.h"
+#include "peer/clients/request_router.h"
 #include "peer_scene.h"
 #include "run_until.h"
 
@@ -45,9 +46,13 @@ struct SessionScene {
   Execution execution{
       local, *cluster, *storage, results, {.program = "/bin/false", .max_delivered_jobs = 0},
       [] {}};
-  ClientContext context{
-      local,   *cluster,  *storage,
-      results, execution, [](const std::function<void(Status)>& done) { done(success()); }};
+  RequestRouter router{local,
+                       *cluster,
+                       *storage,
+                       results,
+                       execution,
+                       [](const std::function<void(Status)>& done) { done(success()); },
+                       [] { return false; }};
   std::map<PeerId, std::unique_ptr<mesh_scene::Hand>> links;
   std::map<std::uint64_t, std::unique_ptr<ClientSession>> sessions;
   std::uint64_t requests = 0;
@@ -80,8 +85,9 @@ struct SessionScene {
     int ends[2];
     REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) == 0);
     const std::uint64_t number = storage->pins().next_client();
-    auto session = std::make_unique<ClientSession>(context, number, std::move(caller),
-                                                   [this, number] { sessions.erase(number); });
+    auto session =
+        std::make_unique<ClientSession>(router.session_context(), number, std::move(caller),
+                                        [this, number] { sessions.erase(number); });
     REQUIRE(session->adopt(posix::Fd(ends[0])).ok());
     sessions.emplace(number, std::move(session));
     return std::make_unique<TestClient>(*loop, posix::Fd(ends[1]));

@@ -19,7 +19,6 @@
 namespace gpl::peer {
 
 class ClientSession;
-struct ClientContext;
 
 /// A question that a client waits to have answered. Whoever works on it has a copy, usually in what
 /// it is to be called back with. When the last copy is gone and no last answer was given, that is
@@ -97,7 +96,6 @@ class Answering {
  protected:
   ClientSession& session() const { return session_; }
   const OpenQuestion& question() const { return question_; }
-  ClientContext& context() const;
   const Ticket& ticket() const { return ticket_; }
   void answer(wire::Answer answer);
   void refuse(const Error& error);
@@ -124,6 +122,20 @@ class Answering {
   OpenQuestion question_;
   posix::Timer reading_;
   Ticket ticket_;
+};
+
+/// An Answering with the components that its handler uses. They outlive every session.
+template <class Context>
+class AnsweringWith : public Answering {
+ public:
+  AnsweringWith(ClientSession& session, OpenQuestion question, const Context& context)
+      : Answering(session, std::move(question)), context_(context) {}
+
+ protected:
+  const Context& context() const { return context_; }
+
+ private:
+  const Context& context_;
 };
 
 }  // namespace gpl::peer

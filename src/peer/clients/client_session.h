@@ -14,10 +14,10 @@
 #include "gpl/net/connection.h"
 #include "gpl/posix/loop.h"
 #include "gpl/wire/client_message.h"
-#include "peer/clients/admission.h"
 #include "peer/clients/answering.h"
-#include "peer/clients/client_context.h"
 #include "peer/clients/client_trees.h"
+#include "peer/clients/handler_contexts.h"
+#include "peer/clients/jobs/admission.h"
 #include "peer/clients/members/admin_actions.h"
 
 namespace gpl::peer {
@@ -28,7 +28,7 @@ namespace gpl::peer {
 class ClientSession {
  public:
   /// `number`: of TreePins::next_client. `closed` is told once, and may drop this.
-  ClientSession(ClientContext& context, std::uint64_t number, Caller caller,
+  ClientSession(const SessionContext& context, std::uint64_t number, Caller caller,
                 std::function<void()> closed);
   ~ClientSession();
   ClientSession(const ClientSession&) = delete;
@@ -44,7 +44,6 @@ class ClientSession {
   void update_caller(Caller caller);
 
   // For those who answer.
-  ClientContext& context() const { return context_; }
   /// Of its pins in the store.
   std::uint64_t number() const { return number_; }
   const Caller& caller() const { return caller_; }
@@ -81,7 +80,6 @@ class ClientSession {
   }
   /// Whether the client may connect to the job, or update it if it is a service. Refuses otherwise.
   bool may_use(const OpenQuestion& question, const JobRecord& job);
-  bool keeper_answers(const OpenQuestion& question);
   /// The peer that a task of the job is placed on, if that is another one.
   std::optional<PeerId> worker_of(JobId job, std::optional<TaskId> task) const;
   /// The client takes what it is told too slowly for more.
@@ -97,7 +95,7 @@ class ClientSession {
     return ticket_.guard(std::move(f));
   }
 
-  ClientTrees trees{*this};
+  ClientTrees trees;
   /// Where files are that were told of, but for those that are here.
   std::map<JobId, std::map<std::pair<TaskId, std::string>, PeerId>> far_files;
   /// While their peer is away: it is waited for once, and not for each of them.
@@ -114,13 +112,12 @@ class ClientSession {
   void take(std::string_view payload);
   void greet(const OpenQuestion& question, const wire::Hello& hello);
   OpenQuestion opened(std::uint32_t number, const wire::Question& body);
-  void dispatch(const OpenQuestion& question, wire::Question& body);
   bool is_about_another(const wire::Question& body);
   void end(std::uint32_t question);
   void go_on();
   void close_soon();
 
-  ClientContext& context_;
+  const SessionContext& context_;
   std::uint64_t number_;
   Caller caller_;
   std::string user_name_;
@@ -138,6 +135,8 @@ class ClientSession {
 
   AdminActions actions_{*this};
 
+  friend class AdminActions;
+  friend class Answering;
   friend class ClientTrees;
   class WorkerRequest;
 };

@@ -2,26 +2,25 @@
 
 #include <utility>
 
-#include "peer/clients/admission.h"
 #include "peer/clients/client_session.h"
+#include "peer/clients/jobs/admission.h"
 
 namespace gpl::peer {
 
 TreeIntake& ClientTrees::intake() {
-  ClientContext& context = session_.context();
   if (!intake_)
     intake_ = std::make_unique<TreeIntake>(
-        context.storage.pool(), context.storage.store(), context.storage.pins(), session_.number_,
+        context_.pool, context_.chunks, context_.pins, session_.number_,
         [this](bool high) { high ? session_.pause() : session_.connection_->resume(); });
   return *intake_;
 }
 
 void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shortage) {
-  session_.answer(question, disk_full_refusal(session_.context().local.identity, shortage));
+  session_.answer(question, disk_full_refusal(context_.local.identity, shortage));
 }
 
 void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
-  InputEviction& eviction = session_.context().storage.eviction();
+  InputEviction& eviction = context_.eviction;
   if (!eviction.is_due()) return find_missing(question, std::move(asked.chunks));
   eviction.make_room(0, ticket_.guard([this, question, chunks = std::move(asked.chunks)] {
     find_missing(question, chunks);
@@ -29,8 +28,7 @@ void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
 }
 
 void ClientTrees::find_missing(const OpenQuestion& question, std::vector<ContentId> chunks) {
-  if (const auto full = session_.context().storage.disk().shortage())
-    return refuse_as_full(question, *full);
+  if (const auto full = context_.disk.shortage()) return refuse_as_full(question, *full);
   intake().ask(std::move(chunks),
                session_.guarded([this, question](Result<std::vector<ContentId>> missing) {
                  if (!missing.ok()) return session_.refuse(question, missing.error());
@@ -39,7 +37,7 @@ void ClientTrees::find_missing(const OpenQuestion& question, std::vector<Content
 }
 
 void ClientTrees::put(wire::PutChunks& asked) {
-  if (!failed_) failed_ = session_.context().storage.disk().shortage();
+  if (!failed_) failed_ = context_.disk.shortage();
   if (!failed_) intake().put(std::move(asked.bundle), *asked.file, *asked.index);
 }
 
@@ -52,7 +50,7 @@ void ClientTrees::commit(const OpenQuestion& question) {
     return intake_.reset();
   }
   intake().commit(session_.guarded([this, question](Result<TreeIntake::Answer> committed) {
-    if (const auto full = session_.context().storage.disk().shortage(); full && !committed.ok())
+    if (const auto full = context_.disk.shortage(); full && !committed.ok())
       return refuse_as_full(question, *full);
     if (!committed.ok()) return session_.refuse(question, committed.error());
     if (const auto* kept = std::get_if<wire::TreeKept>(&committed.value()))
@@ -74,9 +72,8 @@ void ClientTrees::fetch(const OpenQuestion& question, const wire::FetchManifest&
     session_.answer(question, std::move(told));
   };
   if (manifest_ && manifest_of_ == asked.tree) return piece();
-  ClientContext& context = session_.context();
-  context.storage.pool().ask(
-      ticket_, [&store = context.storage.store(), id = *id] { return store.encoded_tree(id); },
+  context_.pool.ask(
+      ticket_, [&store = context_.chunks, id = *id] { return store.encoded_tree(id); },
       [this, question, tree = asked.tree, piece](Result<std::string> read) {
         if (!read.ok()) return session_.refuse(question, read.error());
         manifest_of_ = tree;
@@ -86,11 +83,10 @@ void ClientTrees::fetch(const OpenQuestion& question, const wire::FetchManifest&
 }
 
 void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) {
-  ClientContext& context = session_.context();
-  context.storage.pulls().serves(asked.transfer);
-  context.storage.pool().ask(
+  context_.pulls.serves(asked.transfer);
+  context_.pool.ask(
       ticket_,
-      [&store = context.storage.store(), ids = std::move(asked.chunks),
+      [&store = context_.chunks, ids = std::move(asked.chunks),
        is_far = session_.connection_->crosses_network()]() -> Result<std::string> {
         artifact::Bundle bundle;
         for (const ContentId& name : ids) {
@@ -114,10 +110,8 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
 /// Only a job's is known to be whole without a look at all its chunks, and not once the store has
 /// found damage.
 void ClientTrees::look_for(const OpenQuestion& question, const wire::AskTree& asked) {
-  ClientContext& context = session_.context();
-  if (!context.storage.trees().is_pinned(asked.tree) ||
-      context.storage.store().has_missed_content() ||
-      (session_.caller().is_peer && context.storage.eviction().is_running()))
+  if (!context_.trees.is_pinned(asked.tree) || context_.chunks.has_missed_content() ||
+      (session_.caller().is_peer && context_.eviction.is_running()))
     return session_.answer(question, wire::Done{});
   session_.answer(question, wire::TreeKept{asked.tree});
 }
@@ -125,11 +119,10 @@ void ClientTrees::look_for(const OpenQuestion& question, const wire::AskTree& as
 void ClientTrees::tell_parts(const OpenQuestion& question, const wire::AskParts& asked) {
   const auto id = artifact::Digest::from_bytes(asked.tree);
   if (!id) return session_.refuse(question, Error{Code::invalid, "invalid tree hash"});
-  ClientContext& context = session_.context();
-  if (auto marks = context.storage.pulls().marks_of(asked.tree))
+  if (auto marks = context_.pulls.marks_of(asked.tree))
     return session_.answer(question, wire::PartsAre{false, std::move(*marks)});
-  context.storage.pool().ask(
-      ticket_, [&store = context.storage.store(), id = *id] { return store.is_whole(id); },
+  context_.pool.ask(
+      ticket_, [&store = context_.chunks, id = *id] { return store.is_whole(id); },
       [this, question](const Result<bool>& whole) {
         session_.answer(question, wire::PartsAre{whole.ok() && whole.value(), {}});
       },

@@ -15,11 +15,13 @@
 namespace gpl::peer {
 
 class ClientSession;
+struct TreesContext;
 
 /// The trees that one client brings in; and, for other peers, those that are here.
 class ClientTrees {
  public:
-  explicit ClientTrees(ClientSession& session) : session_(session) {}
+  ClientTrees(ClientSession& session, const TreesContext& context)
+      : session_(session), context_(context) {}
 
   /// It was brought in by this client, and stays for as long as that is connected.
   bool has_kept(const ContentId& tree) const { return kept_.contains(tree); }
@@ -39,6 +41,7 @@ class ClientTrees {
   void refuse_as_full(const OpenQuestion& question, const Error& shortage);
 
   ClientSession& session_;
+  const TreesContext& context_;
   std::unique_ptr<TreeIntake> intake_;
   std::optional<Error> failed_;  ///< nothing more is taken in until it is told
   std::set<ContentId> kept_;

@@ -12,19 +12,19 @@ namespace {
 constexpr Duration others_look_within = seconds(5);
 constexpr Duration others_remove_within = seconds(120);
 
-class DataAnswer : public Answering {
+class DataAnswer : public AnsweringWith<DataContext> {
  public:
-  DataAnswer(ClientSession& session, OpenQuestion question, wire::AskData asked)
-      : Answering(session, std::move(question)), asked_(std::move(asked)) {}
+  DataAnswer(ClientSession& session, OpenQuestion question, const DataContext& context,
+             wire::AskData asked)
+      : AnsweringWith(session, std::move(question), context), asked_(std::move(asked)) {}
 
   void begin() override {
-    context().storage.data().answer(asked_, guarded([this](wire::DataSets here) {
-                                      if (session().caller().is_peer)
-                                        return answer(std::move(here));
-                                      all_ = std::move(here);
-                                      ask_each(context().cluster.mesh().up(), asked_, timeout(),
-                                               [this](const Said& said) { add_up(said); });
-                                    }));
+    context().data.answer(asked_, guarded([this](wire::DataSets here) {
+                            if (session().caller().is_peer) return answer(std::move(here));
+                            all_ = std::move(here);
+                            ask_each(context().mesh.up(), asked_, timeout(),
+                                     [this](const Said& said) { add_up(said); });
+                          }));
   }
 
  private:
@@ -45,7 +45,7 @@ class DataAnswer : public Answering {
         all_.problems.insert(all_.problems.end(), sets->problems.begin(), sets->problems.end());
         all_.usage->insert(all_.usage->end(), sets->usage->begin(), sets->usage->end());
       } else if (peer != context().local.identity.peer && !state->roster().is_ephemeral(peer)) {
-        all_.problems.push_back(context().cluster.names().of(peer) +
+        all_.problems.push_back(context().names.of(peer) +
                                 " is unreachable, so its data is not included");
       }
     }
@@ -56,13 +56,14 @@ class DataAnswer : public Answering {
   wire::DataSets all_;
 };
 
-class EnvironmentAnswer : public Answering {
+class EnvironmentAnswer : public AnsweringWith<DataContext> {
  public:
-  EnvironmentAnswer(ClientSession& session, OpenQuestion question, wire::FindEnvironment asked)
-      : Answering(session, std::move(question)), asked_(std::move(asked)) {}
+  EnvironmentAnswer(ClientSession& session, OpenQuestion question, const DataContext& context,
+                    wire::FindEnvironment asked)
+      : AnsweringWith(session, std::move(question), context), asked_(std::move(asked)) {}
 
   void begin() override {
-    context().execution.pythons().read(
+    context().pythons.read(
         asked_.folder, guarded([this](std::optional<PythonEnvironment> here) {
           const bool takes_any = asked_.packages.empty();
           if (here && takes_any && !may_offer(here->root)) here.reset();
@@ -71,16 +72,15 @@ class EnvironmentAnswer : public Answering {
           wanted.contents = asked_.contents;
           if (here && (takes_any || have_same_packages(*here, wanted)))
             found_ = {hex(context().local.identity.peer.value), shares_callers_files()};
-          if (here && takes_any) context().execution.lender().add_environment(std::move(*here));
+          if (here && takes_any) context().lender.add_environment(std::move(*here));
           if (!takes_any || session().caller().is_peer) return answer(found_);
-          ask_each(context().cluster.mesh().up(), asked_, others_look_within,
-                   [this](const Said& said) {
-                     for (const auto& [peer, told] : said)
-                       if (const auto* there = std::get_if<wire::EnvironmentFound>(&told);
-                           there != nullptr && found_.peer.empty())
-                         found_ = *there;
-                     answer(found_);
-                   });
+          ask_each(context().mesh.up(), asked_, others_look_within, [this](const Said& said) {
+            for (const auto& [peer, told] : said)
+              if (const auto* there = std::get_if<wire::EnvironmentFound>(&told);
+                  there != nullptr && found_.peer.empty())
+                found_ = *there;
+            answer(found_);
+          });
         }));
   }
 
@@ -88,7 +88,7 @@ class EnvironmentAnswer : public Answering {
   /// Other owners' jobs may be placed in an offered environment. Where jobs are isolated, a user
   /// can therefore add only one that root installed.
   bool may_offer(const std::string& root) const {
-    if (!posix::is_privileged() || context().execution.pythons().is_offered(root)) return true;
+    if (!posix::is_privileged() || context().pythons.is_offered(root)) return true;
     for (std::filesystem::path path = root; path.has_relative_path(); path = path.parent_path())
       if (struct stat status{}; ::lstat(path.c_str(), &status) != 0 || status.st_uid != 0 ||
                                 (status.st_mode & (S_IWGRP | S_IWOTH)) != 0)
@@ -109,17 +109,18 @@ class EnvironmentAnswer : public Answering {
 
 }  // namespace
 
-void tell_data(ClientSession& session, const OpenQuestion& question, const wire::AskData& asked) {
-  session.work_on<DataAnswer>(question, asked);
+void tell_data(const DataContext& context, ClientSession& session, const OpenQuestion& question,
+               const wire::AskData& asked) {
+  session.work_on<DataAnswer>(question, context, asked);
 }
 
-void find_environment(ClientSession& session, const OpenQuestion& question,
-                      const wire::FindEnvironment& asked) {
+void find_environment(const DataContext& context, ClientSession& session,
+                      const OpenQuestion& question, const wire::FindEnvironment& asked) {
   const bool is_path = asked.folder.starts_with('/') || asked.folder.starts_with("~/");
   if (!is_path || asked.folder.size() > artifact::max_path_bytes ||
       asked.folder.find('\0') != std::string::npos)
     return session.answer(question, wire::EnvironmentFound{});
-  session.work_on<EnvironmentAnswer>(question, asked);
+  session.work_on<EnvironmentAnswer>(question, context, asked);
 }
 
 }  // namespace gpl::peer

@@ -27,11 +27,11 @@ constexpr Duration stall_timeout = seconds(30);
 constexpr Duration retry_timeout = seconds(3);
 
 /// Returns the jobs that run on this peer, and all unfinished jobs if it is the only member.
-std::vector<JobId> lost_with_this_peer(const ClientContext& context, const ClusterState& state) {
+std::vector<JobId> lost_with_this_peer(const LeaveContext& context, const ClusterState& state) {
   std::set<JobId> jobs;
   for (const AttemptId placed : state.placed_on(context.local.identity.peer))
     jobs.insert(state.find_placed(placed)->job);
-  if (const ConsensusFacts facts = context.cluster.consensus().facts();
+  if (const ConsensusFacts facts = context.replicated.consensus().facts();
       facts.voters.size() + facts.learners.size() <= 1)
     state.for_each_job([&](const JobRecord& job) {
       if (!job.has_ended()) jobs.insert(job.id);
@@ -41,16 +41,16 @@ std::vector<JobId> lost_with_this_peer(const ClientContext& context, const Clust
 
 /// Lives until this peer has left. The peer accepts no new work meanwhile, and stays if the client
 /// disconnects.
-class LeaveAnswer : public Answering {
+class LeaveAnswer : public AnsweringWith<LeaveContext> {
  public:
-  LeaveAnswer(ClientSession& session, const OpenQuestion& question,
+  LeaveAnswer(ClientSession& session, const OpenQuestion& question, const LeaveContext& context,
               const wire::LeaveCluster& request)
-      : Answering(session, question),
+      : AnsweringWith(session, question, context),
         ends_jobs_(request.end_jobs),
         is_forced_(*request.force),
-        lag_deadline_(session.context().local.loop.now() + leave_lag_timeout) {}
+        lag_deadline_(context.local.loop.now() + leave_lag_timeout) {}
   ~LeaveAnswer() override {
-    if (has_begun_ && !leaves_) context().execution.lender().set_leaving(false);
+    if (has_begun_ && !leaves_) context().lender.set_leaving(false);
   }
 
   void begin() override {
@@ -63,17 +63,18 @@ class LeaveAnswer : public Answering {
       return;
     }
     has_begun_ = true;
-    context().execution.lender().set_leaving(true);
+    context().lender.set_leaving(true);
     for (const command::Cancel& cancel : cancellations(*state))
-      context().cluster.replicated().propose(cancel, [](const Result<Applied>&) {});
+      context().replicated.propose(cancel, [](const Result<Applied>&) {});
     leave_when_idle();
   }
 
  private:
   /// Another peer can report the end of a job before this one has applied it.
   bool awaits_record_of_ends() {
-    const LocalAttempts& attempts = context().storage.attempts();
-    return context().cluster.consensus().may_lag() && context().local.loop.now() < lag_deadline_ &&
+    const LocalAttempts& attempts = context().attempts;
+    return context().replicated.consensus().may_lag() &&
+           context().local.loop.now() < lag_deadline_ &&
            std::ranges::none_of(attempts.live(), [&](const Fence& fence) {
              return attempts.find(fence)->ran_on == PeerId{};
            });
@@ -101,13 +102,13 @@ class LeaveAnswer : public Answering {
   }
 
   void leave_when_idle() {
-    const ClusterState* state = context().cluster.replicated().state();
+    const ClusterState* state = context().replicated.state();
     // A cancelled job queues its notification, which the last peer would wait for and never start.
     if (state != nullptr && !state->queued_notifications().empty())
       for (const JobId job : lost_with_this_peer(context(), *state))
         if (state->queued_notifications().contains(job))
-          context().cluster.replicated().propose(
-              command::Cancel{job, std::nullopt, posix::wall_clock()}, [](const auto&) {});
+          context().replicated.propose(command::Cancel{job, std::nullopt, posix::wall_clock()},
+                                       [](const auto&) {});
     if (state == nullptr || !lost_with_this_peer(context(), *state).empty() || awaits_followers()) {
       again_ = context().local.loop.after(leave_poll_interval, [this] { leave_when_idle(); });
       return;
@@ -118,15 +119,15 @@ class LeaveAnswer : public Answering {
 
   /// Waits while other peers copy what only this one has.
   void hand_over() {
-    ReplicatedState& replicated = context().cluster.replicated();
+    ReplicatedState& replicated = context().replicated;
     const ClusterState* state = replicated.known_state();
     if (state == nullptr || awaits_announcement(*state))
       return hand_over_after(announcement_poll_interval);
     const PeerId self = context().local.identity.peer;
     if (state->peers() == std::vector{self}) return leave();
-    const auto remaining = std::make_shared<LastCopies>(self, context().execution.replicator());
+    const auto remaining = std::make_shared<LastCopies>(self, context().replicator);
     const auto visit = [this, remaining](const JobRecord& job) {
-      remaining->add(*context().cluster.replicated().known_state(), job);
+      remaining->add(*context().replicated.known_state(), job);
       if (job.feature_level() < StoredPart::added_in && has_results_here(job.id))
         remaining->add_unrecorded(job.id);
     };
@@ -144,13 +145,13 @@ class LeaveAnswer : public Answering {
   bool awaits_announcement(const ClusterState& state) const {
     const PeerRecord* self = state.find_peer(context().local.identity.peer);
     return state.feature_level() >= repair_level && self != nullptr && !*self->offer.is_leaving &&
-           !context().local.is_ephemeral && context().cluster.consensus().leader() != PeerId{} &&
+           !context().local.is_ephemeral && context().replicated.consensus().leader() != PeerId{} &&
            context().local.loop.now() < progress_at_ + stall_timeout;
   }
 
   bool has_results_here(JobId job) const {
-    const LocalAttempts& attempts = context().storage.attempts();
-    return context().results.store().has_kept(job) ||
+    const LocalAttempts& attempts = context().attempts;
+    return context().results.has_kept(job) ||
            std::ranges::any_of(attempts.of(job), [&](const Fence& fence) {
              return attempts.find(fence)->out_bytes + attempts.find(fence)->err_bytes > 0;
            });
@@ -164,7 +165,7 @@ class LeaveAnswer : public Answering {
       progress_at_ = now;
       tell({remaining.count(), {}});
     }
-    progress_at_ = std::max(progress_at_, context().execution.replicator().served_at());
+    progress_at_ = std::max(progress_at_, context().replicator.served_at());
     return now < progress_at_ + (outlook == HandOverState::awaited ? stall_timeout : retry_timeout);
   }
 
@@ -197,9 +198,9 @@ class LeaveAnswer : public Answering {
 
   /// The output of an array may have no copy yet.
   bool awaits_followers() {
-    if (context().execution.far_followers() == 0) return false;
+    if (context().far_followers() == 0) return false;
     if (!goes_at_) goes_at_ = context().local.loop.now() + followers_read_within;
-    context().cluster.news().all_changed();
+    context().news.all_changed();
     return context().local.loop.now() < *goes_at_;
   }
 
@@ -216,8 +217,8 @@ class LeaveAnswer : public Answering {
 
 }  // namespace
 
-void leave_cluster(ClientSession& session, const OpenQuestion& question,
-                   const wire::LeaveCluster& asked) {
+void leave_cluster(const LeaveContext& context, ClientSession& session,
+                   const OpenQuestion& question, const wire::LeaveCluster& asked) {
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return;
   if (!session.came_from_here())
@@ -226,14 +227,14 @@ void leave_cluster(ClientSession& session, const OpenQuestion& question,
         Error{Code::denied,
               "a peer cannot be made to leave remotely. Run 'gpl leave' on its own machine"});
   std::vector<PeerId> others = state->peers();
-  std::erase(others, session.context().local.identity.peer);
+  std::erase(others, context.local.identity.peer);
   if (!others.empty() &&
       std::ranges::all_of(others, [&](PeerId peer) { return state->roster().is_worker(peer); }))
     return session.refuse(
         question, Error{Code::busy,
                         "cannot leave the cluster: the other machines have the role worker and "
                         "cannot take over. Add one with the role admin, or remove them first"});
-  session.work_on<LeaveAnswer>(question, asked);
+  session.work_on<LeaveAnswer>(question, context, asked);
 }
 
 }  // namespace gpl::peer

@@ -17,9 +17,9 @@ constexpr Duration resumes_within = seconds(2);
 constexpr Duration found_silent_within = seconds(20);
 
 /// The peer of this name or id, this one for "", or the question is refused.
-std::optional<PeerId> peer_named(ClientSession& session, const OpenQuestion& question,
-                                 const std::string& name) {
-  const Identity& own = session.context().local.identity;
+std::optional<PeerId> peer_named(const PeersContext& context, ClientSession& session,
+                                 const OpenQuestion& question, const std::string& name) {
+  const Identity& own = context.local.identity;
   if (name.empty() && !session.came_from_here() && !session.caller().is_peer) {
     session.refuse(
         question,
@@ -49,35 +49,34 @@ std::optional<PeerId> peer_named(ClientSession& session, const OpenQuestion& que
 }
 
 /// As peer_named, but the account of a machine with the role worker may name only that machine.
-std::optional<PeerId> peer_to(const char* what, ClientSession& session,
+std::optional<PeerId> peer_to(const PeersContext& context, const char* what, ClientSession& session,
                               const OpenQuestion& question, const std::string& name) {
-  const std::optional<PeerId> peer = peer_named(session, question, name);
-  if (!peer || session.has_every_right() || peer == session.context().local.identity.peer)
-    return peer;
+  const std::optional<PeerId> peer = peer_named(context, session, question, name);
+  if (!peer || session.has_every_right() || peer == context.local.identity.peer) return peer;
   session.refuse(question,
                  Error{Code::denied, std::string("permission denied: only an administrator can ") +
                                          what + " from another machine"});
   return std::nullopt;
 }
 
-const PeerRecord* self_in(const ClientContext& context) {
-  const ClusterState* state = context.cluster.replicated().state();
+const PeerRecord* self_in(const PeersContext& context) {
+  const ClusterState* state = context.replicated.state();
   return state != nullptr ? state->find_peer(context.local.identity.peer) : nullptr;
 }
 
 /// Until nothing runs here any more.
-class DrainAnswer : public Answering {
+class DrainAnswer : public AnsweringWith<PeersContext> {
  public:
-  using Answering::Answering;
+  using AnsweringWith::AnsweringWith;
   void begin() override { look(); }
 
  private:
   void look() {
-    if (!context().execution.lender().is_draining())
+    if (!context().lender.is_draining())
       return refuse(Error{Code::busy, "the drain was interrupted by 'gpl peers resume'"});
-    if (context().cluster.replicated().is_drained()) {
-      context().cluster.news().all_changed();  // who has all of an array is told so: the peer may
-                                               // be stopped
+    if (context().replicated.is_drained()) {
+      context().news.all_changed();  // who has all of an array is told so: the peer may
+                                     // be stopped
       return answer(wire::Done{});
     }
     again_ = context().local.loop.after(look_again, [this] { look(); });
@@ -106,26 +105,24 @@ bool may_name_card(ClientSession& session, const OpenQuestion& question,
 }
 
 /// Drains one card. If it waits, it ends when the card has no tasks and is no longer sampled.
-class CardDrainAnswer : public Answering {
+class CardDrainAnswer : public AnsweringWith<PeersContext> {
  public:
-  CardDrainAnswer(ClientSession& session, const OpenQuestion& question, std::string device,
-                  bool waits)
-      : Answering(session, question), device_(std::move(device)), waits_(waits) {}
+  CardDrainAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
+                  std::string device, bool waits)
+      : AnsweringWith(session, question, context), device_(std::move(device)), waits_(waits) {}
 
   void begin() override {
-    context().execution.cards().set_drained(device_, true, guarded([this](const Status& saved) {
-                                              if (!saved.ok()) return refuse(saved.error());
-                                              waits_ ? look() : answer(wire::Done{});
-                                            }));
+    context().cards.set_drained(device_, true, guarded([this](const Status& saved) {
+                                  if (!saved.ok()) return refuse(saved.error());
+                                  waits_ ? look() : answer(wire::Done{});
+                                }));
   }
 
  private:
   void look() {
-    Execution& execution = context().execution;
-    if (!has_drained_card(execution.cards().all(), device_))
+    if (!has_drained_card(context().cards.all(), device_))
       return refuse(Error{Code::busy, "the drain was interrupted by 'gpl peers resume'"});
-    if (execution.cards().is_drained_and_free(device_) &&
-        !execution.gpu_monitor().is_sampling(device_))
+    if (context().cards.is_drained_and_free(device_) && !context().gpu_monitor.is_sampling(device_))
       return answer(wire::Done{});
     again_ = context().local.loop.after(look_again, [this] { look(); });
   }
@@ -137,10 +134,11 @@ class CardDrainAnswer : public Answering {
 
 /// Resumes one card, or the cards of a machine that has been resumed. Waits until the cluster knows
 /// that, but only briefly, because there may be no leader.
-class ResumeAnswer : public Answering {
+class ResumeAnswer : public AnsweringWith<PeersContext> {
  public:
-  ResumeAnswer(ClientSession& session, const OpenQuestion& question, std::string device)
-      : Answering(session, question), device_(std::move(device)) {}
+  ResumeAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
+               std::string device)
+      : AnsweringWith(session, question, context), device_(std::move(device)) {}
 
   void begin() override {
     const LiveCards::Done done = guarded([this](const Status& saved) {
@@ -148,7 +146,7 @@ class ResumeAnswer : public Answering {
       limit_ = context().local.loop.after(resumes_within, [this] { answer(wire::Done{}); });
       look();
     });
-    LiveCards& cards = context().execution.cards();
+    LiveCards& cards = context().cards;
     device_.empty() ? cards.resume_all(done) : cards.set_drained(device_, false, done);
   }
 
@@ -168,10 +166,11 @@ class ResumeAnswer : public Answering {
 
 /// Until the peer is forgotten, or only waits for its leases. Who asks has seen that it has gone,
 /// often before there is a leader again that can say so.
-class GiveUpAnswer : public Answering {
+class GiveUpAnswer : public AnsweringWith<PeersContext> {
  public:
-  GiveUpAnswer(ClientSession& session, const OpenQuestion& question, PeerId peer)
-      : Answering(session, question), peer_(peer) {}
+  GiveUpAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
+               PeerId peer)
+      : AnsweringWith(session, question, context), peer_(peer) {}
 
   void begin() override {
     limit_ = context().local.loop.after(found_silent_within, [this] { can_wait_ = false; });
@@ -186,8 +185,8 @@ class GiveUpAnswer : public Answering {
     if (peer == nullptr || (peer->is_given_up && (!can_wait_ || state->has_leases(peer_))))
       return answer(wire::Done{});
     const bool may_be_gone =
-        !context().cluster.mesh().is_linked(peer_) && peer_ != context().local.identity.peer;
-    const bool is_led = context().cluster.consensus().facts().leader != PeerId{};
+        !context().mesh.is_linked(peer_) && peer_ != context().local.identity.peer;
+    const bool is_led = context().replicated.consensus().facts().leader != PeerId{};
     if (!is_led && !can_wait_) return refuse_unled("");
     if (!is_led || peer->is_given_up || (!peer->down_at && may_be_gone && can_wait_)) {
       again_ = context().local.loop.after(look_again, [this] { look(); });
@@ -196,7 +195,7 @@ class GiveUpAnswer : public Answering {
     again_ = context().local.loop.after(found_silent_within, [this] {
       refuse_unled(". This request may still take effect when a leader is elected");
     });
-    context().cluster.replicated().propose(
+    context().replicated.propose(
         command::GiveUpPeer{peer_, posix::wall_clock()},
         guarded([this](const Result<Applied>& applied) { told(applied); }));
   }
@@ -222,43 +221,47 @@ class GiveUpAnswer : public Answering {
 
 }  // namespace
 
-void drain_peer(ClientSession& session, const OpenQuestion& question, wire::DrainPeer& asked) {
-  const auto peer = peer_to("drain a peer", session, question, asked.peer);
+void drain_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
+                wire::DrainPeer& asked) {
+  const auto peer = peer_to(context, "drain a peer", session, question, asked.peer);
   if (!peer || !may_name_card(session, question, *asked.device)) return;
-  if (*peer != session.context().local.identity.peer)
+  if (*peer != context.local.identity.peer)
     return session.hand_on(question, *peer, wire::DrainPeer{"", asked.wait, asked.device});
   if (!asked.device->empty())
-    return session.work_on<CardDrainAnswer>(question, *asked.device, asked.wait);
-  if (Status status = session.context().execution.lender().set_draining(true); !status.ok())
+    return session.work_on<CardDrainAnswer>(question, context, *asked.device, asked.wait);
+  if (Status status = context.lender.set_draining(true); !status.ok())
     return session.refuse(question, status.error());
   if (!asked.wait) return session.answer(question, wire::Done{});
-  session.work_on<DrainAnswer>(question);
+  session.work_on<DrainAnswer>(question, context);
 }
 
-void resume_peer(ClientSession& session, const OpenQuestion& question, wire::ResumePeer& asked) {
-  const auto peer = peer_to("resume a peer", session, question, asked.peer);
+void resume_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
+                 wire::ResumePeer& asked) {
+  const auto peer = peer_to(context, "resume a peer", session, question, asked.peer);
   if (!peer || !may_name_card(session, question, *asked.device)) return;
-  if (*peer != session.context().local.identity.peer)
+  if (*peer != context.local.identity.peer)
     return session.hand_on(question, *peer, wire::ResumePeer{"", asked.device});
   if (asked.device->empty())
-    if (Status status = session.context().execution.lender().set_draining(false); !status.ok())
+    if (Status status = context.lender.set_draining(false); !status.ok())
       return session.refuse(question, status.error());
-  session.work_on<ResumeAnswer>(question, *asked.device);
+  session.work_on<ResumeAnswer>(question, context, *asked.device);
 }
 
-void forget_peer(ClientSession& session, const OpenQuestion& question, wire::ForgetPeer& asked) {
-  if (const auto peer = peer_to("remove a peer", session, question, asked.peer))
-    session.work_on<GiveUpAnswer>(question, *peer);
+void forget_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
+                 wire::ForgetPeer& asked) {
+  if (const auto peer = peer_to(context, "remove a peer", session, question, asked.peer))
+    session.work_on<GiveUpAnswer>(question, context, *peer);
 }
 
 /// Who is asked goes on alone: that is for somebody at this machine to say.
-void recover_cluster(ClientSession& session, const OpenQuestion& question) {
+void recover_cluster(const PeersContext& context, ClientSession& session,
+                     const OpenQuestion& question) {
   if (!session.has_every_right() || !session.came_from_here())
     return session.refuse(question,
                           Error{Code::denied,
                                 "permission denied: run 'gpl peers recover' on the machine that "
                                 "should take over, as the user who runs its worker"});
-  const Status recovered = session.context().cluster.recover();
+  const Status recovered = context.recover();
   recovered.ok() ? session.answer(question, wire::Done{})
                  : session.refuse(question, recovered.error());
 }

@@ -9,10 +9,10 @@
 namespace gpl::peer {
 namespace {
 
-void change_pool(ClientSession& session, const OpenQuestion& question, std::uint64_t id,
-                 PoolChange change, wire::Answer response) {
+void change_pool(const PoolsContext& context, ClientSession& session, const OpenQuestion& question,
+                 std::uint64_t id, PoolChange change, wire::Answer response) {
   if (session.state_for(question) == nullptr) return;
-  session.context().cluster.replicated().propose(
+  context.replicated.propose(
       command::ChangePool{id, std::move(change), posix::wall_clock()},
       session.guarded(
           [&session, question, response = std::move(response)](const Result<Applied>& applied) {
@@ -56,17 +56,18 @@ wire::PoolSummary summary_of(const ClusterState& state, const PoolRecord& pool) 
 }
 
 /// Relays the request to the peer that drives the pool.
-class PoolLogAnswer : public Answering {
+class PoolLogAnswer : public AnsweringWith<PoolsContext> {
  public:
-  PoolLogAnswer(ClientSession& session, OpenQuestion question, const PoolRecord& pool)
-      : Answering(session, std::move(question)), id_(pool.id), driver_(pool.driver) {}
+  PoolLogAnswer(ClientSession& session, OpenQuestion question, const PoolsContext& context,
+                const PoolRecord& pool)
+      : AnsweringWith(session, std::move(question), context), id_(pool.id), driver_(pool.driver) {}
 
   void begin() override {
     ask_each({driver_}, wire::AskPoolLog{id_}, seconds(60), [this](const Said& said) {
       if (!said.empty() && std::holds_alternative<wire::PoolText>(said.begin()->second))
         return answer(said.begin()->second);
-      refuse({Code::busy, "the logs are on " + context().cluster.names().of(driver_) +
-                              ", which does not respond"});
+      refuse({Code::busy,
+              "the logs are on " + context().names.of(driver_) + ", which does not respond"});
     });
   }
 
@@ -77,12 +78,12 @@ class PoolLogAnswer : public Answering {
 
 }  // namespace
 
-void add_pool(ClientSession& session, const OpenQuestion& question, const wire::AddPool& asked) {
+void add_pool(const PoolsContext& context, ClientSession& session, const OpenQuestion& question,
+              const wire::AddPool& asked) {
   if (const Status valid = check_new_pool(asked); !valid.ok())
     return session.refuse(question, valid.error());
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return;
-  ClientContext& context = session.context();
   if (context.is_settling()) return session.answer(question, wire::Again{"the peer is starting"});
   if (const Status level = check_feature_level(*state, command::ChangePool::added_in); !level.ok())
     return session.refuse(question, level.error());
@@ -90,24 +91,23 @@ void add_pool(ClientSession& session, const OpenQuestion& question, const wire::
   const PeerId self = context.local.identity.peer;
   context.pools.dry_run(
       {asked.id, *asked.definition, {}, self},
-      session.guarded(
-          [&session, question, id = asked.id, self](const Result<engine::DryRun>& tried) {
-            if (!tried.ok())
-              return session.refuse(
-                  question, {tried.error().code, "cannot add the pool on " +
-                                                     session.context().local.identity.name + ": " +
-                                                     tried.error().message});
-            change_pool(session, question, id,
-                        pool_change::Add{tried.value().pool, tried.value().expected, self},
-                        wire::PoolText{tried.value().note});
-          }));
+      session.guarded([&context, &session, question, id = asked.id,
+                       self](const Result<engine::DryRun>& tried) {
+        if (!tried.ok())
+          return session.refuse(question, {tried.error().code, "cannot add the pool on " +
+                                                                   context.local.identity.name +
+                                                                   ": " + tried.error().message});
+        change_pool(context, session, question, id,
+                    pool_change::Add{tried.value().pool, tried.value().expected, self},
+                    wire::PoolText{tried.value().note});
+      }));
 }
 
-void control_pool(ClientSession& session, const OpenQuestion& question,
+void control_pool(const PoolsContext& context, ClientSession& session, const OpenQuestion& question,
                   const wire::ControlPool& asked) {
   using Action = wire::ControlPool::Action;
   const bool removes = asked.action == Action::remove || asked.action == Action::force_remove;
-  change_pool(session, question, asked.id,
+  change_pool(context, session, question, asked.id,
               removes ? PoolChange(pool_change::Remove{asked.action == Action::force_remove})
                       : PoolChange(pool_change::SetPaused{asked.action == Action::pause}),
               wire::Done{});
@@ -121,16 +121,16 @@ void list_pools(ClientSession& session, const OpenQuestion& question) {
   session.answer(question, std::move(list));
 }
 
-void read_pool_log(ClientSession& session, const OpenQuestion& question,
-                   const wire::AskPoolLog& asked) {
+void read_pool_log(const PoolsContext& context, ClientSession& session,
+                   const OpenQuestion& question, const wire::AskPoolLog& asked) {
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return;
   const PoolRecord* pool = state->find_pool(asked.id);
   if (pool == nullptr)
     return session.refuse(question, {Code::not_found, "the pool no longer exists"});
-  if (pool->driver != session.context().local.identity.peer)
-    return session.work_on<PoolLogAnswer>(question, *pool);
-  session.context().pools.read_logs(*pool, session.guarded([&session, question](std::string text) {
+  if (pool->driver != context.local.identity.peer)
+    return session.work_on<PoolLogAnswer>(question, context, *pool);
+  context.pools.read_logs(*pool, session.guarded([&session, question](std::string text) {
     session.answer(question, wire::PoolText{std::move(text)});
   }));
 }

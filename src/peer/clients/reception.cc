@@ -57,8 +57,8 @@ void apply_roster(Caller& caller, const Roster& roster, const LocalPeer& local) 
 
 }  // namespace
 
-Reception::Reception(ClientContext& context) : context_(context) {
-  ClusterEvents& events = context.cluster.events();
+Reception::Reception(const SessionContext& context) : context_(context) {
+  ClusterEvents& events = context.events;
   events.client_connected.subscribe(
       ticket_, [this](net::SecureSocket& socket) { accept(std::move(socket)); });
   events.state_suspended.subscribe(ticket_, [this] { pause(); });
@@ -68,8 +68,7 @@ Reception::Reception(ClientContext& context) : context_(context) {
       if (session->caller().remote)
         session->update_caller(identify(*session->caller().remote));
       else if (session->caller().rights == Caller::Rights::own)
-        session->update_caller(
-            with_owners_access(session->caller(), context_.cluster.mesh().roster()));
+        session->update_caller(with_owners_access(session->caller(), context_.mesh.roster()));
   });
   events.log_closed.subscribe(ticket_, [this] { resume(); });
 }
@@ -122,12 +121,12 @@ void Reception::accept(net::SecureSocket socket) {
 }
 
 Caller Reception::identify(const RemoteIdentity& remote) const {
-  return identify_caller(remote, context_.cluster.mesh().roster(), context_.local.identity.peer,
+  return identify_caller(remote, context_.mesh.roster(), context_.local.identity.peer,
                          posix::wall_clock());
 }
 
 void Reception::begin_session(Caller caller, const std::function<Status(ClientSession&)>& adopt) {
-  if (!caller.remote) apply_roster(caller, context_.cluster.mesh().roster(), context_.local);
+  if (!caller.remote) apply_roster(caller, context_.mesh.roster(), context_.local);
   // A shell's loop in the background has some; a thousand of one key would lock all others out.
   if (!caller.submitter.client.empty()) {
     const auto of_same_key =
@@ -140,7 +139,7 @@ void Reception::begin_session(Caller caller, const std::function<Status(ClientSe
       return context_.local.tell("refused a connection: too many connections with client key " +
                                  caller.submitter.client);
   }
-  const std::uint64_t number = context_.storage.pins().next_client();
+  const std::uint64_t number = context_.pins.next_client();
   auto session = std::make_unique<ClientSession>(context_, number, std::move(caller),
                                                  [this, number] { sessions_.erase(number); });
   if (Status adopted = adopt(*session); !adopted.ok())
@@ -151,8 +150,8 @@ void Reception::begin_session(Caller caller, const std::function<Status(ClientSe
 
 /// While it is being opened there is nothing to answer with; while it cannot be, there is why.
 bool Reception::answers() const {
-  return context_.cluster.replicated().is_ready() ||
-         (context_.cluster.replicated().is_open() && context_.cluster.consensus().failure());
+  return context_.replicated.is_ready() ||
+         (context_.replicated.is_open() && context_.replicated.consensus().failure());
 }
 
 void Reception::pause() {

@@ -19,7 +19,7 @@ namespace gpl::peer {
 /// its session. The context must outlive it.
 class Reception {
  public:
-  explicit Reception(ClientContext& context);
+  explicit Reception(const SessionContext& context);
 
   /// Listens on peer.sock in the state directory. The system worker also listens on
   /// probe::system_socket, to which the members of its group can connect.
@@ -37,7 +37,7 @@ class Reception {
   void begin_session(Caller caller, const std::function<Status(ClientSession&)>& adopt);
   bool answers() const;
 
-  ClientContext& context_;
+  const SessionContext& context_;
 
   std::map<std::uint64_t, std::unique_ptr<ClientSession>> sessions_;
   std::vector<net::Listener> listeners_;

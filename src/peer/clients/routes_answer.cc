@@ -11,22 +11,22 @@
 namespace gpl::peer {
 namespace {
 
-class RoutesAnswer : public Answering {
+class RoutesAnswer : public AnsweringWith<RoutesContext> {
  public:
-  RoutesAnswer(ClientSession& session, OpenQuestion question, wire::WatchRoutes request)
-      : Answering(session, std::move(question)), request_(std::move(request)) {}
+  RoutesAnswer(ClientSession& session, OpenQuestion question, const RoutesContext& context,
+               wire::WatchRoutes request)
+      : AnsweringWith(session, std::move(question), context), request_(std::move(request)) {}
 
   void begin() override {
-    subscription_ =
-        context().cluster.news().subscribe(JobNews::any_job, guarded([this] { update(); }));
+    subscription_ = context().news.subscribe(JobNews::any_job, guarded([this] { update(); }));
     update();
   }
 
  private:
   void update() {
-    const ClusterState* state = context().cluster.replicated().known_state();
+    const ClusterState* state = context().replicated.known_state();
     // After a restart without a leader, the forward's routes are newer than this peer's state.
-    if (state == nullptr || !context().cluster.consensus().has_caught_up()) return;
+    if (state == nullptr || !context().replicated.consensus().has_caught_up()) return;
     std::vector<const JobRecord*> jobs = active_versions(*state, request_.service);
     if (request_.service.empty()) {
       const auto tasks =
@@ -37,7 +37,7 @@ class RoutesAnswer : public Answering {
       if (job == nullptr || !session().may_use(question(), *job)) return;
     wire::Routes routes = routes_to(*state, jobs, request_.task);
     for (wire::Route& route : routes.routes)
-      if (const auto address = context().cluster.mesh().address_of(route.peer))
+      if (const auto address = context().mesh.address_of(route.peer))
         route.address = net::to_text(*address);
     if (std::exchange(sent_, routes) != routes) answer(std::move(routes));
   }
@@ -49,23 +49,23 @@ class RoutesAnswer : public Answering {
 
 }  // namespace
 
-void watch_routes(ClientSession& session, const OpenQuestion& question, wire::WatchRoutes& asked) {
+void watch_routes(const RoutesContext& context, ClientSession& session,
+                  const OpenQuestion& question, wire::WatchRoutes& asked) {
   if (!asked.service.empty())
     if (const Status valid = validate_service_name(asked.service); !valid.ok())
       return session.refuse(question, valid.error());
-  session.work_on<RoutesAnswer>(question, std::move(asked));
+  session.work_on<RoutesAnswer>(question, context, std::move(asked));
 }
 
-void wake_service(ClientSession& session, const OpenQuestion& question,
-                  const wire::WakeService& asked) {
+void wake_service(const RoutesContext& context, ClientSession& session,
+                  const OpenQuestion& question, const wire::WakeService& asked) {
   const JobRecord* job = session.job_for(question, asked.job, false);
   if (job == nullptr || !session.may_use(question, *job)) return;
-  session.context().cluster.replicated().propose(
-      command::Wake{asked.job, posix::wall_clock()},
-      session.guarded([&session, question](const Result<Applied>& applied) {
-        applied.ok() ? session.answer(question, wire::Done{})
-                     : session.refuse(question, applied.error());
-      }));
+  context.replicated.propose(command::Wake{asked.job, posix::wall_clock()},
+                             session.guarded([&session, question](const Result<Applied>& applied) {
+                               applied.ok() ? session.answer(question, wire::Done{})
+                                            : session.refuse(question, applied.error());
+                             }));
 }
 
 }  // namespace gpl::peer

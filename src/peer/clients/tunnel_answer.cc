@@ -9,8 +9,8 @@
 #include "gpl/net/dialer.h"
 #include "gpl/net/tunnel_end.h"
 #include "gpl/posix/clock.h"
-#include "peer/clients/admission.h"
 #include "peer/clients/answers.h"
+#include "peer/clients/jobs/admission.h"
 
 namespace gpl::peer {
 namespace {
@@ -19,27 +19,27 @@ namespace {
 constexpr Duration other_port_start_time = seconds(30);
 
 /// The worker's end of a tunnel.
-class TunnelAnswer : public Answering {
+class TunnelAnswer : public AnsweringWith<TunnelContext> {
  public:
-  TunnelAnswer(ClientSession& client, OpenQuestion question, const wire::OpenTunnel& request,
-               bool may_listen_later, bool is_to_actor)
-      : Answering(client, std::move(question)),
+  TunnelAnswer(ClientSession& client, OpenQuestion question, const TunnelContext& context,
+               const wire::OpenTunnel& request, bool may_listen_later, bool is_to_actor)
+      : AnsweringWith(client, std::move(question), context),
         request_(request),
         may_listen_later_(may_listen_later),
         is_to_actor_(is_to_actor) {
     ++session().open_tunnels;
-    context().execution.ports().add_tunnel(request_.attempt);
+    context.ports.add_tunnel(request_.attempt);
   }
   ~TunnelAnswer() override {
     --session().open_tunnels;
-    context().execution.ports().remove_tunnel(request_.attempt);
+    context().ports.remove_tunnel(request_.attempt);
   }
 
   void begin() override {
     if (is_to_actor_)
       return open(attempt::connect_to_actor_socket(
           attempt::AttemptFolder::path_of(context().local.attempts_folder(), request_.attempt)));
-    context().execution.ports().find_listener(
+    context().ports.find_listener(
         request_.attempt, request_.port,
         guarded([this](const JobPorts::Listener& listener) { connect(listener); }));
   }
@@ -80,14 +80,15 @@ class TunnelAnswer : public Answering {
 };
 
 /// Relays a tunnel for a client that cannot reach the worker. Flow control is end to end.
-class RelayedTunnelAnswer : public Answering {
+class RelayedTunnelAnswer : public AnsweringWith<TunnelContext> {
  public:
-  RelayedTunnelAnswer(ClientSession& client, OpenQuestion question, const wire::OpenTunnel& request)
-      : Answering(client, std::move(question)), request_(request) {
+  RelayedTunnelAnswer(ClientSession& client, OpenQuestion question, const TunnelContext& context,
+                      const wire::OpenTunnel& request)
+      : AnsweringWith(client, std::move(question), context), request_(request) {
     ++session().open_tunnels;
-    posix::Loop& loop = context().local.loop;
+    posix::Loop& loop = context.local.loop;
     if (!session().tunnel_peers)
-      session().tunnel_peers.emplace(loop, connect_by_mesh(loop, context().cluster.mesh()));
+      session().tunnel_peers.emplace(loop, connect_by_mesh(loop, context.mesh));
   }
   ~RelayedTunnelAnswer() override {
     --session().open_tunnels;
@@ -99,7 +100,7 @@ class RelayedTunnelAnswer : public Answering {
         session().tunnel_peers->ask(request_.peer, request_, [this](Result<wire::Answer> response) {
           if (response.ok()) return answer(std::move(response).value());
           const std::string why =
-              context().cluster.names().of(request_.peer) + ": " + response.error().message;
+              context().names.of(request_.peer) + ": " + response.error().message;
           response.error().code == Code::unsupported ? refuse({Code::unsupported, why})
                                                      : answer(wire::Again{why});
         });
@@ -115,11 +116,10 @@ class RelayedTunnelAnswer : public Answering {
 
 }  // namespace
 
-void open_tunnel(ClientSession& session, const OpenQuestion& question,
+void open_tunnel(const TunnelContext& context, ClientSession& session, const OpenQuestion& question,
                  const wire::OpenTunnel& asked) {
   const auto postpone = [&](const char* why) { session.answer(question, wire::Again{why}); };
-  ClientContext& context = session.context();
-  const ClusterState* state = context.cluster.replicated().state();
+  const ClusterState* state = context.replicated.state();
   const PlacedTasks* placed = state != nullptr ? state->find_under_way(asked.attempt) : nullptr;
   if (placed == nullptr || placed->peer != asked.peer) return postpone("the job is not running");
   const JobRecord& job = *state->find_job(placed->job);
@@ -133,9 +133,9 @@ void open_tunnel(ClientSession& session, const OpenQuestion& question,
   if (asked.port == 0 && !is_to_actor && !*job.description->spec.port)
     return session.refuse(question, {Code::invalid, "the job has no port of its own"});
   if (asked.peer != context.local.identity.peer)
-    return session.work_on<RelayedTunnelAnswer>(question, asked);
+    return session.work_on<RelayedTunnelAnswer>(question, context, asked);
 
-  KeeperLink& keeper = context.execution.keeper();
+  KeeperLink& keeper = context.keeper;
   if (!keeper.connected()) return postpone("the worker is starting");
   if (keeper.level() < wire::to_keeper::FindListener::added_in)
     return session.refuse(question, {Code::unsupported,
@@ -143,10 +143,10 @@ void open_tunnel(ClientSession& session, const OpenQuestion& question,
                                      "gpl, which cannot forward ports"});
   // The forward's routes may be out of date.
   if (is_service(*job.description) &&
-      (is_leaving(*placed) || !context.execution.ports().health_of(asked.attempt).is_ready))
+      (is_leaving(*placed) || !context.ports.health_of(asked.attempt).is_ready))
     return postpone("the replica is not ready");
   session.work_on<TunnelAnswer>(
-      question, asked,
+      question, context, asked,
       !placed->begun || posix::wall_clock() < placed->begun->at + other_port_start_time,
       is_to_actor);
 }

@@ -13,7 +13,7 @@
 #include "peer/execution/ended_attempts.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/neighbours.h"
-#include "peer/execution/preparation.h"
+#include "peer/execution/preparation/preparation.h"
 #include "peer/storage/local_attempts.h"
 
 namespace gpl::peer {

@@ -29,7 +29,7 @@
 #include "peer/execution/output/output_feed.h"
 #include "peer/execution/output/output_sources.h"
 #include "peer/execution/placer.h"
-#include "peer/execution/preparation.h"
+#include "peer/execution/preparation/preparation.h"
 #include "peer/execution/services/job_ports.h"
 #include "peer/execution/services/service_addresses.h"
 #include "peer/results/file_copies.h"
@@ -113,6 +113,9 @@ class Execution {
   JobMonitor job_monitor_;
   JobPythons pythons_;
   JobInputs inputs_;
+  FetchFaults fetch_faults_;
+  AttemptFiles attempt_files_;
+  AttemptStarts attempt_starts_;
   Preparation preparation_;
   Adoptions adoptions_;
   Handover handover_;

@@ -9,32 +9,30 @@ namespace gpl::peer {
 
 void KeeperNews::take(wire::KeeperToPeer message) {
   std::visit(
-      Overloaded{[](const wire::KeeperHello&) {},
-                 [this](const wire::from_keeper::Grew& grew) { deps_.attempts.take(grew); },
-                 [this](const wire::from_keeper::InputTaken& taken) { deps_.calls.take(taken); },
-                 [this](const wire::from_keeper::Ended& ended) { has_ended(ended); },
-                 [this](const wire::from_keeper::Running& running) { runs(running); },
-                 [this](const wire::from_keeper::ExecGrew& grew) { deps_.calls.take(grew); },
-                 [this](const wire::from_keeper::ExecEnded& ended) { deps_.calls.take(ended); },
-                 [this](const wire::from_keeper::KeeperNote& note) {
-                   deps_.local.note("keeper: " + note.text);
-                 },
-                 [this](const wire::from_keeper::NeedsFiles& needs) {
-                   deps_.preparation.bring_files(needs);
-                 },
-                 [this](const wire::from_keeper::Probed& probed) {
-                   deps_.ports.take(probed);
-                   deps_.assignments.tell_worker().probed(probed.health.attempt,
-                                                          probed.health.is_ready);
-                 },
-                 [this](const wire::from_keeper::ListenerFound& found) { deps_.ports.take(found); },
-                 [this](const wire::from_keeper::Listed& listed) {
-                   deps_.assignments.tell_worker().keeper_listed(
-                       life_of(deps_.keeper.hello()->instance), listed.marks);
-                   deps_.attempts.take(listed);
-                   deps_.news.all_changed();
-                   deps_.ended.look();
-                 }},
+      Overloaded{
+          [](const wire::KeeperHello&) {},
+          [this](const wire::from_keeper::Grew& grew) { deps_.attempts.take(grew); },
+          [this](const wire::from_keeper::InputTaken& taken) { deps_.calls.take(taken); },
+          [this](const wire::from_keeper::Ended& ended) { has_ended(ended); },
+          [this](const wire::from_keeper::Running& running) { runs(running); },
+          [this](const wire::from_keeper::ExecGrew& grew) { deps_.calls.take(grew); },
+          [this](const wire::from_keeper::ExecEnded& ended) { deps_.calls.take(ended); },
+          [this](const wire::from_keeper::KeeperNote& note) {
+            deps_.local.note("keeper: " + note.text);
+          },
+          [this](const wire::from_keeper::NeedsFiles& needs) { deps_.files.bring_files(needs); },
+          [this](const wire::from_keeper::Probed& probed) {
+            deps_.ports.take(probed);
+            deps_.assignments.tell_worker().probed(probed.health.attempt, probed.health.is_ready);
+          },
+          [this](const wire::from_keeper::ListenerFound& found) { deps_.ports.take(found); },
+          [this](const wire::from_keeper::Listed& listed) {
+            deps_.assignments.tell_worker().keeper_listed(life_of(deps_.keeper.hello()->instance),
+                                                          listed.marks);
+            deps_.attempts.take(listed);
+            deps_.news.all_changed();
+            deps_.ended.look();
+          }},
       message);
 }
 

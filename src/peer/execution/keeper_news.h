@@ -10,7 +10,7 @@
 #include "peer/execution/lender.h"
 #include "peer/execution/measurement/job_monitor.h"
 #include "peer/execution/output/output_feed.h"
-#include "peer/execution/preparation.h"
+#include "peer/execution/preparation/preparation.h"
 #include "peer/execution/services/job_ports.h"
 #include "peer/results/mirrors.h"
 #include "peer/storage/local_attempts.h"
@@ -32,6 +32,7 @@ class KeeperNews {
     Lender& lender;
     LiveCards& cards;
     Preparation& preparation;
+    AttemptFiles& files;
     EndedAttempts& ended;
     Assignments& assignments;
     JobMonitor& monitor;

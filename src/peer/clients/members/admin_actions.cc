@@ -11,7 +11,8 @@
 namespace gpl::peer {
 namespace {
 
-std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question& request) {
+std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession& session,
+                                    const wire::Question& request) {
   using Event = std::optional<AuditEvent>;
   const auto on_cluster = [&](const std::string& action, const std::string& subject) -> Event {
     return AuditEvent{AuditEvent::Kind::cluster,
@@ -20,7 +21,7 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
                       {},
                       "",
                       action,
-                      subject.empty() ? session.context().local.identity.name : subject};
+                      subject.empty() ? context.local.identity.name : subject};
   };
   const auto on_peer = [&](const std::string& action, const auto& change) {
     constexpr std::size_t max_device_bytes = 64;
@@ -29,7 +30,7 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
     return event;
   };
   const auto on_job = [&](const char* action, JobId id) -> Event {
-    const JobRecord* job = session.context().cluster.replicated().known_job(id);
+    const JobRecord* job = context.replicated.known_job(id);
     if (job == nullptr || job->submitter.person->empty() || is_own(*job, session.submitter()))
       return std::nullopt;
     return AuditEvent{AuditEvent::Kind::job,
@@ -52,7 +53,7 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
                                          : Event();
                  },
                  [&](const wire::ControlPool& control) {
-                   const ClusterState* state = session.context().cluster.replicated().known_state();
+                   const ClusterState* state = context.replicated.known_state();
                    const PoolRecord* pool =
                        state != nullptr ? state->find_pool(control.id) : nullptr;
                    const auto action = std::min(control.action, wire::ControlPool::Action::remove);
@@ -89,21 +90,20 @@ std::optional<AuditEvent> event_for(ClientSession& session, const wire::Question
 
 }  // namespace
 
-std::string name_in_audit_trail(ClientSession& session) {
+std::string name_in_audit_trail(const LocalPeer& local, ClientSession& session) {
   if (!session.submitter().person->empty()) return *session.submitter().person;
-  if (session.came_from_here())
-    return session.user_name() + "@" + session.context().local.identity.name;
+  if (session.came_from_here()) return session.user_name() + "@" + local.identity.name;
   // The client chose this name, so it must not pass for a member's.
   return session.user_name() + " (key " + session.submitter().client.substr(0, 4) + ")";
 }
 
 void AdminActions::requested(std::uint32_t number, const wire::Question& request) {
   if (!session_.has_every_right() || session_.caller().is_peer) return;
-  std::optional<AuditEvent> event = event_for(session_, request);
+  std::optional<AuditEvent> event = event_for(session_.context_, session_, request);
   if (!event) return;
   event->request = {posix::some_number(), posix::some_number()};
   event->at = posix::wall_clock();
-  event->by = name_in_audit_trail(session_);
+  event->by = name_in_audit_trail(session_.context_.local, session_);
   pending_[number] = *std::move(event);
 }
 
@@ -120,11 +120,11 @@ void AdminActions::record_pending() {
 
 /// A response may be sent while an entry is being applied. Below level 3 the proposal is dropped.
 void AdminActions::record(AuditEvent event) {
-  ClientContext& context = session_.context();
+  const SessionContext& context = session_.context_;
   context.local.loop.at_end_of_turn(context.ticket.guard([&context, event = std::move(event)] {
-    if (context.cluster.replicated().is_open())
-      context.cluster.replicated().propose(command::RecordAction{event, posix::wall_clock()},
-                                           [](const auto&) {});
+    if (context.replicated.is_open())
+      context.replicated.propose(command::RecordAction{event, posix::wall_clock()},
+                                 [](const auto&) {});
   }));
 }
 

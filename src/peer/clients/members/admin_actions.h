@@ -5,13 +5,14 @@
 #include <string>
 
 #include "gpl/wire/client_message.h"
+#include "peer/base/local_peer.h"
 
 namespace gpl::peer {
 
 class ClientSession;
 
 /// The caller's name for the audit trail: a member's name, or LOGIN@HOST.
-std::string name_in_audit_trail(ClientSession& session);
+std::string name_in_audit_trail(const LocalPeer& local, ClientSession& session);
 
 /// Adds the administrative requests of one session to the audit trail, unless they are refused.
 class AdminActions {

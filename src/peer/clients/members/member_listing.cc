@@ -31,15 +31,15 @@ wire::TrustedMachines trusted_machines(const Mesh& mesh) {
 }
 
 /// Waits briefly for earlier proposals, so that the trail has the caller's last action.
-class AuditTrailAnswer : public Answering {
+class AuditTrailAnswer : public AnsweringWith<MembersContext> {
  public:
-  using Answering::Answering;
+  using AnsweringWith::AnsweringWith;
 
   void begin() override {
     limit_ = context().local.loop.after(seconds(1), guarded([this] { respond(); }));
     // There is no job 0, so this changes nothing.
-    context().cluster.replicated().propose(command::Release{JobId{}, posix::wall_clock()},
-                                           guarded([this](const Result<Applied>&) { respond(); }));
+    context().replicated.propose(command::Release{JobId{}, posix::wall_clock()},
+                                 guarded([this](const Result<Applied>&) { respond(); }));
   }
 
  private:
@@ -62,9 +62,10 @@ class AuditTrailAnswer : public Answering {
 
 }  // namespace
 
-wire::Members list_members(const ClientSession& session, const ClusterState& state) {
-  const Identity& self = session.context().local.identity;
-  const Mesh& mesh = session.context().cluster.mesh();
+wire::Members list_members(const MembersContext& context, const ClientSession& session,
+                           const ClusterState& state) {
+  const Identity& self = context.local.identity;
+  const Mesh& mesh = context.mesh;
   wire::Members members{self.cluster,
                         posix::wall_clock(),
                         mesh.roster(),
@@ -86,17 +87,20 @@ wire::Members list_members(const ClientSession& session, const ClusterState& sta
   return members;
 }
 
-void tell_members(ClientSession& session, const OpenQuestion& question) {
+void tell_members(const MembersContext& context, ClientSession& session,
+                  const OpenQuestion& question) {
   if (const ClusterState* state = session.state_for(question))
-    session.answer(question, list_members(session, *state));
+    session.answer(question, list_members(context, session, *state));
 }
 
-void tell_trusted_machines(ClientSession& session, const OpenQuestion& question) {
-  session.answer(question, trusted_machines(session.context().cluster.mesh()));
+void tell_trusted_machines(const MembersContext& context, ClientSession& session,
+                           const OpenQuestion& question) {
+  session.answer(question, trusted_machines(context.mesh));
 }
 
-void tell_audit_trail(ClientSession& session, const OpenQuestion& question) {
-  session.work_on<AuditTrailAnswer>(question);
+void tell_audit_trail(const MembersContext& context, ClientSession& session,
+                      const OpenQuestion& question) {
+  session.work_on<AuditTrailAnswer>(question, context);
 }
 
 }  // namespace gpl::peer

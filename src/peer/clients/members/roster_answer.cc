@@ -15,24 +15,24 @@ namespace {
 using RosterResponse = std::function<wire::Answer(const ClientSession&, const ClusterState&)>;
 
 /// Returns "" unless the peer is this one or is connected.
-PublicKey machine_key(const ClientContext& context, PeerId peer) {
-  const Mesh& mesh = context.cluster.mesh();
+PublicKey machine_key(const RosterContext& context, PeerId peer) {
+  const Mesh& mesh = context.mesh;
   return peer == context.local.identity.peer ? auth::bytes_of(mesh.options().own.public_half)
                                              : mesh.key_of(peer);
 }
 
 /// Returns "" for a remote holder of the shared key.
-PublicKey requester_key(const ClientSession& session) {
-  const ClientContext& context = session.context();
+PublicKey requester_key(const RosterContext& context, const ClientSession& session) {
   const std::optional<RemoteIdentity>& remote = session.caller().remote;
   if (!remote) return machine_key(context, context.local.identity.peer);
-  const bool is_member =
-      remote->role == auth::Role::member || context.cluster.mesh().roster().key_retired_at;
+  const bool is_member = remote->role == auth::Role::member || context.mesh.roster().key_retired_at;
   return is_member ? remote->key : "";
 }
 
-void change_roster(ClientSession& session, const OpenQuestion& question, const RequestId& request,
-                   RosterChange change, const RosterResponse& respond = list_members) {
+/// The default response is the list of members.
+void change_roster(const RosterContext& context, ClientSession& session,
+                   const OpenQuestion& question, const RequestId& request, RosterChange change,
+                   const RosterResponse& respond = nullptr) {
   const ClusterState* known = session.state_for(question);
   if (known == nullptr) return;
   if (const Status level = check_feature_level(*known, command::ChangeRoster::added_in);
@@ -40,23 +40,27 @@ void change_roster(ClientSession& session, const OpenQuestion& question, const R
     return level.error().code == Code::busy
                ? session.answer(question, wire::Again{level.error().message})
                : session.refuse(question, level.error());
-  session.context().cluster.replicated().propose(
-      command::ChangeRoster{request, name_in_audit_trail(session), requester_key(session),
-                            std::move(change), posix::wall_clock()},
-      session.guarded([&session, question, respond](const Result<Applied>& applied) {
+  context.replicated.propose(
+      command::ChangeRoster{request, name_in_audit_trail(context.local, session),
+                            requester_key(context, session), std::move(change),
+                            posix::wall_clock()},
+      session.guarded([&context, &session, question, respond](const Result<Applied>& applied) {
         if (!applied.ok()) return session.refuse(question, applied.error());
         if (applied.value().refused) return session.refuse(question, *applied.value().refused);
         if (const ClusterState* state = session.state_for(question))
-          session.answer(question, respond(session, *state));
+          session.answer(question,
+                         respond ? respond(session, *state)
+                                 : wire::Answer(list_members(context.members, session, *state)));
       }));
 }
 
 /// Refuses the request and returns nothing unless they are a majority.
-std::optional<std::vector<PeerId>> reachable_voters(ClientSession& session,
+std::optional<std::vector<PeerId>> reachable_voters(const RosterContext& context,
+                                                    ClientSession& session,
                                                     const OpenQuestion& question) {
-  std::vector<PeerId> voters = session.context().cluster.consensus().facts().voters;
-  const std::size_t away = std::erase_if(
-      voters, [&](PeerId voter) { return machine_key(session.context(), voter).empty(); });
+  std::vector<PeerId> voters = context.replicated.consensus().facts().voters;
+  const std::size_t away =
+      std::erase_if(voters, [&](PeerId voter) { return machine_key(context, voter).empty(); });
   if (voters.size() > away) return voters;
   session.refuse(question, {Code::busy,
                             "nothing was changed, because a majority of the voters is unreachable. "
@@ -65,10 +69,10 @@ std::optional<std::vector<PeerId>> reachable_voters(ClientSession& session,
 }
 
 /// The record for a peer that joined with the shared key. Its name differs from all in `others`.
-MemberRecord machine_record(const ClientContext& context, PeerId peer,
+MemberRecord machine_record(const RosterContext& context, PeerId peer,
                             const std::vector<MemberRecord>& others) {
   constexpr std::size_t id_digits = 6;
-  const std::string host = context.cluster.names().of(peer).substr(0, MemberRecord::max_host_bytes);
+  const std::string host = context.names.of(peer).substr(0, MemberRecord::max_host_bytes);
   std::string name = to_member_name(host);
   if (std::ranges::count(others, name, &MemberRecord::name) > 0)
     name = name.substr(0, MemberRecord::max_name_bytes - id_digits - 1) + "-" +
@@ -76,9 +80,9 @@ MemberRecord machine_record(const ClientContext& context, PeerId peer,
   return {name, MemberRole::admin, machine_key(context, peer), host, peer, posix::wall_clock()};
 }
 
-Result<roster_change::Revoke> find_revocation(const ClientContext& context,
+Result<roster_change::Revoke> find_revocation(const RosterContext& context,
                                               const ClusterState& state, const std::string& name) {
-  const Roster& roster = context.cluster.mesh().roster();
+  const Roster& roster = context.mesh.roster();
   const Instant now = posix::wall_clock();
   const bool is_known = std::ranges::count(roster.members, name, &MemberRecord::name) > 0 ||
                         std::ranges::count(roster.invitations, name, &Invitation::name) > 0;
@@ -107,12 +111,12 @@ Result<roster_change::Revoke> find_revocation(const ClientContext& context,
 
 }  // namespace
 
-void invite_member(ClientSession& session, const OpenQuestion& question,
-                   const wire::InviteMember& asked) {
+void invite_member(const RosterContext& context, ClientSession& session,
+                   const OpenQuestion& question, const wire::InviteMember& asked) {
   change_roster(
-      session, question, asked.request, asked.invitation,
-      [](const ClientSession& inviter, const ClusterState&) {
-        const Mesh& mesh = inviter.context().cluster.mesh();
+      context, session, question, asked.request, asked.invitation,
+      [&context](const ClientSession&, const ClusterState&) {
+        const Mesh& mesh = context.mesh;
         const MeshOptions& own = mesh.options();
         return wire::Answer(wire::Invited{
             own.key.derive(auth::Role::member).value_or(own.key).text(), own.identity.cluster,
@@ -120,27 +124,26 @@ void invite_member(ClientSession& session, const OpenQuestion& question,
       });
 }
 
-void redeem_ticket(ClientSession& session, const OpenQuestion& question,
-                   const wire::RedeemTicket& asked) {
-  const ClientContext& context = session.context();
-  roster_change::Redeem redeem{auth::hash_ticket_secret(asked.secret), requester_key(session),
-                               asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer,
-                               *asked.is_ephemeral};
+void redeem_ticket(const RosterContext& context, ClientSession& session,
+                   const OpenQuestion& question, const wire::RedeemTicket& asked) {
+  roster_change::Redeem redeem{
+      auth::hash_ticket_secret(asked.secret), requester_key(context, session),
+      asked.host.substr(0, MemberRecord::max_host_bytes), asked.peer, *asked.is_ephemeral};
   // Checked here too, so that someone without a ticket cannot write to the log.
   const Result<const Invitation*> ticket =
-      check_ticket(context.cluster.mesh().roster(), redeem.hash, redeem.key, posix::wall_clock());
+      check_ticket(context.mesh.roster(), redeem.hash, redeem.key, posix::wall_clock());
   if (!ticket.ok()) return session.refuse(question, ticket.error());
-  if (!machine_key(context, asked.peer).empty() && !context.cluster.mesh().is_worker(asked.peer))
+  if (!machine_key(context, asked.peer).empty() && !context.mesh.is_worker(asked.peer))
     return session.refuse(
         question, {Code::busy,
                    "this machine is running as a peer that may vote. Run 'gpl worker stop' first"});
-  change_roster(session, question, asked.request, std::move(redeem));
+  change_roster(context, session, question, asked.request, std::move(redeem));
 }
 
-void enrol_machine(ClientSession& session, const OpenQuestion& question,
-                   const wire::EnrolMachine& asked) {
+void enrol_machine(const RosterContext& context, ClientSession& session,
+                   const OpenQuestion& question, const wire::EnrolMachine& asked) {
   if (asked.peer == PeerId{}) return session.refuse(question, {Code::invalid, "invalid peer ID 0"});
-  change_roster(session, question, asked.request,
+  change_roster(context, session, question, asked.request,
                 roster_change::Enrol{{{*session.submitter().person,
                                        MemberRole::admin,
                                        asked.key,
@@ -149,43 +152,42 @@ void enrol_machine(ClientSession& session, const OpenQuestion& question,
                                        {},
                                        {},
                                        {},
-                                       requester_key(session)}}});
+                                       requester_key(context, session)}}});
 }
 
-void revoke_member(ClientSession& session, const OpenQuestion& question,
-                   const wire::RevokeMember& asked) {
-  ClientContext& context = session.context();
+void revoke_member(const RosterContext& context, ClientSession& session,
+                   const OpenQuestion& question, const wire::RevokeMember& asked) {
   const ClusterState* known = session.state_for(question);
   if (known == nullptr) return;
   const Result<roster_change::Revoke> found = find_revocation(context, *known, asked.name);
   if (!found.ok()) return session.refuse(question, found.error());
-  const std::optional<std::vector<PeerId>> voters = reachable_voters(session, question);
+  const std::optional<std::vector<PeerId>> voters = reachable_voters(context, session, question);
   if (!voters) return;
   roster_change::Revoke revoke = found.value();
   revoke.reachable_voters = *voters;
   revoke.quorum =
-      static_cast<std::uint32_t>(context.cluster.consensus().facts().voters.size() / 2 + 1);
-  change_roster(session, question, asked.request, revoke,
-                [name = revoke.name](const ClientSession& admin, const ClusterState& state) {
-                  wire::Members members = list_members(admin, state);
-                  if (!name.empty())
-                    state.for_each_job([&](const JobRecord& job) {
-                      if (!job.has_ended() && *job.submitter.person == name &&
-                          members.active_jobs.size() < wire::Members::max_jobs)
-                        members.active_jobs.push_back(job.id);
-                    });
-                  return wire::Answer(std::move(members));
-                });
+      static_cast<std::uint32_t>(context.replicated.consensus().facts().voters.size() / 2 + 1);
+  change_roster(
+      context, session, question, asked.request, revoke,
+      [&context, name = revoke.name](const ClientSession& admin, const ClusterState& state) {
+        wire::Members members = list_members(context.members, admin, state);
+        if (!name.empty())
+          state.for_each_job([&](const JobRecord& job) {
+            if (!job.has_ended() && *job.submitter.person == name &&
+                members.active_jobs.size() < wire::Members::max_jobs)
+              members.active_jobs.push_back(job.id);
+          });
+        return wire::Answer(std::move(members));
+      });
 }
 
-void rotate_key(ClientSession& session, const OpenQuestion& question,
+void rotate_key(const RosterContext& context, ClientSession& session, const OpenQuestion& question,
                 const wire::RotateKey& asked) {
-  ClientContext& context = session.context();
-  const Roster& roster = context.cluster.mesh().roster();
-  if (!reachable_voters(session, question)) return;
+  const Roster& roster = context.mesh.roster();
+  if (!reachable_voters(context, session, question)) return;
   roster_change::Enrol enrol{{}, true};
   std::vector<MemberRecord> taken = roster.members;
-  if (session.caller().remote && requester_key(session).empty()) {
+  if (session.caller().remote && requester_key(context, session).empty()) {
     const std::vector<std::string_view> user = split(session.user_name(), '@');
     std::string name = to_member_name(user.front());
     // A login name does not prove that this is the member of that name.
@@ -194,12 +196,12 @@ void rotate_key(ClientSession& session, const OpenQuestion& question,
     enrol.members.push_back(taken.emplace_back(MemberRecord{
         name, MemberRole::admin, session.caller().remote->key, std::string(user.back()), {}}));
   }
-  std::vector<PeerId> peers = context.cluster.mesh().up();
+  std::vector<PeerId> peers = context.mesh.up();
   peers.insert(peers.begin(), context.local.identity.peer);
   for (const PeerId peer : peers)
     if (roster.find(machine_key(context, peer)) == nullptr)
       enrol.members.push_back(taken.emplace_back(machine_record(context, peer, taken)));
-  change_roster(session, question, asked.request, std::move(enrol));
+  change_roster(context, session, question, asked.request, std::move(enrol));
 }
 
 }  // namespace gpl::peer

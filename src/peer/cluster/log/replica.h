@@ -16,7 +16,9 @@
 #include "gpl/store/committer.h"
 #include "gpl/store/disk.h"
 #include "gpl/store/wal.h"
+#include "peer/cluster/log/commit_queue.h"
 #include "peer/cluster/log/job_history.h"
+#include "peer/cluster/log/snapshots.h"
 
 namespace gpl::peer {
 
@@ -26,99 +28,6 @@ class Clock {
   virtual ~Clock() = default;
   virtual Moment now() const = 0;    ///< steady
   virtual Instant wall() const = 0;  ///< for people, and for commands
-};
-
-/// The snapshots of one replica: takes them from a frozen state, hands out pieces to followers,
-/// and puts together what a leader sends. All file work is done in the background lane.
-class Snapshots {
- public:
-  /// What is told, on the loop.
-  struct Told {
-    std::function<void(const raft::SnapshotMark&)> saved;
-    std::function<void(const raft::SnapshotRead&, std::string data, std::uint64_t total_bytes)>
-        piece;
-    std::function<void(const raft::SnapshotMark&, ClusterState)> received;
-    /// What arrived is damaged, or could not be kept.
-    std::function<void(const raft::SnapshotMark&)> refused;
-    std::function<void(std::string)> note;  ///< for the log: what failed and was left
-  };
-
-  Snapshots(store::Disk& disk, store::Committer& committer, Told told);
-
-  /// Begins to write the state at this mark. Requires not `taking`.
-  void take(const raft::SnapshotMark& mark, FrozenState state);
-  bool taking() const { return taking_; }
-  JobHistory& history() { return history_; }
-  const JobHistory& history() const { return history_; }
-  void read(const raft::SnapshotRead& read);
-  /// A piece that arrived; after the last, `received` is told unless the file is damaged.
-  void write(raft::SnapshotWrite piece);
-
-  struct Loaded {
-    raft::SnapshotMark mark;
-    ClusterState state;
-    JobHistory::Index history;
-  };
-  /// What is in a snapshot file. Code::invalid, Code::unsupported (of a newer gpl) or Code::io,
-  /// with the file's name.
-  static Result<Loaded> load(store::Disk& disk, std::string_view name);
-
- private:
-  void remove(std::string_view name);
-  void finish_incoming(const raft::SnapshotMark& mark);
-
-  store::Disk& disk_;
-  store::Committer& committer_;
-  Told told_;
-  JobHistory history_{disk_, committer_};
-  bool taking_ = false;
-  std::uint64_t arrival_ = 0;  ///< the attempt at receiving one that counts; others are over
-};
-
-/// Group commit: what is to be persisted while a batch is on its way to the disk goes with the next
-/// one, together; messages that rest on it wait with it. Must outlive the committer's callbacks.
-class CommitQueue {
- public:
-  /// What is told, in order, once it is so. After `failed` nothing more is told.
-  struct Told {
-    std::function<void(raft::Message)> send;
-    std::function<void(std::uint64_t sequence)> synced;
-    std::function<void(const raft::SnapshotMark&)> replaced;
-    std::function<void(Error)> failed;
-  };
-
-  CommitQueue(store::Wal& wal, store::Committer& committer, Told told);
-
-  /// The messages go out once the persist, and all before it, has been synced.
-  void add(std::optional<raft::Persist> persist, std::vector<raft::Message> then_send);
-  /// An installed snapshot takes the place of the log, after all that was added before.
-  void replace(const raft::SnapshotMark& mark);
-  /// Begins the next batch, if none is on its way. To be called when all of an event has been
-  /// added.
-  void pump();
-
-  bool idle() const { return !in_flight_ && waiting_.empty(); }
-  std::uint64_t batches() const { return batches_; }
-
- private:
-  struct Item {
-    std::optional<raft::Persist> persist;
-    std::optional<raft::SnapshotMark> replace;
-    std::vector<raft::Message> then_send;
-  };
-
-  std::vector<store::Operation> next_batch();
-  void finished(Status status);
-  void prepare_segment();
-
-  store::Wal& wal_;
-  store::Committer& committer_;
-  Told told_;
-  std::deque<Item> waiting_;
-  std::vector<Item> batch_;  ///< on its way
-  bool in_flight_ = false;
-  bool failed_ = false;
-  std::uint64_t batches_ = 0;
 };
 
 struct ReplicaOptions {

@@ -1,0 +1,87 @@
+#include <algorithm>
+#include <utility>
+
+#include "peer/clients/answers.h"
+
+namespace gpl::peer {
+namespace {
+
+/// A submit of what an earlier job was. Its tree is kept for as long as that is known, unless a
+/// person has freed it.
+class RerunAnswer : public AnsweringWith<RerunContext> {
+ public:
+  RerunAnswer(ClientSession& session, OpenQuestion question, const RerunContext& context,
+              const wire::RerunJob& asked, const JobRecord& earlier)
+      : AnsweringWith(session, std::move(question), context),
+        asked_{asked.request, {}, {}, false, asked.again},
+        rerun_(asked),
+        is_own_(is_own(earlier, session.submitter())),
+        has_tree_(earlier.submitter.peer) {}
+
+  void begin() override {
+    read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
+      if (found.empty()) return refuse(Error{Code::not_found, options_lost});
+      JobDescription& job = asked_.job = std::move(found.begin()->second);
+      if (is_actor(job.spec))
+        return refuse(Error{Code::unsupported,
+                            "the job is an actor, which serves only the program that created it. "
+                            "Run that program again"});
+      if (!job.spec.secrets.empty())
+        return refuse(Error{Code::unsupported,
+                            "the job used --secret, and secrets are deleted when a job ends. "
+                            "Submit the job again"});
+      // The new one is the asker's, and must not name paths that a later rerun would take from
+      // there.
+      if (!is_own_) job.spec.data = job.spec.stage = {};
+      // The old conditions applied to the first run. Inputs only need their jobs to have ended.
+      job.after = *rerun_.after;
+      job.parent = rerun_.parent;
+      if (job.checkpoint) {
+        job.checkpoint->rerun_of = rerun_.job;
+        job.checkpoint->resumes = rerun_.resumes;
+      } else if (*rerun_.resumes) {
+        return refuse(Error{Code::invalid, "cannot resume a job that has no --checkpoint"});
+      }
+      for (const JobInput& input : *job.spec.inputs)
+        if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
+          job.after.push_back({input.job, After::any});
+      if (const Status some = rerun_.tasks.empty() ? success() : narrow_to(job, rerun_.tasks);
+          !some.ok())
+        return refuse(some.error());
+      find_holder();
+    });
+  }
+
+ private:
+  /// The job's home peer may have evicted its inputs because another peer holds them.
+  void find_holder() {
+    const std::vector<ContentId> trees = trees_of(asked_.job);
+    const auto is_here = [&](const ContentId& tree) { return context().trees.is_pinned(tree); };
+    const auto lacking = std::ranges::find_if_not(trees, is_here);
+    if (has_tree_ != context().local.identity.peer || lacking == trees.end()) return submit();
+    context().far.ask_in_turn<wire::TreeKept>(
+        context().mesh.trusted({}), wire::AskTree{*lacking},
+        guarded([this](PeerId peer, const Result<wire::TreeKept>& kept) {
+          if (kept.ok()) has_tree_ = peer;
+          submit();
+        }));
+  }
+
+  void submit() { submit_job(context().submit, session(), question(), asked_, has_tree_); }
+
+  wire::SubmitJob asked_;
+  wire::RerunJob rerun_;
+  bool is_own_;
+  PeerId has_tree_;
+};
+
+}  // namespace
+
+void rerun_job(const RerunContext& context, ClientSession& session, const OpenQuestion& question,
+               const wire::RerunJob& asked) {
+  const JobRecord* job = session.job_for(question, asked.job, true);
+  if (job == nullptr) return;
+  session.work_on<RerunAnswer>(question, context, asked, *job);
+}
+
+}  // namespace gpl::peer

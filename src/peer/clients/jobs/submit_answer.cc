@@ -1,0 +1,272 @@
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "gpl/core/service.h"
+#include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
+#include "gpl/posix/clock.h"
+#include "gpl/raft/entry.h"
+#include "gpl/wire/codec.h"
+#include "peer/clients/answers.h"
+#include "peer/clients/jobs/admission.h"
+#include "peer/clients/jobs/service_owners.h"
+
+namespace gpl::peer {
+namespace {
+
+/// What brings a large tree to a second peer may take long, and is not waited for for ever.
+constexpr Duration held_within = seconds(600);
+constexpr Duration held_for_attached_within = seconds(1);
+
+/// Whether the values are those of the names that the job has.
+Status check_secrets(const wire::SubmitJob& asked) {
+  std::set<std::string> names;
+  std::size_t bytes = 0;
+  for (const wire::Secret& secret : asked.secrets) {
+    names.insert(secret.name);
+    bytes += secret.name.size() + secret.value.size();
+  }
+  const auto& wanted = asked.job.spec.secrets;
+  if (names != std::set<std::string>(wanted.begin(), wanted.end()))
+    return Error{Code::invalid, "the secret values do not match the job's --secret names"};
+  if (bytes > most_secret_bytes)
+    return Error{Code::too_large, "the job's secrets are too large: " + format_file_size(bytes) +
+                                      " (the limit is " + format_file_size(most_secret_bytes) +
+                                      ")"};
+  return success();
+}
+
+Error too_long(std::size_t bytes) {
+  return Error{Code::too_large, "the job's command, environment and options are too large: " +
+                                    std::to_string(bytes) + " bytes (they must be under " +
+                                    std::to_string(raft::entry_limit_bytes) +
+                                    "). Put long values into a file in the job's directory"};
+}
+
+/// Its secrets go if it is refused for good; what only may have been lost is told again.
+void propose_submit(const SubmitContext& context, Command command, Consensus::Done told) {
+  const RequestId request = std::get<command::Submit>(command).request;
+  context.replicated.propose(std::move(command),
+                             [&context, request, told = std::move(told)](Result<Applied> applied) {
+                               if (applied.ok() && applied.value().refused)
+                                 context.secrets.remove(request);
+                               told(std::move(applied));
+                             });
+}
+
+/// One submit, until it is acknowledged: once the job is durable, and its tree and secrets are with
+/// a second peer.
+class SubmitAnswer : public AnsweringWith<SubmitContext> {
+ public:
+  SubmitAnswer(ClientSession& session, OpenQuestion question, const SubmitContext& context,
+               wire::SubmitJob&& asked, std::optional<PeerId> has_tree)
+      : AnsweringWith(session, std::move(question), context),
+        asked_(std::move(asked)),
+        has_tree_(has_tree) {}
+
+  void begin() override {
+    if (!asked_.again && !may_lag_behind_dependency()) return submit();
+    // Once all that was proposed before has been applied, or never will be: what the state says
+    // then of an earlier request is final. There is no job 0: this changes nothing, and has its
+    // place in the log.
+    context().replicated.propose(Command{command::Release{JobId{}, posix::wall_clock()}},
+                                 guarded([this](const Result<Applied>& applied) {
+                                   if (!applied.ok())
+                                     return answer(wire::Again{applied.error().message});
+                                   submit();
+                                 }));
+  }
+
+ private:
+  /// Another peer can acknowledge a job before this one has applied it.
+  bool may_lag_behind_dependency() {
+    const ClusterState* state = context().replicated.state();
+    return state != nullptr && context().replicated.consensus().may_lag() &&
+           (is_service(asked_.job) || !asked_.job.services->empty() ||
+            std::ranges::any_of(asked_.job.after, [&](const Dependency& dependency) {
+              return dependency.job >= state->next_job();
+            }));
+  }
+
+  void submit() {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    if (const auto job = state->find_request(asked_.request)) {
+      if (session().job_for(question(), *job, true) != nullptr) submitted(*job);
+      return;
+    }
+    if (context().lender.is_leaving())
+      return refuse(Error{Code::busy, "this peer is leaving the cluster and accepts no new jobs"});
+    if (const auto full = context().disk.shortage()) {
+      if (std::exchange(has_made_room_, true))
+        return answer(disk_full_refusal(context().local.identity, *full));
+      return context().eviction.make_room(0, guarded([this] { submit(); }));
+    }
+    if (Status level = check_feature_level(*state, required_level(asked_.job)); !level.ok())
+      return answer(not_applied(level.error()));
+    if (Status fine = check_secrets(asked_); !fine.ok()) return refuse(fine.error());
+    if (Status valid = validate(asked_.job.requirement); !valid.ok()) return refuse(valid.error());
+    if (may_use_inputs(*state) && check_checkpoint_origin(*state)) find_trees();
+  }
+
+  /// Refuses the request unless the submitter may read the checkpoints of the job that it repeats.
+  bool check_checkpoint_origin(const ClusterState& state) {
+    if (!asked_.job.checkpoint) return true;
+    CheckpointWish& wish = *asked_.job.checkpoint;
+    wish.is_given = std::ranges::any_of(*asked_.job.spec.inputs, [&](const JobInput& input) {
+      return wish.covers(input.name) || wish.folder.starts_with(input.name + "/");
+    });
+    if (!*wish.resumes && state.find_job(*wish.rerun_of) == nullptr) {
+      wish.rerun_of = JobId{};
+      return true;
+    }
+    return session().job_for(question(), *wish.rerun_of, true) != nullptr;
+  }
+
+  /// Refuses the request unless the submitter may read the files of every job that it takes from.
+  bool may_use_inputs(const ClusterState& state) {
+    for (const JobInput& input : *asked_.job.spec.inputs) {
+      const JobRecord* producer = state.find_job(input.job);
+      if (producer != nullptr && session().job_for(question(), input.job, true) == nullptr)
+        return false;
+      if (producer != nullptr && producer->feature_level() >= StoredPart::added_in) continue;
+      refuse(Error{
+          Code::not_found,
+          "the job needs " + in_quotes(input.path) + " from " + name_of_job(input.job) +
+              (producer == nullptr ? ", which is no longer in the cluster's history"
+                                   : ", which was submitted before the cluster was upgraded") +
+              ". Submit it again with another --data"});
+      return false;
+    }
+    return true;
+  }
+
+  /// They may have been brought in by a connection that is gone: their pins went with that.
+  void find_trees() {
+    std::vector<ContentId> trees = trees_of(asked_.job);
+    std::erase_if(trees, [&](const ContentId& tree) {
+      return session().trees.has_kept(tree) || context().trees.is_pinned(tree);
+    });
+    if (!asked_.job.tree.empty() && !artifact::Digest::from_bytes(asked_.job.tree))
+      return refuse(Error{Code::invalid, "invalid tree hash"});
+    const auto found = [this](const Status& brought) {
+      if (brought.ok()) return admit_job();
+      // The client has it, and is quicker than a search.
+      const bool is_missing = brought.error().code == Code::not_found;
+      refuse(is_missing ? Error{Code::not_found,
+                                "the job's input files are no longer stored. Submit the job again"}
+                        : brought.error());
+    };
+    context().pulls.bring_all(std::move(trees), has_tree_, session().number(), guarded(found),
+                              !has_tree_ || has_tree_ == context().local.identity.peer);
+  }
+
+  /// The tree is pinned until the job's own pin has been asked for, and after.
+  void admit_job() {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    asked_.job.submitted_by = session().user_name();
+    if (!set_service_owners(session(), question(), *state, asked_.job)) return;
+    auto admitted = admit(*state, asked_, session().submitter(),
+                          all_have_reported(context().replicated.consensus()), posix::wall_clock(),
+                          context().placer.can_place(*state), context().placer.unlinked(*state));
+    if (auto* refused = std::get_if<wire::Refused>(&admitted)) return answer(std::move(*refused));
+    Command command = std::move(std::get<command::Submit>(admitted));
+    // In the log it is one of a list: a byte more.
+    if (wire::encode(command).size() >= raft::entry_limit_bytes) {
+      // The name must not push a job over the limit.
+      std::get<command::Submit>(command).job.submitted_by->clear();
+      if (const std::size_t bytes = wire::encode(command).size(); bytes >= raft::entry_limit_bytes)
+        return refuse(too_long(bytes));
+    }
+    if (asked_.secrets.empty()) return propose(std::move(command));
+    context().pool.ask(
+        context().ticket,
+        [secrets = context().secrets, request = asked_.request, values = asked_.secrets] {
+          return secrets.keep(request, values);
+        },
+        [this, asker = ticket().watch(), &context = context(), command](const Status& kept) {
+          if (!asker.expired()) return kept.ok() ? propose(command) : refuse(kept.error());
+          // As if its client had left a moment later: the log says what becomes of the secrets.
+          if (kept.ok() && context.replicated.is_open())
+            propose_submit(context, command, [](const auto&) {});
+        });
+  }
+
+  void propose(Command command) {
+    auto held = guarded([this] {
+      held_ = true;
+      look();
+    });
+    held_limit_ = context().local.loop.after(held_within, [this, held]() mutable {
+      context().local.note(
+          "a job's input files are not yet copied to a second peer; accepting the job with one "
+          "copy");
+      held();
+    });
+    std::optional<PeerId> worker;
+    for (const command::Placing& placing : std::get<command::Submit>(command).placings)
+      if (!worker || placing.peer != context().local.identity.peer) worker = placing.peer;
+    make_first_copy(worker, held);
+    // Who stays with a job that begins at once sees it run, and can end it, while gigabytes are
+    // copied.
+    if (asked_.attached && worker && !asked_.job.requirement.data.empty())
+      held_limit_ = context().local.loop.after(held_for_attached_within, held);
+    propose_submit(context(), std::move(command), guarded([this](Result<Applied> applied) {
+                     applied_ = std::move(applied);
+                     look();
+                   }));
+  }
+
+  /// The worker needs the files anyway. `done` is also called if no peer takes them.
+  void make_first_copy(std::optional<PeerId> worker, const std::function<void()>& done) {
+    const LocalPeer& local = context().local;
+    const wire::KeepCopy item{asked_.request, local.identity.peer, trees_of(asked_.job),
+                              asked_.secrets};
+    if (item.trees.empty() && item.secrets.empty()) return done();
+    context().tree_copies.make_first_copy(
+        item, worker != item.home ? worker : std::nullopt,
+        [&local, done](const Result<PeerId>& holder) {
+          if (!holder.ok() && holder.error().code != Code::not_found)
+            local.note("cannot copy a job's files to a second peer: " + holder.error().message);
+          done();
+        });
+  }
+
+  void look() {
+    if (!applied_ || !held_ || std::exchange(answered_, true)) return;
+    if (!applied_->ok()) return answer(not_applied(applied_->error()));
+    if (applied_->value().refused) return refuse(*applied_->value().refused);
+    submitted(*applied_->value().job);
+  }
+
+  /// Who stays attached follows it by the same question.
+  void submitted(JobId job) {
+    answer(wire::Submitted{job});
+    if (!asked_.attached) return;
+    wire::Follow follow;
+    follow.job = job;
+    follow.attached = true;
+    follow_job(context().follow, session(), question(), follow);
+  }
+
+  wire::SubmitJob asked_;
+  std::optional<PeerId> has_tree_;  ///< who has it, if it is not here
+  std::optional<Result<Applied>> applied_;
+  bool has_made_room_ = false;
+  bool held_ = false;
+  bool answered_ = false;
+  posix::Timer held_limit_;
+};
+
+}  // namespace
+
+void submit_job(const SubmitContext& context, ClientSession& session, const OpenQuestion& question,
+                wire::SubmitJob& asked, std::optional<PeerId> has_tree) {
+  session.work_on<SubmitAnswer>(question, context, std::move(asked), has_tree);
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,186 @@
+// Lists a job's output files.
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "peer/clients/answers.h"
+#include "peer/execution/output/job_end.h"
+#include "peer/results/loose_files.h"
+#include "peer/results/result_search.h"
+
+namespace gpl::peer {
+namespace {
+
+/// How long a request waits for a peer that may be restarting, or for a disk that was full.
+constexpr Duration listing_timeout = seconds(5);
+constexpr Duration attached_listing_timeout = seconds(60);
+constexpr std::size_t max_page_bytes = std::size_t{1} << 20U;
+
+std::size_t encoded_size(const wire::ResultFile& file) {
+  constexpr std::size_t fixed_bytes = 100;
+  return fixed_bytes + file.path.size() + (*file.stored ? file.stored->value().content.size() : 0);
+}
+
+/// gpl 0.1.0 expects only files that it can fetch, and none that `--out` has delivered.
+void reduce_for_first_release(wire::Results& results) {
+  std::string unavailable;
+  std::erase_if(results.files, [&](const wire::ResultFile& file) {
+    const std::optional<wire::StoredFile>& stored = *file.stored;
+    if (!stored) return false;
+    if (stored->use == wire::FileUse::delivered) return true;
+    if (stored->holders.empty() && unavailable.empty() && !stored->unavailable.empty())
+      unavailable = file.path + " " + stored->unavailable;
+    return stored->holders.empty();
+  });
+  if (results.lacking.empty()) results.lacking = unavailable;
+}
+
+/// Waits for the job to end, unless the request is for the files so far. A client gets the files of
+/// all peers, and another peer those of this one.
+class ResultsAnswer : public AnsweringWith<ResultsContext> {
+ public:
+  ResultsAnswer(ClientSession& session, OpenQuestion question, const ResultsContext& context,
+                wire::AskResults request)
+      : AnsweringWith(session, std::move(question), context),
+        request_(request),
+        news_(context.news.subscribe(request_.job, [this] { check(); })) {}
+
+  void begin() override {
+    context().local.loop.at_end_of_turn(guarded([this] { check(); }));
+  }
+
+  /// Sends pages as fast as the client reads them.
+  void go_on() override {
+    while (results_ && !session().is_full()) {
+      std::vector<wire::ResultFile>& files = results_->files;
+      wire::Results page;
+      for (std::size_t bytes = 0; sent_ < files.size() && bytes < max_page_bytes; ++sent_) {
+        bytes += encoded_size(files[sent_]);
+        page.files.push_back(std::move(files[sent_]));
+      }
+      page.has_more = sent_ < files.size();
+      if (!*page.has_more) {
+        files = std::move(page.files);
+        page = *std::exchange(results_, std::nullopt);
+      }
+      answer(std::move(page));
+    }
+  }
+
+ private:
+  Duration timeout() const {
+    return request_.attached ? attached_listing_timeout : listing_timeout;
+  }
+
+  void check() {
+    if (has_started_) return;
+    if (*request_.only_stored) return list({});
+    const ClusterState* state = context().replicated.state();
+    if (state == nullptr || !context().attempts.complete()) return;
+    if (is_over(*state) ? !is_collected() : !request_.so_far) return;
+    has_started_ = true;
+    list_uncollected_files(context().loose_files, request_.job, ticket(),
+                           [this](Result<std::vector<wire::ResultFile>> files) {
+                             files.ok() ? list(std::move(files).value()) : refuse(files.error());
+                           });
+  }
+
+  /// A following client may learn of the end before the log has it.
+  bool is_over(const ClusterState& state) const {
+    if (has_ended(&state, request_.job)) return true;
+    const LocalAttempts& attempts = context().attempts;
+    const JobRecord* job = state.find_job(request_.job);
+    const std::vector<Fence> last = attempts.of(request_.job, 1);
+    return job != nullptr && !last.empty() && foreseen_end(state, *job, attempts.find(last.back()));
+  }
+
+  /// Refuses the request if the collection keeps failing.
+  bool is_collected() {
+    const LocalAttempts& attempts = context().attempts;
+    for (const Fence& fence : attempts.of(request_.job)) {
+      const LocalAttempt& attempt = *attempts.find(fence);
+      if (attempt.collected) continue;
+      if (!attempt.not_collected) return false;
+      const Moment now = context().local.loop.now();
+      if (!failing_since_) failing_since_ = now;
+      if (now - *failing_since_ >= timeout())
+        refuse(Error{Code::io, "the job's output files are kept, but cannot be listed yet: " +
+                                   attempt.not_collected->message});
+      return false;
+    }
+    return true;
+  }
+
+  void list(std::vector<wire::ResultFile> uncollected) {
+    has_started_ = true;
+    if (!session().caller().is_peer) {
+      search_.emplace(context().search, request_, timeout(), std::move(uncollected),
+                      [this](Result<MergedResults> merged) { found(std::move(merged)); });
+      return;
+    }
+    context().reader.list(request_.job, requested_tasks(request_), ticket(),
+                          [this, uncollected = std::move(uncollected)](wire::Results here) mutable {
+                            std::ranges::move(uncollected, std::back_inserter(here.files));
+                            send(std::move(here));
+                          });
+  }
+
+  void found(Result<MergedResults> merged) {
+    if (!merged.ok() && merged.error().code == Code::busy)
+      return answer(wire::Again{merged.error().message});
+    if (!merged.ok()) return refuse(merged.error());
+    auto& [results, listed_by] = merged.value();
+    auto& far_files = session().far_files[request_.job];
+    for (std::size_t i = 0; i < results.files.size(); ++i) {
+      const wire::ResultFile& file = results.files[i];
+      if (*file.stored && is_current_release()) continue;
+      if (listed_by[i].value_or(context().local.identity.peer) == context().local.identity.peer)
+        far_files.erase({file.task, file.path});
+      else
+        far_files[{file.task, file.path}] = *listed_by[i];
+    }
+    send(std::move(results));
+  }
+
+  bool is_current_release() const {
+    return session().level() >= decltype(wire::ResultFile::stored)::added_in;
+  }
+
+  void send(wire::Results results) {
+    if (is_current_release()) {
+      results_ = std::move(results);
+      return go_on();
+    }
+    reduce_for_first_release(results);
+    if (results.files.empty() && !results.lacking.empty())
+      return refuse(Error{Code::not_found, results.lacking});
+    answer(std::move(results));
+  }
+
+  wire::AskResults request_;
+  JobNews::Subscription news_;
+  bool has_started_ = false;
+  std::optional<Moment> failing_since_;
+  std::optional<ResultSearch> search_;
+  std::optional<wire::Results> results_;  ///< while pages remain to be sent
+  std::size_t sent_ = 0;                  ///< files
+};
+
+}  // namespace
+
+void tell_results(const ResultsContext& context, ClientSession& session,
+                  const OpenQuestion& question, wire::AskResults& asked) {
+  if (session.may_change(question, asked.job))
+    session.work_on<ResultsAnswer>(question, context, asked);
+}
+
+void tell_kept_jobs(const ResultsContext& context, ClientSession& session,
+                    const OpenQuestion& question, wire::AskKeptJobs& asked) {
+  std::erase_if(asked.jobs, [&](JobId job) { return !context.results.has_kept(job); });
+  session.answer(question, wire::KeptJobs{std::move(asked.jobs)});
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,65 @@
+#include "peer/clients/status/job_filter.h"
+
+#include <algorithm>
+#include <csignal>
+
+#include "gpl/core/service.h"
+#include "gpl/core/text.h"
+
+namespace gpl::peer {
+namespace {
+
+bool matches_state(wire::JobFilter::State wanted, const ClusterState& state, const JobRecord& job) {
+  using Wanted = wire::JobFilter::State;
+  switch (wanted) {
+    case Wanted::any:
+      break;
+    case Wanted::active:
+      return !job.has_ended();
+    case Wanted::running:
+      return job.under_way_count > 0;
+    case Wanted::waiting:
+      return !job.has_ended() && job.under_way_count == 0;
+    case Wanted::succeeded:
+      return job.has_ended() && job.failed_count == 0;
+    case Wanted::failed:
+      return job.failed_count > 0 && classify_end(state, job) != wire::EndKind::cancelled;
+    case Wanted::cancelled:
+      return job.has_ended() && classify_end(state, job) == wire::EndKind::cancelled;
+  }
+  return true;
+}
+
+}  // namespace
+
+wire::EndKind classify_end(const ClusterState& state, const JobRecord& job) {
+  if (job.failed_count == 0) return wire::EndKind::succeeded;
+  for (const EndedTasks& tasks : state.ended(job.id)) {
+    const Outcome& outcome = tasks.outcome;
+    if (std::holds_alternative<TimedOut>(outcome)) return wire::EndKind::timed_out;
+    if (std::holds_alternative<Lost>(outcome)) return wire::EndKind::lost;
+    if (const int status = exit_status(outcome); status != 0 && status != 128 + SIGINT)
+      return wire::EndKind::failed;
+  }
+  return wire::EndKind::cancelled;
+}
+
+bool matches_filter(const wire::JobFilter& filter, const ClusterState& state, const JobRecord& job,
+                    const UserOf& user_of) {
+  if (filter.only_services && !*job.service) return false;
+  if (!matches_state(filter.state, state, job)) return false;
+  if (filter.user.empty() && filter.text.empty()) return true;
+  const std::string user = user_of(job);
+  if (!filter.user.empty() && user != filter.user && !user.starts_with(filter.user + "@"))
+    return false;
+  const JobSpec& spec = job.description->spec;
+  const std::string text =
+      to_lower(spec.name + " " + user + " " +
+               joined(job.is_abridged ? spec.command : shortened(spec.command), " "));
+  const std::string words = to_lower(filter.text);
+  return std::ranges::all_of(split(words, ' '), [&](std::string_view word) {
+    return text.find(word) != std::string::npos || number_in<std::uint64_t>(word) == job.id.value;
+  });
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,465 @@
+// What is to be known of jobs and of the cluster.
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <set>
+
+#include "gpl/attempt/kept_output.h"
+#include "gpl/config/set_up_check.h"
+#include "gpl/core/copies.h"
+#include "gpl/core/explain.h"
+#include "gpl/core/fair_share.h"
+#include "gpl/core/service.h"
+#include "gpl/core/upgrade.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
+#include "gpl/probe/last_crash.h"
+#include "gpl/probe/machine.h"
+#include "gpl/wire/status_fields.h"
+#include "peer/clients/answers.h"
+#include "peer/clients/status/listing.h"
+#include "peer/execution/output/job_end.h"
+
+namespace gpl::peer {
+namespace {
+
+/// So many jobs go into one answer: it has to fit a frame, and others wait meanwhile.
+constexpr std::size_t jobs_an_answer = 500;
+constexpr std::size_t detailed_jobs_an_answer = 50;  // of up to 64 KiB
+/// Of so many jobs at most other peers are asked what they know.
+constexpr std::size_t jobs_with_far_notes = 20;
+constexpr std::size_t most_queries = 1000;
+/// Of a job's attempts only the latest are looked at: an array has a million.
+constexpr std::size_t attempts_looked_at = 64;
+/// A job may be known to who asks before it is in a follower's log: so long it is waited for.
+constexpr Duration look_again_after = milliseconds(10);
+constexpr int most_looks = 50;
+constexpr int max_polls_while_behind = 500;
+
+/// Every peer has told what is with itself.
+wire::JobNotes sum_of(wire::JobNotes one, const wire::JobNotes& other) {
+  one.kept_files += other.kept_files;
+  one.kept_bytes += other.kept_bytes;
+  one.stores_files = *one.stores_files || *other.stores_files;
+  if (!one.kept_until || (other.kept_until && *other.kept_until < *one.kept_until))
+    one.kept_until = other.kept_until;
+  one.left_out_bytes = std::max(one.left_out_bytes, other.left_out_bytes);
+  one.client_gone = one.client_gone || other.client_gone;
+  if (one.unsaved.empty()) one.unsaved = other.unsaved;
+  if (!one.started_at) one.started_at = other.started_at;
+  std::ranges::copy(*other.replicas, std::back_inserter(*one.replicas));
+  return one;
+}
+
+/// What the keeper gave up of an attempt's output.
+std::uint64_t left_out_bytes(const StatusContext& context, const Fence& fence) {
+  const Result<posix::Fd> folder = posix::open_folder(context.attempt_folder(fence));
+  if (!folder.ok()) return 0;
+  const Result<attempt::SkippedOutput> skipped = attempt::read_skipped(folder.value().get());
+  if (!skipped.ok()) return 0;
+  return skipped.value().of[0].size() + skipped.value().of[1].size();
+}
+
+/// What the state does not say of a job: this peer knows. A second copy counts in place of its
+/// original while the worker is not connected.
+wire::JobNotes notes_here(const StatusContext& context, JobId job, bool details) {
+  wire::JobNotes notes;
+  const ResultUsage usage =
+      context.results.usage(job, [&](PeerId worker) { return !context.mesh.is_up(worker); });
+  notes.kept_files = usage.files;
+  notes.kept_bytes = usage.bytes;
+  notes.stores_files = context.results.has_job(job);
+  notes.kept_until = usage.kept_until;
+  notes.unsaved = context.checkpoints.trouble_of(job);
+  notes.client_gone = context.watch.is_client_gone(job);
+  // Before the keeper has told what there is it may be anything: who asks for it waits for that.
+  const std::vector<Fence> latest = context.attempts.of(job, attempts_looked_at);
+  notes.has_output = !context.attempts.complete() || !latest.empty();
+  notes.ran = !context.attempts.complete() || usage.files > 0;
+  for (const Fence& fence : latest) {
+    const LocalAttempt& attempt = *context.attempts.find(fence);
+    notes.started_at = attempt.started_at;
+    notes.ran = notes.ran || attempt.ran_on == PeerId{};
+    if (details) notes.left_out_bytes += left_out_bytes(context, fence);
+  }
+  const JobRecord* record = details ? context.replicated.known_job(job) : nullptr;
+  if (record == nullptr || !is_service(*record->description)) return notes;
+  const ClusterState& state = *context.replicated.state();
+  for (const AttemptId id : state.placed_of(job))
+    if (const PlacedTasks& placed = *state.find_placed(id);
+        placed.peer == context.local.identity.peer)
+      notes.replicas->push_back(context.ports.health_of(attempt_of(placed)));
+  return notes;
+}
+
+ListingContext listing_context(const StatusContext& context, bool details) {
+  ListingContext listing;
+  listing.name_of = [&context,
+                     names = std::map<std::uint32_t, std::string>()](const JobRecord& job) mutable {
+    const Submitter& submitter = job.submitter;
+    if (!submitter.person->empty()) return *submitter.person;
+    if (!submitter.client.empty()) return "key " + submitter.client.substr(0, 4);
+    std::string name = *job.description->submitted_by;
+    // Older jobs have only a user ID, which may belong to someone else on this machine.
+    if (name.empty()) {
+      const auto [known, added] = names.try_emplace(submitter.uid);
+      if (added) known->second = probe::user_name(submitter.uid);
+      name = known->second;
+    }
+    if (submitter.peer == context.local.identity.peer) return name;
+    return name + "@" + context.names.of(submitter.peer);
+  };
+  listing.notes_of = [&context, details](JobId job) { return notes_here(context, job, details); };
+  return listing;
+}
+
+/// Who was told of its end is told the same of its state.
+void tell_foreseen(const StatusContext& context, const ClusterState& state, const JobRecord& job,
+                   wire::JobSummary& summary) {
+  const std::vector<Fence> attempts = context.attempts.of(job.id, 1);
+  if (attempts.empty()) return;
+  const auto outcome = foreseen_end(state, job, context.attempts.find(attempts.back()));
+  if (!outcome) return;
+  set_state(summary, JobState::ended);
+  summary.status->reason = JobReason::none;
+  summary.outcome = outcome;
+  summary.ended_at = posix::wall_clock();
+  summary.running = 0;
+  (*outcome == Outcome{Exited{0}} ? summary.succeeded : summary.failed) = 1;
+}
+
+/// The other peers that know more about a job than the state does. Only those with its files
+/// matter for a table. A close look also shows what its workers know about output and checkpoints.
+std::set<PeerId> peers_with_notes(const ClusterState& state, const JobRecord& job,
+                                  bool is_close_look) {
+  std::set<PeerId> peers;
+  if (job.under_way_count + job.ended_count == 0) return peers;
+  if (job.feature_level() < StoredPart::added_in) {
+    const std::vector<PeerId> all = is_close_look ? state.peers() : job.workers;
+    return {all.begin(), all.end()};
+  }
+  for (const StoredTasks& row : state.stored_files(job.id)) {
+    peers.insert(row.worker);
+    for (const PeerId holder : copies_of(row, CopyKind::files)) peers.insert(holder);
+  }
+  const bool was_retried = !is_spread(*job.description) && job.attempt_peers->size() > 1;
+  if (is_close_look || was_retried)
+    for (const JobWorker& worker : *job.attempt_peers)
+      if (!state.roster().is_ephemeral(worker.id)) peers.insert(worker.id);
+  if (!is_close_look) return peers;
+  peers.insert(job.submitter.peer);
+  for (const AttemptId id : state.placed_of(job.id)) peers.insert(state.find_placed(id)->peer);
+  return peers;
+}
+
+/// A response that adds up what all peers know about its jobs.
+class NotesAnswer : public AnsweringWith<StatusContext> {
+ public:
+  using AnsweringWith::AnsweringWith;
+
+ protected:
+  /// Calls `done` when the connected peers have responded or timed out, or at once if there are
+  /// none to ask.
+  void gather_notes(const std::vector<JobId>& jobs, bool is_close_look,
+                    std::function<void()> done) {
+    notes_.clear();
+    const auto awaited = std::make_shared<std::size_t>(1);
+    const auto count_down = [awaited, done = std::move(done)] {
+      if (--*awaited == 0) done();
+    };
+    const ClusterState& state = *context().replicated.state();
+    for (const JobId id : jobs) {
+      const JobRecord* job = state.find_job(id);
+      if (job == nullptr || session().caller().is_peer || state.peers().size() < 2) continue;
+      std::vector<PeerId> peers;
+      for (const PeerId peer : peers_with_notes(state, *job, is_close_look))
+        if (context().mesh.is_up(peer)) peers.push_back(peer);
+      ++*awaited;
+      ask_notes(id, peers, [this, id, count_down](const Notes& notes) {
+        for (const auto& [peer, known] : notes) notes_[id] = sum_of(notes_[id], known);
+        count_down();
+      });
+    }
+    count_down();
+  }
+
+  ListingContext listing_with_notes(bool details) const {
+    ListingContext listing = listing_context(context(), details);
+    listing.notes_of = [this, here = listing.notes_of](JobId job) {
+      const auto far = notes_.find(job);
+      return far == notes_.end() ? here(job) : sum_of(here(job), far->second);
+    };
+    return listing;
+  }
+
+ private:
+  std::map<JobId, wire::JobNotes> notes_;  ///< of other peers
+};
+
+/// A list of jobs, a piece a turn and as fast as the client takes it: a long one is not held whole.
+class ListAnswer : public NotesAnswer {
+ public:
+  ListAnswer(ClientSession& session, OpenQuestion question, const StatusContext& context,
+             Selection selection, bool details)
+      : NotesAnswer(session, std::move(question), context),
+        selection_(std::move(selection)),
+        details_(details) {}
+
+  void begin() override {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    const Consensus& consensus = context().replicated.consensus();
+    if (consensus.may_lag() && selection_.is_ahead_of(*state) &&
+        ++looks_ <= (consensus.is_behind() ? max_polls_while_behind : most_looks)) {
+      again_ = context().local.loop.after(look_again_after, [this] { begin(); });
+      return;
+    }
+    if (selection_.step(*state)) return context().local.loop.post(guarded([this] { begin(); }));
+    is_close_look_ = details_ && jobs_.size() <= jobs_with_far_notes;
+    is_busy_ = false;
+    go_on();
+  }
+
+  void go_on() override {
+    if (is_busy_ || session().is_full()) return;
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    is_busy_ = true;
+    gather_notes(next_jobs(), is_close_look_, [this] {
+      const ClusterState* current = session().state_for(question());
+      if (current == nullptr) return;
+      std::vector<JobId> in_detail = next_jobs();
+      std::erase_if(in_detail, [&](JobId id) {
+        const JobRecord* job = current->find_job(id);
+        return job == nullptr || !is_told_in_detail(*job);
+      });
+      read_descriptions(in_detail, [this](const JobHistory::Descriptions& whole) {
+        if (const ClusterState* now = session().state_for(question())) tell_some(*now, whole);
+      });
+    });
+  }
+
+ private:
+  /// Variables and folders of somebody else's are nobody's business.
+  bool is_told_in_detail(const JobRecord& job) const {
+    return details_ && (session().has_every_right() || is_own(job, session().submitter()));
+  }
+
+  /// Jobs that are forgotten meanwhile are left out.
+  void tell_some(const ClusterState& state, const JobHistory::Descriptions& whole) {
+    ListingContext listing = listing_with_notes(details_);
+    wire::JobList list;
+    const std::size_t most = details_ ? detailed_jobs_an_answer : jobs_an_answer;
+    constexpr std::size_t ranges_like_a_job = 2000;
+    for (std::size_t taken = 0; !jobs_.empty() && taken < most; ++taken) {
+      const JobRecord* job = state.find_job(jobs_.extract(jobs_.begin()).value());
+      if (job == nullptr) continue;
+      const auto described = whole.find(job->id);
+      listing.whole = described != whole.end() ? &described->second : nullptr;
+      list.jobs.push_back(summarise(state, job->id, listing, posix::wall_clock()));
+      if (listing.whole == nullptr && is_told_in_detail(*job)) list.jobs.back().why = options_lost;
+      // Given a description without its newer options, the client would rerun a different job.
+      if (listing.whole != nullptr && required_level(*listing.whole) > session().level())
+        list.jobs.back().description.reset();
+      tell_foreseen(context(), state, *job, list.jobs.back());
+      list.jobs.back().is_own = is_own(*job, session().submitter());
+      taken += list.jobs.back().failed_tasks.size() / ranges_like_a_job;
+    }
+    tell_positions(state, list.jobs, posix::wall_clock());
+    list.last = jobs_.empty();
+    if (!list.last)
+      context().local.loop.post(guarded([this] {
+        is_busy_ = false;
+        go_on();
+      }));
+    answer(std::move(list));
+  }
+
+  std::vector<JobId> next_jobs() const {
+    const std::size_t count = details_ ? detailed_jobs_an_answer : jobs_an_answer;
+    return {jobs_.begin(),
+            std::next(jobs_.begin(), static_cast<std::ptrdiff_t>(std::min(count, jobs_.size())))};
+  }
+
+  Selection selection_;
+  std::set<JobId>& jobs_ = selection_.found();  ///< that are not told yet
+  bool details_;
+  bool is_close_look_ = false;
+  bool is_busy_ = true;  ///< with the selection, or a piece of the list
+  int looks_ = 0;
+  posix::Timer again_;
+};
+
+std::string part_of(const ConsensusFacts& consensus, PeerId peer) {
+  const auto has = [&](const std::vector<PeerId>& peers) {
+    return std::find(peers.begin(), peers.end(), peer) != peers.end();
+  };
+  if (peer == consensus.leader) return "leader";
+  if (has(consensus.voters)) return "voter";
+  return has(consensus.learners) ? "learner" : "";
+}
+
+std::string address_of(const StatusContext& context, PeerId peer) {
+  if (peer == context.local.identity.peer) return context.mesh.shown_address();
+  const auto address = context.mesh.address_of(peer);
+  return address ? net::to_text(*address) : "";
+}
+
+/// The log has versions only from feature level 3 on, and a link's hello is more recent anyway.
+void add_live_version(const StatusContext& context, wire::PeerSummary& peer) {
+  if (peer.id == context.local.identity.peer) {
+    peer.version = GPL_VERSION;
+    peer.keeper_version = context.keeper.hello() ? context.keeper.hello()->version : "";
+  } else if (const wire::LinkHello* hello = context.mesh.hello_of(peer.id)) {
+    peer.version = hello->version;
+  }
+}
+
+class ClusterAnswer : public NotesAnswer {
+ public:
+  using NotesAnswer::NotesAnswer;
+
+  void begin() override {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    gather_notes(jobs_with_results_in_status(*state), false, [this] { respond(); });
+  }
+
+ private:
+  void respond() {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    const ConsensusFacts consensus = context().replicated.consensus().facts();
+    wire::ClusterStatus status =
+        cluster_status(*state, listing_with_notes(false), posix::wall_clock());
+    status.cluster = short_name(context().local.identity.cluster);
+    if (consensus.leader != PeerId{}) status.leader = context().names.of(consensus.leader);
+    status.voters = static_cast<std::uint32_t>(consensus.voters.size());
+    status.can_lose = consensus.can_lose;
+    status.single_copies = context().replicator.single_copies();
+    status.unprotected = consensus.unprotected;
+    for (wire::PeerSummary& peer : status.peers) {
+      peer.part = part_of(consensus, peer.id);
+      peer.address = address_of(context(), peer.id);
+      // A job could name these hashes to read other people's data.
+      if (!session().has_every_right()) peer.view.data.clear();
+      add_live_version(context(), peer);
+      // Who could write down that it is gone is missing.
+      const bool is_linked =
+          peer.id == context().local.identity.peer || context().mesh.is_up(peer.id);
+      const bool is_left_behind = peer.part.empty();  // by a takeover
+      const bool lacks_witness =
+          consensus.leader == PeerId{} && !state->roster().is_ephemeral(peer.id);
+      if ((lacks_witness || is_left_behind) && !is_linked && !peer.view.unreachable_since)
+        set_state(peer, wire::PeerState::unreachable);
+    }
+    answer(std::move(status));
+  }
+};
+
+}  // namespace
+
+void list_jobs(const StatusContext& context, ClientSession& session, const OpenQuestion& question,
+               wire::ListJobs& asked) {
+  const ClusterState* state = session.state_for(question);
+  if (state == nullptr) return;
+  if (asked.queries.size() > most_queries)
+    return session.refuse(
+        question, Error{Code::too_large, "too many job ranges in one request (the limit is " +
+                                             std::to_string(most_queries) + ")"});
+  Selection selection(*state, std::move(asked.queries), session.submitter());
+  if (const wire::JobFilter* filter = asked.filter->get()) {
+    if (std::max(filter->text.size(), filter->user.size()) > wire::JobFilter::max_text_bytes)
+      return session.refuse(
+          question, {Code::invalid,
+                     "a search is limited to " + counted(wire::JobFilter::max_text_bytes, "byte")});
+    selection.narrow(*filter, displayed_user_of(context));
+  }
+  session.work_on<ListAnswer>(question, context, std::move(selection), asked.details);
+}
+
+UserOf displayed_user_of(const StatusContext& context) {
+  return [name_of = listing_context(context, false).name_of](const JobRecord& job) {
+    const std::string& reported = *job.description->submitted_by;
+    return job.submitter.client.empty() || reported.empty() ? name_of(job) : reported;
+  };
+}
+
+wire::JobSummary summarise_here(const StatusContext& context, const ClusterState& state, JobId job,
+                                const JobDescription* whole) {
+  ListingContext listing = listing_context(context, true);
+  listing.whole = whole;
+  return summarise(state, job, listing, posix::wall_clock());
+}
+
+void tell_notes(const StatusContext& context, ClientSession& session, const OpenQuestion& question,
+                const wire::AskJobNotes& asked) {
+  session.answer(question, notes_here(context, asked.job, true));
+}
+
+void tell_cluster(const StatusContext& context, ClientSession& session,
+                  const OpenQuestion& question) {
+  session.work_on<ClusterAnswer>(question, context);
+}
+
+/// A nested function call relies on this verdict: it would wait forever for its caller's quota.
+static void explain_caps(ClientSession& session, const ClusterState& state,
+                         const Requirement& requirement, Explanation& explanation) {
+  JobDescription job;
+  job.requirement = requirement;
+  job.submitted_by = session.user_name();
+  const std::string person(person_of(session.submitter(), job));
+  const ResourceAmounts caps = state.accounts().quota_of(person).caps;
+  const ResourceAmounts used = state.accounts().use_of(person).regular;
+  if (explanation.verdict == Verdict::never || fits_caps(caps, used, demand_of(job))) return;
+  explanation.verdict = Verdict::waiting;
+  explanation.reason = JobReason::quota;
+  explanation.headline = "waiting: limited by " + format_person(person) + "'s quota of " +
+                         format_exceeded_cap(caps, used, demand_of(job)) +
+                         ", unless the job is --preemptible";
+}
+
+void tell_explanation(const StatusContext& context, ClientSession& session,
+                      const OpenQuestion& question, const wire::AskExplanation& asked) {
+  const ClusterState* state = session.state_for(question);
+  if (state == nullptr) return;
+  if (asked.job) {
+    if (session.job_for(question, *asked.job, false) == nullptr) return;
+    Explanation explanation = explain_job(*state, *asked.job, posix::wall_clock()).explanation;
+    wire::adapt_to_level(explanation, session.level());
+    return session.answer(question, wire::Explained{std::move(explanation)});
+  }
+  if (const Status valid = validate(asked.requirement); !valid.ok())
+    return session.refuse(question, valid.error());
+  Explanation explanation =
+      explain_new(*state, asked.requirement, all_have_reported(context.replicated.consensus()),
+                  posix::wall_clock(), 1, *asked.time_limit);
+  explain_caps(session, *state, asked.requirement, explanation);
+  session.answer(question, wire::Explained{std::move(explanation)});
+}
+
+void tell_health(const StatusContext& context, ClientSession& session,
+                 const OpenQuestion& question) {
+  const auto fault = context.replicated.consensus().failure();
+  const auto keeper = context.keeper.hello();
+  const PeerOffer probed = context.lender.probed().value_or(PeerOffer());
+  wire::Health health;
+  health.rows = {keeper_row(GPL_VERSION, keeper ? std::optional(keeper->version) : std::nullopt),
+                 log_row(context.local.state_folder + "/peer/log", fault ? fault->message : ""),
+                 config::check_disk(context.local.state_folder),
+                 memory_row(probed, context.lender.lending())};
+  for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
+  for (wire::HealthRow& row : config::check_process(probe::current_user(), posix::wall_clock()))
+    health.rows.push_back(std::move(row));
+  if (auto crash = probe::check_last_crash(context.local.state_folder, posix::wall_clock()))
+    health.rows.push_back(*std::move(crash));
+  session.answer(question, std::move(health));
+}
+
+}  // namespace gpl::peer

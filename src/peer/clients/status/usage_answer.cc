@@ -1,0 +1,64 @@
+// Requests about quotas and usage.
+#include <map>
+#include <string>
+#include <utility>
+
+#include "gpl/core/upgrade.h"
+#include "gpl/posix/clock.h"
+#include "gpl/wire/usage_message.h"
+#include "peer/clients/answers.h"
+
+namespace gpl::peer {
+namespace {
+
+/// Returns null, after responding, if the cluster keeps no accounts yet.
+const ClusterState* state_with_accounts(const UsageContext& context, ClientSession& session,
+                                        const OpenQuestion& question) {
+  const ClusterState* state = session.state_for(question);
+  if (state == nullptr) return nullptr;
+  const Status level = check_feature_level(*state, AccountsPart::added_in);
+  if (level.ok()) return state;
+  if (level.error().code == Code::busy || context.is_settling())
+    session.answer(question, wire::Again{level.error().message});
+  else
+    session.refuse(question, level.error());
+  return nullptr;
+}
+
+}  // namespace
+
+void set_quota(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
+               const wire::SetQuota& asked) {
+  if (const Status valid = validate(asked.change); !valid.ok())
+    return session.refuse(question, valid.error());
+  if (state_with_accounts(context, session, question) == nullptr) return;
+  context.replicated.propose(
+      command::SetQuota{asked.change, posix::wall_clock()},
+      session.guarded([&session, question](const Result<Applied>& applied) {
+        if (!applied.ok() && applied.error().code != Code::busy && !is_final(applied.error()))
+          return session.answer(question, wire::Again{applied.error().message});
+        if (!applied.ok()) return session.refuse(question, applied.error());
+        if (applied.value().refused) return session.refuse(question, *applied.value().refused);
+        session.answer(question, wire::Done{});
+      }));
+}
+
+void report_usage(const UsageContext& context, ClientSession& session,
+                  const OpenQuestion& question) {
+  const ClusterState* state = state_with_accounts(context, session, question);
+  if (state == nullptr) return;
+  const Accounts& accounts = state->accounts();
+  std::map<std::string, std::uint64_t> queued;
+  for (const std::string& person : accounts.people()) queued[person] = 0;
+  for (const auto& [name, jobs] : state->queues()) queued[name.person] += jobs.size();
+  const Instant now = posix::wall_clock();
+  wire::UsageReport report{accounts.default_quota(), {}};
+  for (const auto& [person, jobs] : queued) {
+    const Account account = accounts.account_of(person, now);
+    report.people.push_back({person, accounts.quota_of(person), accounts.use_of(person), jobs,
+                             account.gpu_ms, account.cpu_ms, account.decayed_cost});
+  }
+  session.answer(question, std::move(report));
+}
+
+}  // namespace gpl::peer

@@ -1,0 +1,121 @@
+#include "peer/execution/preparation/attempt_files.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <vector>
+
+#include "peer/execution/preparation/task_trees.h"
+
+namespace gpl::peer {
+
+void AttemptFiles::bring_files(const wire::from_keeper::NeedsFiles& needs) {
+  const auto [entry, is_new] = bringing_.try_emplace(
+      needs.attempt, Bringing{needs.job, {}, {}, needs.can_overlay && deps_.allows_overlays});
+  if (is_new) bring(needs.attempt, entry->second);
+}
+
+void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
+  const ClusterState* state = deps_.replicated.state();
+  const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
+  // This peer may just have begun; and what is of no job any more is ended soon.
+  if (job == nullptr) return retries_.add(attempt);
+  bringing.tree = job->tree_of(attempt.task);
+  if (const auto& wish = job->description->checkpoint) bringing.checkpoint = wish->folder;
+  std::vector<ContentId> trees = trees_of(*job->description);
+  std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
+  if (bringing.tree != job->description->tree) trees.push_back(bringing.tree);
+  // The next save must carry these output files on.
+  if (const command::Checkpoint* saved = job->latest_save_of(attempt.task);
+      saved != nullptr && *saved->has_only_outputs &&
+      std::ranges::any_of(saved->holders, [&](PeerId peer) { return deps_.mesh.is_up(peer); }))
+    trees.push_back(saved->tree);
+  const bool is_short =
+      std::holds_alternative<Array>(job->description->shape) || job->description->spec.calls;
+  bringing.pin = deps_.trees.bring(
+      *job, trees, bringing.failed_once,
+      then(bringing_, attempt, [this, attempt, is_short](Bringing& here, const Status& brought) {
+        brought.ok() ? add_inputs(attempt, here, is_short)
+                     : fail_to_bring(attempt, here, brought.error());
+      }));
+}
+
+/// The composed tree is known by now, unless this peer has restarted since the keeper got the job.
+void AttemptFiles::add_inputs(const Fence& attempt, const Bringing& bringing, bool is_short) {
+  const ClusterState* state = deps_.replicated.state();
+  const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
+  if (job == nullptr || job->has_ended()) return retries_.add(attempt);
+  if (!needs_composed_tree(*job, attempt.task)) return stage(attempt, bringing, is_short);
+  const auto resolved = [this, attempt, is_short](Bringing& here, const Result<ContentId>& tree) {
+    if (!tree.ok() && tree.error().code == Code::busy)
+      return give_back(attempt, tree.error().message);
+    if (!tree.ok()) return fail_to_bring(attempt, here, tree.error());
+    here.tree = tree.value();
+    stage(attempt, here, is_short);
+  };
+  deps_.inputs.resolve(*job, InputTarget::directory, bringing.tree, bringing.failed_once,
+                       then(bringing_, attempt, resolved));
+}
+
+/// To mount an overlay takes longer than a short task: those of an array, and calls of functions,
+/// hand their copies on.
+void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is_short) {
+  using Overlay = Staging::Overlay;
+  deps_.staging.prepare(attempt, bringing.tree,
+                        then(bringing_, attempt,
+                             [this, attempt](Bringing& here, const Result<Staging::Files>& files) {
+                               if (!files.ok()) return fail_to_bring(attempt, here, files.error());
+                               bringing_.erase(attempt);
+                               deps_.keeper.send(wire::to_keeper::Staged{
+                                   attempt, {}, files.value().can_be_shared, files.value().lower});
+                               if (files.value().unpacked) deps_.data.collect(DataSets::Need::tidy);
+                             }),
+                        !bringing.can_overlay ? Overlay::never
+                        : is_short            ? Overlay::unless_shared
+                                              : Overlay::gladly,
+                        bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage());
+}
+
+void AttemptFiles::fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why) {
+  if (deps_.faults.tries_again(attempt, why, bringing.failed_once, retries_)) return;
+  bringing_.erase(attempt);
+  deps_.keeper.send(wire::to_keeper::Staged{
+      attempt,
+      "cannot transfer the job's files to " + deps_.local.identity.name + ": " + why.message, false,
+      "", deps_.faults.is_disk_full_for_long() ? ENOSPC : 0});
+}
+
+void AttemptFiles::retry(const Fence& attempt) {
+  if (const auto found = bringing_.find(attempt); found != bringing_.end())
+    bring(attempt, found->second);
+}
+
+void AttemptFiles::give_back(const Fence& attempt, const std::string& reason) {
+  deps_.local.note("a job goes back into the queue: " + reason);
+  const wire::to_keeper::Staged refusal{attempt, reason, false, "", EBUSY};
+  stop(attempt);
+  deps_.keeper.send(refusal);
+}
+
+void AttemptFiles::give_back_stranded() {
+  std::map<Fence, std::string> stranded;
+  for (const auto& [attempt, bringing] : bringing_)
+    if (std::string reason = deps_.faults.unreachable_data(bringing.job, attempt.task);
+        !reason.empty())
+      stranded.emplace(attempt, std::move(reason));
+  for (const auto& [attempt, reason] : stranded)
+    if (bringing_.contains(attempt)) give_back(attempt, reason);
+}
+
+void AttemptFiles::stop(const Fence& attempt) {
+  const auto brought = bringing_.extract(attempt);
+  if (brought.empty()) return;
+  deps_.staging.cancel(attempt);
+  if (brought.mapped().pin) deps_.pulls.release(*brought.mapped().pin);
+  stopped.publish(brought.mapped().job);
+}
+
+bool AttemptFiles::has_attempt_of(JobId job) const {
+  return std::ranges::any_of(bringing_, [&](const auto& each) { return each.second.job == job; });
+}
+
+}  // namespace gpl::peer

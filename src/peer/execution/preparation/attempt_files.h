@@ -1,0 +1,76 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "gpl/wire/keeper_message.h"
+#include "peer/base/event.h"
+#include "peer/base/local_peer.h"
+#include "peer/cluster/links/mesh.h"
+#include "peer/cluster/replicated_state.h"
+#include "peer/execution/job_inputs.h"
+#include "peer/execution/keeper_link.h"
+#include "peer/execution/preparation/fetch_faults.h"
+#include "peer/execution/preparation/pending_attempts.h"
+#include "peer/storage/data_sets.h"
+#include "peer/storage/job_trees.h"
+#include "peer/storage/staging.h"
+#include "peer/storage/tree_pulls.h"
+
+namespace gpl::peer {
+
+/// Fetches and stages an attempt's files when the keeper requests them. Used on the loop's thread.
+class AttemptFiles {
+ public:
+  struct Dependencies {
+    const LocalPeer& local;
+    ReplicatedState& replicated;
+    const Mesh& mesh;
+    Staging& staging;
+    TreePulls& pulls;
+    JobTrees& trees;
+    DataSets& data;
+    KeeperLink& keeper;
+    JobInputs& inputs;
+    FetchFaults& faults;
+    bool allows_overlays = false;
+  };
+
+  explicit AttemptFiles(const Dependencies& deps) : deps_(deps) {}
+
+  /// Attempts that come one after the other use the same files: the keeper knows what it has.
+  void bring_files(const wire::from_keeper::NeedsFiles& needs);
+  /// Abandons the attempt's transfers and its copy, if they are in progress.
+  void stop(const Fence& attempt);
+  /// Returns the attempts whose data is unreachable to the queue.
+  void give_back_stranded();
+  bool has_attempt_of(JobId job) const;
+
+  /// An attempt of this job no longer needs its files.
+  Event<JobId> stopped;
+
+ private:
+  struct Bringing {
+    JobId job;
+    ContentId tree;
+    std::optional<std::uint64_t> pin;  ///< that it comes under
+    bool can_overlay = false;
+    bool failed_once = false;
+    std::string checkpoint = {};  ///< its folder
+  };
+
+  void bring(const Fence& attempt, Bringing& bringing);
+  void add_inputs(const Fence& attempt, const Bringing& bringing, bool is_short);
+  void stage(const Fence& attempt, const Bringing& bringing, bool is_short);
+  void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);
+  void give_back(const Fence& attempt, const std::string& reason);
+  void retry(const Fence& attempt);
+
+  Dependencies deps_;
+  std::map<Fence, Bringing> bringing_;
+  RetryQueue retries_{deps_.local.loop, [this](const Fence& attempt) { retry(attempt); }};
+};
+
+}  // namespace gpl::peer

@@ -1,0 +1,129 @@
+#include "peer/execution/preparation/attempt_starts.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <span>
+#include <utility>
+
+#include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
+#include "gpl/probe/container_runtimes.h"
+#include "gpl/wire/codec.h"
+#include "gpl/wire/gang_message.h"
+
+namespace gpl::peer {
+namespace {
+
+/// The job's --grace, as far as this worker allows it.
+std::optional<Duration> own_grace(const AttemptOrder& order, const ResourceLimits& limits) {
+  const StopOptions* stop = order.description.spec.stop->get();
+  if (stop == nullptr || !stop->grace) return std::nullopt;
+  return std::min(*stop->grace, limits.max_grace->value_or(*stop->grace));
+}
+
+/// Nothing while the peer of node 0 is out of reach.
+std::optional<wire::GangPlan> gang_plan_of(const AttemptStarts::Dependencies& deps, GangKeys& keys,
+                                           const AttemptOrder& order) {
+  const ClusterState* state = deps.replicated.state();
+  const JobRecord* job = state != nullptr ? state->find_job(order.job) : nullptr;
+  if (job == nullptr || !job->gang || !state->find_under_way(order.fence)) return std::nullopt;
+  const MeshOptions& mesh = deps.mesh.options();
+  const auto node = static_cast<std::uint32_t>(order.fence.task.value);
+  deps.mesh.request_link(job->gang->first_peer);
+  const std::optional<net::PeerAddress> first = node == 0
+                                                    ? mesh.listen.value_or(net::PeerAddress{"::"})
+                                                    : deps.mesh.address_of(job->gang->first_peer);
+  if (!first) return std::nullopt;
+  const std::optional<std::string> key = keys.find(*state, *job);
+  if (!key) return std::nullopt;
+  const auto& wishes = order.description.requirement.frameworks;
+  return wire::GangPlan{
+      .job = order.job,
+      .gang = std::get<Gang>(order.description.shape),
+      .node = node,
+      .peers = job->gang->peers,
+      .host = first->host,
+      .key = *key,
+      .gpus = static_cast<std::uint32_t>(order.allocation.devices.size()),
+      .cpus = static_cast<std::uint32_t>(std::max(order.allocation.cpus, 1)),
+      .needs_jax = std::any_of(wishes.begin(), wishes.end(),
+                               [](const FrameworkWish& wish) { return wish.name == "jax"; }),
+      .is_restarted = job->gang->number > 1,
+      .grace = own_grace(order, deps.limits)};
+}
+
+}  // namespace
+
+bool AttemptStarts::prepare_podman() {
+  if (deps_.local.loop.now() < podman_ready_until_) return true;
+  if (podman_start_.pending() == 0)
+    podman_start_.submit(
+        probe::start_podman_namespaces,
+        [this] { podman_ready_until_ = deps_.local.loop.now() + seconds(60); },
+        Pool::Length::lengthy);
+  return false;
+}
+
+AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting,
+                                                std::vector<wire::Secret> secrets) {
+  // The scheduler avoids an older keeper, but it may have placed the job before it knew of one.
+  const FeatureLevel keeper_level = deps_.keeper.level();
+  if (required_level(starting.order.description) > keeper_level) return Later{};
+  if (deps_.isolates_jobs && !deps_.keeper.can_isolate())
+    return FailedToStart{
+        EBUSY, 125,
+        "the keeper on " + deps_.local.identity.name +
+            " cannot isolate jobs. It is replaced when its running jobs have ended"};
+  const std::optional<PeerOffer>& machine = deps_.lender.probed();
+  if (machine &&
+      probe::uses_rootless_podman(starting.order.description.requirement, machine->host) &&
+      !prepare_podman())
+    return Later{true};
+  if (!deps_.neighbours.claim(starting.order, machine ? machine->host : HostFacts(),
+                              deps_.local.loop.now()))
+    return Later{true};
+  if (const AttemptOrder& order = starting.order; is_gang(order.description)) {
+    const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, gang_keys_, order);
+    if (!plan) return Later{true};
+    // The keeper's own binary reads the plan.
+    const Result<std::string> encoded = wire::encode_request(*plan, keeper_level);
+    if (!encoded.ok()) return Later{};
+    secrets.push_back({wire::gang_plan_variable, hex_of_bytes(encoded.value())});
+  }
+  const auto addresses =
+      deps_.service_addresses.variables_for(starting.order.description, starting.isolation);
+  if (!addresses.ok()) return FailedToStart{EBUSY, 125, "--service: " + addresses.error().message};
+  return Ready{std::move(secrets), addresses.value()};
+}
+
+void AttemptStarts::start(PreparedAttempts starting, const Ready& ready) {
+  std::ranges::copy(ready.variables, std::back_inserter(starting.order.description.spec.env));
+  const bool followed = deps_.watch.is_attached(starting.order.job);
+  if (const AttemptOrder& order = starting.order;
+      (order.description.on_loss == OnLoss::restart || is_service(order.description) ||
+       *order.description.preemptible ||
+       (deps_.local.is_ephemeral && order.description.retries == 0)) &&
+      order.try_number > 1)
+    starting.remark = std::string("gpl: restarting the ") +
+                      (is_service(order.description)    ? "replica"
+                       : *order.description.preemptible ? "preemptible job"
+                                                        : "job") +
+                      " on " + deps_.local.identity.name + " (attempt " +
+                      std::to_string(order.try_number) + ")\n" + starting.remark.value_or("");
+  if (const auto grace = own_grace(starting.order, deps_.limits);
+      grace && grace != (*starting.order.description.spec.stop)->grace)
+    starting.remark = starting.remark.value_or("") + "gpl: warning: " + deps_.local.identity.name +
+                      " limits --grace to " + format_duration(*grace) + "\n";
+  wire::to_keeper::Start start{std::move(starting.order), ready.secrets, followed,
+                               starting.remark.value_or(""), starting.submitter};
+  start.limits = deps_.limits;
+  start.limits->memory_bytes = start.order.allocation.memory_bytes;
+  if (starting.isolation) *start.isolation = std::move(*starting.isolation);
+  start.order.fence = starting.attempts.front();
+  for (const Fence& each : std::span(starting.attempts).subspan(1))
+    start.others.push_back(each.task);
+  deps_.keeper.send(std::move(start));
+  for (const Fence& each : starting.attempts) deps_.watch.tell(each);
+}
+
+}  // namespace gpl::peer

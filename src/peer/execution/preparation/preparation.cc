@@ -1,0 +1,291 @@
+#include "peer/execution/preparation/preparation.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+#include <variant>
+
+#include "gpl/config/job_accounts.h"
+#include "gpl/config/system_worker.h"
+#include "gpl/core/build_support.h"
+#include "gpl/core/one_of.h"
+#include "gpl/core/text.h"
+#include "peer/execution/preparation/task_trees.h"
+
+namespace gpl::peer {
+namespace {
+
+constexpr Duration look_for_secrets = seconds(60);
+
+/// For an environment of this machine. The client warns about the submitter's own.
+std::string unused_gpu_warning(const Lender& lender, const AttemptOrder& order) {
+  const std::optional<PeerOffer>& machine = lender.probed();
+  if (!machine || order.description.requirement.python || order.allocation.devices.empty())
+    return "";
+  const auto used = std::ranges::find(machine->environments, order.allocation.environment,
+                                      &PythonEnvironment::root);
+  return used != machine->environments.end() ? cpu_only_warning(*used) : "";
+}
+
+void let_read(std::optional<Isolation>& isolation, const std::string& directory) {
+  if (isolation && directory.starts_with(std::string(config::system_home) + "/") &&
+      std::ranges::count(isolation->readable, directory) == 0)
+    isolation->readable.push_back(directory);
+}
+
+}  // namespace
+
+Preparation::Preparation(Dependencies deps) : deps_(std::move(deps)) {
+  deps_.files.stopped.subscribe(ticket_, [this](JobId job) { cancel_unwanted_inputs(job); });
+}
+
+void Preparation::begin(TasksOrder order) {
+  const Fence first = order.first.fence;
+  std::vector<Fence> attempts = order.attempts();
+  // The keeper has no use for it, and an older one would refuse the job.
+  order.first.description.notify->clear();
+  const auto [entry, is_new] =
+      starting_.try_emplace(first, Starting{{std::move(order.first), std::move(attempts)}});
+  if (!is_new) return;
+  const std::string reason = deps_.faults.unreachable_data(entry->second.order.job, first.task);
+  reason.empty() ? find_account(first, entry->second) : give_back(first, reason);
+}
+
+void Preparation::keeper_lost() {
+  while (!starting_.empty()) {
+    const Fence last = starting_.begin()->second.attempts.back();
+    stop(last);
+  }
+}
+
+std::map<Fence, Preparation::Starting>::iterator Preparation::starting_with(const Fence& attempt) {
+  for (auto at = starting_.lower_bound({attempt.epoch, attempt.attempt, TaskId{0}});
+       at != starting_.end() && at->first <= attempt; ++at)
+    if (std::binary_search(at->second.attempts.begin(), at->second.attempts.end(), attempt))
+      return at;
+  return starting_.end();
+}
+
+void Preparation::fail(const Fence& attempt, const FailedToStart& failed, bool everywhere) {
+  const auto starting = starting_.extract(attempt);
+  for (const Fence& each : starting.mapped().attempts) deps_.failed(each, failed, everywhere);
+}
+
+void Preparation::find_account(const Fence& attempt, Starting& starting) {
+  if (!deps_.starts.isolates_jobs() || starting.isolation) return find_inputs(attempt, starting);
+  const JobRecord* job = deps_.replicated.known_job(starting.order.job);
+  if (job == nullptr) return retries_.add(attempt);
+  Result<JobAccount> account = config::account_for(job->submitter, deps_.local.identity.peer);
+  if (!account.ok()) return fail_to_start(attempt, starting, "account", account.error());
+  starting.isolation = Isolation{std::move(account).value()};
+  find_inputs(attempt, starting);
+}
+
+/// The keeper sees only the composed tree, so it reuses a private copy only for the same inputs.
+void Preparation::find_inputs(const Fence& attempt, Starting& starting) {
+  const AttemptOrder& order = starting.order;
+  const JobRecord* job = deps_.replicated.known_job(order.job);
+  const bool may_need_tree =
+      has_inputs_for(order.description.spec, InputTarget::directory) ||
+      (order.description.checkpoint && *order.description.checkpoint->resumes);
+  if (starting.has_tree || !may_need_tree ||
+      (job != nullptr && !needs_composed_tree(*job, attempt.task))) {
+    starting.order.description.spec.inputs->clear();
+    return find_arguments(attempt, starting);
+  }
+  if (job == nullptr || job->has_ended()) return retries_.add(attempt);
+  const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& tree) {
+    JobDescription& description = asked.order.description;
+    // An attempt that was stopped and assigned again may wait twice.
+    if (asked.has_tree) return;
+    if (!tree.ok()) return fail_on_input(attempt, asked, "inputs", tree.error());
+    asked.has_tree = true;
+    description.tree = tree.value();
+    description.spec.inputs->clear();
+    find_arguments(attempt, asked);
+  };
+  deps_.inputs.resolve(*job, InputTarget::directory, order.description.tree, starting.failed_once,
+                       then(starting_, attempt, resolved));
+}
+
+/// Those of a function are a tree of their own, so that calls have the same copy of the code.
+void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
+  if (!starting.order.description.spec.calls || starting.has_arguments)
+    return find_python(attempt, starting);
+  const ClusterState* state = deps_.replicated.state();
+  const JobRecord* job = state != nullptr ? state->find_job(starting.order.job) : nullptr;
+  if (job == nullptr) return retries_.add(attempt);
+  starting.submitter = job->submitter;
+  const ContentId tree = tree_of(*job->description, DataSet::Kind::arguments);
+  if (has_inputs_for(job->description->spec, InputTarget::arguments)) {
+    if (job->has_ended()) return retries_.add(attempt);
+    const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& composed) {
+      composed.ok() ? unpack_arguments(attempt, composed.value())
+                    : fail_on_input(attempt, asked, "arguments", composed.error());
+    };
+    return deps_.inputs.resolve(*job, InputTarget::arguments, tree, starting.failed_once,
+                                then(starting_, attempt, resolved));
+  }
+  if (tree.empty()) return find_python(attempt, starting);
+  const auto brought = [this, attempt, tree](Starting& asked, const Status& status) {
+    status.ok() ? unpack_arguments(attempt, tree)
+                : fail_to_start(attempt, asked, "arguments", status.error());
+  };
+  starting.pin =
+      deps_.trees.bring(*job, {tree}, starting.failed_once, then(starting_, attempt, brought));
+}
+
+void Preparation::unpack_arguments(const Fence& attempt, const ContentId& tree) {
+  const auto unpacked = [this, attempt](Starting& asked, const Result<std::string>& folder) {
+    // An attempt that was stopped and assigned again may wait twice.
+    if (asked.has_arguments) return;
+    if (!folder.ok()) return fail_to_start(attempt, asked, "arguments", folder.error());
+    asked.order.description.spec.env.push_back({"GPL_INPUT", folder.value()});
+    let_read(asked.isolation, folder.value());
+    asked.has_arguments = true;
+    find_python(attempt, asked);
+  };
+  // One after the other: tasks are started in their order.
+  if (!unpacking_) unpacking_.emplace(deps_.pool);
+  unpacking_->ask(
+      [tree, &trees = deps_.unpacked] {
+        return trees.unpack(*artifact::Digest::from_bytes(tree), {"in", {}, {}}, {});
+      },
+      then(starting_, attempt, unpacked), Pool::Length::lengthy);
+}
+
+void Preparation::fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
+                                const Error& why) {
+  if (deps_.faults.tries_again(attempt, why, starting.failed_once, retries_)) return;
+  fail(attempt, FailedToStart{deps_.faults.is_disk_full_for_long() ? ENOSPC : 0, 125,
+                              "cannot prepare the job's " + what + " on " +
+                                  deps_.local.identity.name + ": " + why.message});
+}
+
+void Preparation::fail_on_input(const Fence& attempt, Starting& starting, const std::string& what,
+                                const Error& why) {
+  if (why.code == Code::invalid) return fail(attempt, FailedToStart{0, 125, why.message}, true);
+  if (why.code == Code::busy) return give_back(attempt, why.message);
+  fail_to_start(attempt, starting, what, why);
+}
+
+void Preparation::give_back(const Fence& attempt, const std::string& reason) {
+  deps_.local.note("a job goes back into the queue: " + reason);
+  const std::vector<Fence> attempts = starting_.at(attempt).attempts;
+  for (const Fence& each : attempts) stop(each);
+  for (const Fence& each : attempts) deps_.failed(each, FailedToStart{EBUSY, 125, reason}, false);
+}
+
+void Preparation::give_back_stranded() {
+  std::map<Fence, JobId> all;
+  for (const auto& [attempt, starting] : starting_) all.emplace(attempt, starting.order.job);
+  for (const auto& [attempt, job] : all)
+    if (const std::string reason = deps_.faults.unreachable_data(job, attempt.task);
+        !reason.empty() && starting_.contains(attempt))
+      give_back(attempt, reason);
+  deps_.files.give_back_stranded();
+}
+
+void Preparation::find_python(const Fence& attempt, Starting& starting) {
+  if (!starting.order.description.requirement.python || starting.remark)
+    return activate_python(attempt, starting);
+  deps_.pythons.find(starting.order, starting.failed_once,
+                     then(starting_, attempt,
+                          [this, attempt](Starting& asked, const Result<JobPythons::Found>& found) {
+                            if (found.ok()) {
+                              asked.order.allocation.environment = found.value().root;
+                              asked.remark = found.value().remark;
+                              if (found.value().is_unpacked)
+                                let_read(asked.isolation, found.value().root);
+                              return activate_python(attempt, asked);
+                            }
+                            fail_to_start(attempt, asked, "Python", found.error());
+                          }));
+}
+
+void Preparation::activate_python(const Fence& attempt, Starting& starting) {
+  const std::string& root = starting.order.allocation.environment;
+  if (root.empty() || starting.is_activated) return find_secrets(attempt, starting);
+  if (deps_.pythons.is_offered(root)) let_read(starting.isolation, root);
+  const Requirement& requirement = starting.order.description.requirement;
+  const auto activated = [this, attempt](Starting& asked, const probe::Activation& activation) {
+    // An attempt that was stopped and assigned again may wait twice.
+    if (std::exchange(asked.is_activated, true)) return;
+    probe::add_activation(activation, asked.order.description.spec);
+    for (const std::string& warning :
+         {activation.warning, unused_gpu_warning(deps_.lender, asked.order)})
+      if (!warning.empty()) asked.remark = asked.remark.value_or("") + "gpl: " + warning + "\n";
+    find_secrets(attempt, asked);
+  };
+  deps_.pythons.activate(root, requirement.python ? *requirement.python->activation : "",
+                         starting.isolation, then(starting_, attempt, activated));
+}
+
+/// Here, or with the peer that took the submit, or its second holder: one of them may be without a
+/// link for a moment.
+void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
+  const AttemptOrder& order = starting.order;
+  if (order.description.spec.secrets.empty()) return start(attempt, {});
+  const ClusterState* state = deps_.replicated.state();
+  const JobRecord* job = state != nullptr ? state->find_job(order.job) : nullptr;
+  if (job == nullptr) return retries_.add(attempt);
+  Result<std::vector<wire::Secret>> here = deps_.secrets.find(job->request);
+  const bool is_home = job->submitter.peer == deps_.local.identity.peer;
+  std::vector<PeerId> from = deps_.mesh.trusted(job->submitter.peer);
+  if (here.ok()) return start(attempt, std::move(here).value());
+  const auto give_up = [this, attempt](const Error& why) {
+    fail(attempt,
+         FailedToStart{0, 125, "the job's secrets are no longer available: " + why.message});
+  };
+  if (is_home && from.empty()) return give_up(here.error());
+  deps_.far.ask_in_turn<wire::SecretsAre>(
+      std::move(from), wire::AskSecrets{job->request},
+      then(starting_, attempt,
+           [this, attempt, give_up](Starting& asked, PeerId, Result<wire::SecretsAre> found) {
+             if (found.ok()) return start(attempt, std::move(found.value().secrets));
+             const Moment now = deps_.local.loop.now();
+             if (!asked.secrets_due) asked.secrets_due = now + look_for_secrets;
+             now < *asked.secrets_due ? retries_.add(attempt) : give_up(found.error());
+           }));
+}
+
+void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets) {
+  const AttemptStarts::Readiness readiness =
+      deps_.starts.prepare(starting_.at(attempt), std::move(secrets));
+  std::visit(
+      Overloaded{[&](const AttemptStarts::Later& later) { retries_.add(attempt, later.is_brief); },
+                 [&](const FailedToStart& failed) { fail(attempt, failed); },
+                 [&](const AttemptStarts::Ready& ready) {
+                   deps_.starts.start(std::move(starting_.extract(attempt).mapped()), ready);
+                 }},
+      readiness);
+}
+
+void Preparation::retry(const Fence& attempt) {
+  if (const auto starting = starting_.find(attempt); starting != starting_.end())
+    find_account(attempt, starting->second);
+}
+
+void Preparation::cancel_unwanted_inputs(JobId job) {
+  const auto is_starting = [&](const auto& each) { return each.second.order.job == job; };
+  if (std::ranges::none_of(starting_, is_starting) && !deps_.files.has_attempt_of(job))
+    deps_.inputs.cancel(job);
+}
+
+bool Preparation::stop(const Fence& attempt) {
+  deps_.files.stop(attempt);
+  const auto starting = starting_with(attempt);
+  if (starting == starting_.end()) return false;
+  std::erase(starting->second.attempts, attempt);
+  if (!starting->second.attempts.empty()) return true;
+  const auto stopped = starting_.extract(starting);
+  deps_.pulls.release(stopped.mapped().pin);
+  const JobId job = stopped.mapped().order.job;
+  if (std::none_of(starting_.begin(), starting_.end(),
+                   [&](const auto& each) { return each.second.order.job == job; }))
+    deps_.pythons.give_up(job);
+  cancel_unwanted_inputs(job);
+  return true;
+}
+
+}  // namespace gpl::peer
