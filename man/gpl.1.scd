@@ -28,7 +28,8 @@ that span several machines, see *gpl-launcher*(5).
 # COMMANDS
 
 *gpl -h* lists the everyday commands, and *gpl* _COMMAND_ *-h* the common options of a
-command, each on one screen. *--help* lists all of them.
+command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
+*gpl* _COMMAND_ *-h*.
 
 *-q* is short for *--quiet*. Options may appear anywhere before a *--*, except that
 *gpl exec* and *gpl call* need them before the first argument.

@@ -10,6 +10,7 @@
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/this_process.h"
+#include "help.h"
 
 namespace gpl::cmd {
 namespace {
@@ -32,6 +33,15 @@ Usage: gpl COMMAND [OPTIONS] [ARG...]
 
 Commands:
 )";
+constexpr const char* brief_usage_head =
+    R"(gpl runs your command on a machine with a free GPU, and returns its results.
+
+  gpl run --gpus 1 -- python train.py
+  gpl run --gpus 1 --data ~/images --out model.pt -- python train.py
+
+Usage: gpl COMMAND [OPTIONS] [ARG...]
+
+)";
 constexpr const char* usage_tail =
     R"(
 Run 'gpl COMMAND --help' for examples and options. The reference is 'man gpl'.
@@ -49,6 +59,10 @@ constexpr const Command* command_table[] = {
     &python_command,  &completion_command,  &wal_command,    &keeper_command,    &complete_command,
     &node_command,    &terminal_command,    &batch_command,  &ssh_relay_command,
 };
+constexpr const Command* everyday_commands[] = {
+    &run_command,     &submit_command, &serve_command, &top_command,    &status_command,
+    &explain_command, &logs_command,   &get_command,   &cancel_command, &exec_command,
+    &worker_command,  &peers_command,  &doctor_command};
 /// The headings of gpl --help, each with the first command of its group.
 constexpr std::pair<const Command*, const char*> command_groups[] = {
     {&run_command, "Run jobs"},
@@ -92,17 +106,27 @@ constexpr std::pair<const char*, const char*> other_words[] = {
 
 bool is_for_people(const Command& command) { return *command.summary != '\0'; }
 
+std::string command_line(const Command& command) {
+  std::string name = command.name;
+  name.resize(11, ' ');
+  return "  " + name + "  " + command.summary + "\n";
+}
+
 std::string usage() {
   std::string text = usage_head;
   for (const Command* command : command_table) {
     if (!is_for_people(*command)) continue;
     for (const auto& [first, heading] : command_groups)
       if (first == command) text += std::string("\n") + heading + "\n";
-    std::string name = command->name;
-    name.resize(11, ' ');
-    text += "  " + name + "  " + command->summary + "\n";
+    text += command_line(*command);
   }
   return text + usage_tail;
+}
+
+std::string brief_usage() {
+  std::string text = brief_usage_head;
+  for (const Command* command : everyday_commands) text += command_line(*command);
+  return text + "\nRun 'gpl COMMAND -h' for its options, and 'gpl --help' for all commands.\n";
 }
 
 int unknown_command(const std::string& name) {
@@ -187,7 +211,8 @@ int run(const Command& command, const std::vector<std::string>& words, unsigned 
     return may_run && options.error().code == Code::unsupported ? exit_failed : exit_usage;
   }
   if (options.value().has("help"))
-    return print(command.help + describe_options(command.options) + command.more_help);
+    return print(std::ranges::count(words, "--help") > 0 ? full_help(command)
+                                                         : brief_help(command));
   if (command.takes == Takes::nothing && !options.value().rest.empty())
     return usage_error(name, "unexpected argument: " + shell_words(options.value().rest));
   if (command.fault != nullptr)
@@ -200,13 +225,14 @@ int run(const Command& command, const std::vector<std::string>& words, unsigned 
 
 int dispatch(const std::vector<std::string>& words, unsigned closed_stdio) {
   if (words.empty()) {
-    std::fputs(usage().c_str(), stderr);
+    std::fputs(brief_usage().c_str(), stderr);
     return 2;
   }
   const std::string& name = words.front();
   if (name == "--version") return print(std::string("gpl ") + GPL_VERSION + "\n");
-  if (name == "help" && words.size() > 1) return dispatch({words[1], "--help"}, closed_stdio);
-  if (name == "--help" || name == "-h" || name == "help") return print(usage());
+  if (name == "help" && words.size() > 1) return dispatch({words[1], "-h"}, closed_stdio);
+  if (name == "--help" || name == "help") return print(usage());
+  if (name == "-h") return print(brief_usage());
   for (const Command* command : command_table)
     if (name == command->name) return run(*command, {words.begin() + 1, words.end()}, closed_stdio);
   return unknown_command(name);

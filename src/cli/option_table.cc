@@ -109,6 +109,13 @@ void add_options(CLI::App& app, std::span<const OptionRow> table,
   }
 }
 
+std::string left_of(const OptionRow& row) {
+  std::string left = "--" + std::string(row.name);
+  if (takes_value(row)) left += " " + std::string(row.value);
+  if (may_take_value(row)) left += "[=" + std::string(row.value) + "]";
+  return left;
+}
+
 }  // namespace
 
 std::vector<OptionRow> with_help(std::span<const OptionRow> table) {
@@ -184,12 +191,6 @@ Result<ParsedOptions> parse_options(std::span<const OptionRow> table,
 std::string describe_options(std::span<const OptionRow> options) {
   const std::vector<OptionRow> table = with_help(options);
   std::size_t width = 0;
-  const auto left_of = [](const OptionRow& row) {
-    std::string left = "--" + std::string(row.name);
-    if (takes_value(row)) left += " " + std::string(row.value);
-    if (may_take_value(row)) left += "[=" + std::string(row.value) + "]";
-    return left;
-  };
   for (const OptionRow& row : table) {
     if (!is_later(row)) width = std::max(width, left_of(row).size());
   }
@@ -212,6 +213,31 @@ std::string describe_options(std::span<const OptionRow> options) {
     text += "DUR is a duration with a unit: 500ms, 90s, 10m, 1.5h, 1h30m, 2d or [D-]HH:MM:SS.\n";
   if (uses("SIZE"))
     text += "SIZE is in bytes, or has a unit: K M G T (decimal) or Ki Mi Gi Ti (binary).\n";
+  return text;
+}
+
+std::string summarize_options(std::span<const OptionRow> options, std::size_t max_lines) {
+  constexpr std::size_t columns = 80;
+  const bool has_briefs =
+      std::ranges::any_of(options, [](const OptionRow& row) { return !row.brief.empty(); });
+  std::vector<OptionRow> rows(options.begin(), options.end());
+  std::erase_if(rows, [&](const OptionRow& row) {
+    return is_later(row) || row.group.starts_with("Used internally") ||
+           (has_briefs && row.brief.empty());
+  });
+  rows.resize(std::min(rows.size(), max_lines));
+  std::size_t width = 0;
+  for (const OptionRow& row : rows) width = std::max(width, left_of(row).size());
+  std::string text;
+  for (const OptionRow& row : rows) {
+    std::string line = "  " + left_of(row);
+    line.resize(width + 4, ' ');
+    std::string_view help = has_briefs ? row.brief : row.help;
+    // Each of these starts a remark that can be left out.
+    for (const char* end : {". ", "; ", " (", ": ", ", "})
+      if (line.size() + help.size() > columns) help = help.substr(0, help.find(end));
+    text += client::shortened(line.append(help), columns) + "\n";
+  }
   return text;
 }
 

@@ -6,28 +6,15 @@
 #include "gpl/jobspec/service_request.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/probe/toml_table.h"
+#include "jobspec/job_options.h"
 
 namespace gpl::jobspec {
 namespace {
-
-/// Where and how a job runs and is followed is not the job's to say.
-bool is_of_job(const cli::OptionRow& row) { return row.group != "General:"; }
 
 std::string key_of(std::string_view option) {
   std::string key(option);
   std::replace(key.begin(), key.end(), '-', '_');
   return key;
-}
-
-/// How to write a value in TOML, by what stands for it in --help.
-std::string_view hint_of(const cli::OptionRow& row) {
-  if (row.value == "DUR") return "write \"90s\", \"10m\" or \"1h30m\"";
-  if (row.value == "SIZE") return "write \"16G\"";
-  if (row.value == "V") return "write \"8.9\"";
-  if (row.value == "RANGE") return "write \"0-999\" or \"0-999%64\"";
-  if (row.value == "CODES") return "write \"1,137\"";
-  if (row.value == "POLICY") return "write \"wait\", \"restart\", \"retry\" or \"fail\"";
-  return "";
 }
 
 /// --env may also be a table.
@@ -52,25 +39,54 @@ std::vector<std::string> read_env(probe::TomlTable& table) {
   return given;
 }
 
-void read_key(probe::TomlTable& table, const cli::OptionRow& row, cli::ParsedOptions& options) {
-  const std::string key = key_of(row.name);
+/// Returns how a TOML string of this type is written, for the error about another TOML type.
+std::string_view hint_for(JobOption::Type type) {
+  using Type = JobOption::Type;
+  switch (type) {
+    case Type::duration:
+      return R"(write "90s", "10m" or "1h30m")";
+    case Type::size:
+      return R"(write "16G")";
+    case Type::version:
+      return R"(write "8.9")";
+    case Type::range:
+      return R"(write "0-999" or "0-999%64")";
+    case Type::exit_codes:
+      return R"(write "1,137")";
+    case Type::loss_policy:
+      return R"(write "wait", "restart", "retry" or "fail")";
+    case Type::flag:
+    case Type::text:
+    case Type::path:
+    case Type::integer:
+    case Type::integer_or_text:
+    case Type::variables:
+      break;
+  }
+  return "";
+}
+
+void read_key(probe::TomlTable& table, const JobOption& option, cli::ParsedOptions& options) {
+  using Type = JobOption::Type;
+  const std::string key = key_of(option.row.name);
   std::vector<std::string> values;
-  if (row.kind == cli::Kind::flag) {
-    if (table.boolean(key).value_or(false)) options.values.try_emplace(std::string(row.name));
+  if (option.type == Type::flag) {
+    if (table.boolean(key).value_or(false))
+      options.values.try_emplace(std::string(option.row.name));
     return;
   }
-  if (row.name == "env") {
+  if (option.type == Type::variables) {
     values = read_env(table);
-  } else if (row.kind == cli::Kind::list) {
+  } else if (option.row.kind == cli::Kind::list) {
     values =
         table.strings(key, "write [\"...\"] with quotes, even for a single value").value_or(values);
-  } else if (row.value == "N" ||
-             ((row.name == "nodes" || row.name == "forward") && table.holds_integer(key))) {
+  } else if (option.type == Type::integer ||
+             (option.type == Type::integer_or_text && table.holds_integer(key))) {
     if (const auto number = table.integer(key)) values = {std::to_string(*number)};
-  } else if (auto text = table.string(key, hint_of(row))) {
+  } else if (auto text = table.string(key, hint_for(option.type))) {
     values = {std::move(*text)};
   }
-  if (!values.empty()) options.values.emplace(row.name, std::move(values));
+  if (!values.empty()) options.values.emplace(option.row.name, std::move(values));
 }
 
 }  // namespace
@@ -88,8 +104,9 @@ Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::stri
                  .value_or(std::vector<std::string>());
   if (!job.rest.empty()) job.rest.front() = expand_home(job.rest.front());
   if (is_service) mark_as_service(job);
-  for (const cli::OptionRow& row : is_service ? serve_options : run_options)
-    if (is_of_job(row)) read_key(table, row, job);
+  const int scope = JobOption::in_file | (is_service ? JobOption::in_serve : JobOption::in_run);
+  for (const JobOption& option : job_options)
+    if ((option.scope & scope) == scope) read_key(table, option, job);
   if (Status known = table.finish(); !known.ok()) return std::move(known).error();
 
   std::string faulty;

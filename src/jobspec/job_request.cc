@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
-#include <filesystem>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -22,88 +21,17 @@
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/service_request.h"
 #include "gpl/jobspec/user_files.h"
-#include "gpl/posix/signal_numbers.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/glob.h"
 #include "gpl/probe/toml_table.h"
 #include "jobspec/gang_request.h"
 #include "jobspec/gpu_option_warnings.h"
 #include "jobspec/image_request.h"
+#include "jobspec/job_options.h"
 #include "jobspec/task_request.h"
 
 namespace gpl::jobspec {
 namespace {
-
-Error wrong(std::string_view text, const std::string& why) {
-  return Error{Code::invalid, "'" + std::string(text) + "' " + why};
-}
-
-Result<std::uint32_t> parse_retries(std::string_view text) {
-  const std::optional<std::uint32_t> number = number_in<std::uint32_t>(text);
-  if (!number) return wrong(text, "is not a valid count: expected an integer of 0 or more");
-  return *number;
-}
-
-Result<std::vector<std::int32_t>> parse_codes(std::string_view text) {
-  std::vector<std::int32_t> codes;
-  for (const std::string_view each : split(text, ',')) {
-    const std::optional<std::int32_t> code = number_in<std::int32_t>(each);
-    if (!code || *code < 1 || *code > 255)
-      return wrong(text, "is not a list of exit codes from 1 to 255, such as 1,137");
-    codes.push_back(*code);
-  }
-  return codes;
-}
-
-Result<std::uint64_t> parse_max_failures(std::string_view text) {
-  const std::optional<std::uint64_t> number = number_in<std::uint64_t>(text);
-  if (!number || *number == 0)
-    return wrong(text, "is not a valid count: expected an integer of 1 or more");
-  return *number;
-}
-
-Result<OnLoss> parse_on_loss(std::string_view text) {
-  for (const OnLoss way : {OnLoss::wait, OnLoss::restart, OnLoss::retry, OnLoss::fail})
-    if (text == enumerator_name(way)) return way;
-  return wrong(text, "is not a valid policy: expected wait, restart, retry or fail");
-}
-
-Result<std::int32_t> parse_priority(std::string_view text) {
-  const std::optional<std::int32_t> number = number_in<std::int32_t>(text);
-  if (!number) return wrong(text, "is not a valid priority: expected an integer");
-  return *number;
-}
-
-Result<Dependency> parse_after(std::string_view text) {
-  const std::size_t colon = text.find(':');
-  const std::optional<std::uint64_t> job = number_in<std::uint64_t>(text.substr(0, colon));
-  if (job.value_or(0) == 0 && text.substr(0, colon) != "last")
-    return wrong(text,
-                 "is not a job number or 'last'. Examples: 12, 12:any, last:fail. For several "
-                 "jobs, repeat --after");
-  for (const After how : {After::ok, After::any, After::fail, After::each})
-    if (colon == text.npos || text.substr(colon + 1) == enumerator_name(how))
-      return Dependency{JobId{job.value_or(0)}, how};
-  return wrong(text,
-               "has an unknown condition: expected :ok, :any, :fail or :each. For several jobs, "
-               "repeat --after");
-}
-
-Result<std::string> parse_secret(std::string_view text) {
-  if (text.empty() || text.find('=') != text.npos || text.find('\0') != text.npos) {
-    return wrong(
-        text,
-        "is not a variable name. Pass only the name; the value is read from your environment");
-  }
-  return std::string(text);
-}
-
-/// "ckpt" of "./ckpt/".
-std::string plain_path(const std::string& text) {
-  std::string path = std::filesystem::path(text).lexically_normal();
-  if (path.size() > 1 && path.ends_with('/')) path.pop_back();
-  return path;
-}
 
 // K takes the caller's value, and nothing when the caller has none: docker's and srun's habit.
 void add_variable(JobSpec& spec, const std::string& given) {
@@ -160,9 +88,9 @@ RequirementText requirement_text(const cli::ParsedOptions& options) {
 
 /// A shell expands ~/ only at the start of an argument, and not in a job file.
 cli::ParsedOptions with_home_expanded(cli::ParsedOptions options) {
-  for (const char* name :
-       {"stage", "data", "each-line", "env-file", "output-dir", "launcher", "image"})
-    if (const auto found = options.values.find(name); found != options.values.end())
+  for (const JobOption& option : job_options)
+    if (const auto found = options.values.find(option.row.name);
+        found != options.values.end() && option.type == JobOption::Type::path)
       for (std::string& value : found->second) value = expand_home(value);
   return options;
 }
@@ -200,21 +128,6 @@ std::vector<std::string> invocation_of(const std::string& command,
   return words;
 }
 
-/// Parses SIG@DUR. Without DUR, the signal comes a minute ahead, as in Slurm.
-Result<std::pair<std::int32_t, Duration>> parse_warning_signal(std::string_view text) {
-  constexpr std::int32_t max_signal = 31;
-  const std::size_t at = text.find('@');
-  std::string name = to_lower(text.substr(0, at));
-  if (name.starts_with("sig")) name.erase(0, 3);
-  const Result<Duration> lead = at == text.npos ? seconds(60) : parse_duration(text.substr(at + 1));
-  if (!lead.ok()) return lead.error();
-  for (std::int32_t number = 1; number <= max_signal; ++number)
-    if (name == to_lower(posix::signal_name(number)) || name == std::to_string(number))
-      return std::pair(number, lead.value());
-  return Error{Code::invalid,
-               "expected a signal and a time, such as USR1@2m, but found " + in_quotes(text)};
-}
-
 /// The umask can be read only by setting it.
 std::uint32_t own_umask() {
   const mode_t mask = ::umask(077);
@@ -226,25 +139,11 @@ std::uint32_t own_umask() {
 
 Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty) {
   const cli::ParsedOptions options = with_home_expanded(given);
-  std::optional<Error> error;
-  // Takes every value of an option, the last one in the end.
-  const auto each = [&](const char* name, auto parse, auto put) {
-    for (const std::string& text : options.all(name)) {
-      auto value = parse(text);
-      if (!value.ok()) {
-        faulty = name;
-        error = std::move(value).error();
-        return false;
-      }
-      put(std::move(value).value());
-    }
-    return true;
-  };
   JobRequest asked;
   JobDescription& job = asked.job;
   job.spec.command = options.rest;
-  job.spec.name = options.last("name");
   if (options.has("tty")) {
+    job.spec.pass_stdin = true;
     job.spec.terminal = client::terminal_size(STDIN_FILENO);
     for (const char* name : {"TERM=xterm", "TERM", "COLORTERM", "LANG"})
       add_variable(job.spec, name);
@@ -257,36 +156,16 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   }
   faulty.clear();
   for (const std::string& entry : options.all("env")) add_variable(job.spec, entry);
-  job.spec.stage = options.all("stage");
-  job.spec.outputs = options.all("out");
-  if (options.has("no-stage")) job.spec.staging = StagingMode::none;
-  job.spec.pass_stdin = options.has("stdin") || options.has("tty");
-  if (options.has("checkpoint"))
-    job.checkpoint.emplace().folder = plain_path(options.last("checkpoint"));
-  if (options.has("checkpoint-every") && !job.checkpoint)
+  if (options.has("checkpoint-every") && !options.has("checkpoint"))
     return Error{Code::invalid, "--checkpoint-every requires --checkpoint DIR"};
-  job.allow_pending = options.has("allow-pending");
-  job.preemptible = options.has("preemptible");
-  const auto stop_options = [&]() -> StopOptions& {
-    return *job.spec.stop ? **job.spec.stop : job.spec.stop->emplace();
-  };
-  const bool read =
-      each("time-limit", parse_duration, [&](auto limit) { job.spec.time_limit = limit; }) &&
-      each("grace", parse_duration, [&](auto grace) { stop_options().grace = grace; }) &&
-      each("signal", parse_warning_signal,
-           [&](auto warning) { std::tie(stop_options().signal, stop_options().lead) = warning; }) &&
-      each("checkpoint-every", parse_duration,
-           [&](auto every) { job.checkpoint->every = every; }) &&
-      each("retries", parse_retries, [&](auto number) { job.retries = number; }) &&
-      each("retry-on", parse_codes, [&](auto codes) { job.retry_on = std::move(codes); }) &&
-      each("max-failures", parse_max_failures, [&](auto most) { job.max_failures = most; }) &&
-      each("on-loss", parse_on_loss, [&](auto way) { job.on_loss = way; }) &&
-      each("priority", parse_priority, [&](auto number) { job.priority = number; }) &&
-      each("after", parse_after, [&](auto before) { job.after.push_back(before); }) &&
-      each("secret", parse_secret, [&](const auto& name) { job.spec.secrets.push_back(name); }) &&
-      each("data", client::parse_data, [&](const auto& wish) { asked.data.push_back(wish); });
-  if (!read) return std::move(*error);
-  job.notify = options.last("notify");
+  for (const JobOption& option : job_options) {
+    if (option.read == nullptr || !options.has(option.row.name)) continue;
+    faulty = option.row.name;
+    for (const std::string& text :
+         option.type == JobOption::Type::flag ? std::vector<std::string>(1) : options.all(faulty))
+      if (Status read = option.read(text, asked); !read.ok()) return std::move(read).error();
+  }
+  faulty.clear();
   std::set<std::string> names;
   for (const client::DataWish& wish : asked.data)
     if (!names.insert(wish.name).second)
@@ -385,12 +264,16 @@ Result<JobRequest> read_job_request(const std::string& command,
 }
 
 std::string needing_cluster(const JobRequest& asked) {
-  if (asked.job.retries > 0) return "--retries";
-  if (!asked.job.notify->empty()) return "--notify";
-  for (const char* option :
-       {"nodes", "array", "each-line", "max-failures", "on-loss", "priority", "after",
-        "allow-pending", "checkpoint", "output-dir", "service", "preemptible"})
-    if (asked.options.has(option)) return std::string("--") + option;
+  for (const JobOption& option : job_options) {
+    if (option.needs == JobOption::Requires::nothing || !asked.options.has(option.row.name))
+      continue;
+    const std::string value = asked.options.last(option.row.name);
+    const bool is_set = option.type == JobOption::Type::integer
+                            ? number_in<std::uint64_t>(value) != 0
+                            : !value.empty();
+    if (option.needs == JobOption::Requires::cluster || is_set)
+      return "--" + std::string(option.row.name);
+  }
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });
   return of_jobs ? "--data JOB:PATH" : "";

@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-namespace gpl::cmd {
+namespace gpl::doctor {
 
 TEST_SUITE("GPU report redaction") {
 namespace {
@@ -32,4 +32,4 @@ TEST_CASE("the words that explain an error are kept") {
 }  // namespace
 }  // TEST_SUITE("GPU report redaction")
 
-}  // namespace gpl::cmd
+}  // namespace gpl::doctor

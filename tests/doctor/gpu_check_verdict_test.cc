@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-namespace gpl::cmd {
+namespace gpl::doctor {
 
 TEST_SUITE("GPU check verdicts") {
 namespace {
@@ -91,4 +91,4 @@ TEST_CASE("a computation on the CPU never passes") {
 }  // namespace
 }  // TEST_SUITE("GPU check verdicts")
 
-}  // namespace gpl::cmd
+}  // namespace gpl::doctor

@@ -15,17 +15,21 @@ namespace {
 constexpr OptionRow worker_rows[] = {
     {"offer", Kind::value, "DEVICES", "Resources:",
      "GPUs to offer to jobs: 'all' (default), 'none', or a list of IDs from 'gpl devices' (cuda:0) "
-     "and GPU types (rocm), such as cuda:0,rocm"},
-    {"cpus", Kind::value, "N", "Resources:", "offer at most N CPUs (default: all)"},
+     "and GPU types (rocm), such as cuda:0,rocm",
+     0, "GPUs to offer: 'all' (default), 'none' or a list"},
+    {"cpus", Kind::value, "N", "Resources:", "offer at most N CPUs (default: all)", 0,
+     "offer at most N CPUs"},
     {"memory", Kind::value, "SIZE",
-     "Resources:", "offer at most this much memory, such as 24Gi (default: all)"},
+     "Resources:", "offer at most this much memory, such as 24Gi (default: all)", 0,
+     "offer at most this much memory"},
     {"limits", Kind::value, "MODE", "Resources:",
      "'warn' or 'enforce' (kill the job) when a job exceeds its --memory or the process limit "
      "(default: warn; the system worker enforces)"},
     {"max-processes", Kind::value, "N",
      "Resources:", "processes and threads allowed per task, or 0 for no limit (default: 16384)"},
     {"ephemeral", Kind::flag, "", "Batch jobs and spot machines:",
-     "offer only this allocation, keep no state, and requeue running jobs on SIGTERM or SIGUSR1"},
+     "offer only this allocation, keep no state, and requeue running jobs on SIGTERM or SIGUSR1", 0,
+     "work inside a batch job or on a spot machine"},
     {"ticket-file", Kind::value, "FILE", "Batch jobs and spot machines:",
      "the output of 'gpl invite NAME --role worker', or '-' for standard input (default: request a "
      "ticket with this account's key)"},
@@ -37,14 +41,18 @@ constexpr OptionRow worker_rows[] = {
      "node-local directory for the files of jobs (default: $TMPDIR or /tmp)"},
     {"join", Kind::optional_value, "HOST:PORT,...", "Cluster:",
      "join a cluster instead of creating one. Searches the local network and any peers listed. "
-     "Install the cluster key first, with 'gpl key set'"},
+     "Install the cluster key first, with 'gpl key set'",
+     0, "join a cluster instead of creating one"},
     {"listen", Kind::value, "ADDR:PORT", "Cluster:",
      "address for peers and clients (default: all addresses, port 7457, or a free port if that is "
-     "taken). With several machines, 'gpl peers' shows the ports in use"},
-    {"detach", Kind::flag, "", "Process:", "run in the background, and return once it is ready"},
+     "taken). With several machines, 'gpl peers' shows the ports in use",
+     0, "address for peers and clients"},
+    {"detach", Kind::flag, "", "Process:", "run in the background, and return once it is ready", 0,
+     "run in the background"},
     {"log", Kind::value, "FILE", "Process:",
      "append the log to FILE (default: stderr). With --detach the default is "
-     "~/.local/state/gpl/ID/peer.log, where ID identifies this machine"},
+     "~/.local/state/gpl/ID/peer.log, where ID identifies this machine",
+     0, "append the log to FILE"},
     {"log-level", Kind::value, "LEVEL", "Process:",
      "'trouble' (default) means warnings and errors only; 'info' also logs normal events"},
 

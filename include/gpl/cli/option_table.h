@@ -23,8 +23,9 @@ struct OptionRow {  // NOLINT(clang-analyzer-optin.performance.Padding): rows ar
   Kind kind = Kind::flag;
   std::string_view value;  ///< what stands for it in --help: "PATH"
   std::string_view group;
-  std::string_view help;  ///< --help wraps it; the shell completions show its first sentence
-  char letter = 0;        ///< its short form
+  std::string_view help;        ///< --help wraps it; the shell completions show its first sentence
+  char letter = 0;              ///< its short form
+  std::string_view brief = {};  ///< its line in -h. If any row has one, -h lists only those
 };
 
 using Kind = OptionRow::Kind;
@@ -61,6 +62,9 @@ Result<ParsedOptions> parse_options(std::span<const OptionRow> table,
 /// The options of `table` that exist, and --help, by group, aligned: the second half of a --help
 /// page.
 std::string describe_options(std::span<const OptionRow> options);
+
+/// The options for -h, with one line each. Returns at most `max_lines` lines.
+std::string summarize_options(std::span<const OptionRow> options, std::size_t max_lines);
 
 /// Returns the suffix of a usage error that refers to the help of `command`.
 std::string help_hint(const std::string& command);

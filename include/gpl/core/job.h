@@ -10,6 +10,7 @@
 
 #include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
+#include "gpl/core/members.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
@@ -303,6 +304,11 @@ struct JobDescription {
   Hint<4, JobId> parent = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
+
+/// A function that copies selected fields of a job asserts this, so that a new field is not omitted
+/// unnoticed.
+inline constexpr std::size_t job_field_count =
+    member_count<JobSpec> + member_count<Requirement> + member_count<JobDescription>;
 
 inline bool is_notification(const JobDescription& job) { return !job.notifies.is_default(); }
 inline bool is_gang(const JobDescription& job) { return std::holds_alternative<Gang>(job.shape); }

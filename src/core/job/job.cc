@@ -515,6 +515,8 @@ std::vector<EnvironmentVariable> slurm_variables_of(const Array& array) {
 }
 
 JobDescription abridged(const JobDescription& job) {
+  static_assert(job_field_count == 62,
+                "a job has a new field: decide whether the record of an ended job keeps it");
   JobDescription row;
   row.spec.command = shortened(job.spec.command);
   row.spec.name = job.spec.name;

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "gpl/cli/option_table.h"
+#include "gpl/jobspec/job_request.h"
+
+namespace gpl::jobspec {
+
+/// The declaration of a job option. The commands' options, their help and completions, and the keys
+/// of job files are all derived from it.
+struct JobOption {
+  /// What a value is. That decides its TOML type, and whether ~/ is expanded.
+  enum class Type : std::uint8_t {
+    flag,
+    text,
+    path,
+    integer,
+    integer_or_text,
+    duration,
+    size,
+    version,
+    range,
+    exit_codes,
+    loss_policy,
+    variables,  ///< K=V entries, or a TOML table
+  };
+  /// The bits of `scope`.
+  enum Scope : std::uint8_t {
+    in_run = 1,
+    in_submit = 2,
+    in_serve = 4,
+    in_call = 8,
+    in_map = 16,
+    in_file =
+        32,  ///< a key of the job files of `gpl run` and of `gpl serve`, if they have the option
+  };
+  enum class Requires : std::uint8_t {
+    nothing,
+    cluster,
+    cluster_if_set,  ///< unless the value is empty or the integer 0
+  };
+
+  cli::OptionRow row;
+  Type type;
+  int scope;
+  Requires needs;
+  /// Called for each value, and with "" for a flag. Null if the option only has a meaning together
+  /// with others, and is read with those.
+  Status (*read)(const std::string& text, JobRequest& request) = nullptr;
+};
+
+/// In the order of --help. An option whose help depends on the command has one entry for each text.
+extern const std::span<const JobOption> job_options;
+
+}  // namespace gpl::jobspec

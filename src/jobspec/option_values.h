@@ -1,0 +1,27 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "gpl/core/job.h"
+#include "gpl/core/result.h"
+
+/// Parsers for the values of job options. Their errors do not name the option.
+namespace gpl::jobspec {
+
+Result<std::uint32_t> parse_retries(std::string_view text);
+Result<std::vector<std::int32_t>> parse_codes(std::string_view text);
+Result<std::uint64_t> parse_max_failures(std::string_view text);
+Result<OnLoss> parse_on_loss(std::string_view text);
+Result<std::int32_t> parse_priority(std::string_view text);
+Result<Dependency> parse_after(std::string_view text);
+Result<std::string> parse_secret(std::string_view text);
+/// "ckpt" of "./ckpt/".
+std::string plain_path(const std::string& text);
+/// Parses SIG@DUR. Without DUR, the signal comes a minute ahead, as in Slurm.
+Result<std::pair<std::int32_t, Duration>> parse_warning_signal(std::string_view text);
+
+}  // namespace gpl::jobspec
