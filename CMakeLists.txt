@@ -41,7 +41,7 @@ gpl_layer(jobspec DEPENDS cli client views gang attempt slurm config probe artif
 gpl_layer(bridge DEPENDS jobspec cli client peer views config probe posix core)
 gpl_layer(startup DEPENDS jobspec cli client migrate peer engine config probe net auth wire posix core)
 gpl_layer(doctor DEPENDS cli client peer views attempt config probe posix core)
-gpl_layer(web DEPENDS cli client views net posix core)
+gpl_layer(web DEPENDS cli client views attempt net posix core)
 
 include(cmake/python_package.cmake)
 include(cmake/web_assets.cmake)
@@ -49,7 +49,7 @@ include(cmake/web_assets.cmake)
 # Hashes, keys, compression, XML and HTTP, from static libraries: the binary is to need none.
 target_link_libraries(gpl_artifact PUBLIC ${SODIUM} ${ZSTD})
 target_link_libraries(gpl_auth PUBLIC ${SODIUM})
-target_link_libraries(gpl_probe PUBLIC ${PUGIXML})
+target_link_libraries(gpl_probe PUBLIC ${PUGIXML} ${SODIUM})
 target_link_libraries(gpl_web PUBLIC ${HTTP_PARSER} ${SODIUM})
 cmake_path(GET HTTP_PARSER_HEADER PARENT_PATH http_parser_directory)
 target_include_directories(gpl_web SYSTEM PRIVATE "${http_parser_directory}")

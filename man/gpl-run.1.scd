@@ -289,6 +289,9 @@ These options need a cluster. See *gpl-launcher*(5).
 *--gpu-memory* _SIZE_
 	Require this much memory on each GPU. Memory in use outside *gpl* does not count as
 	available. On a GPU with unified memory, the amount is also reserved of the main memory.
+	Drivers report slightly less than a card's nominal size. Without *--gpu-share*, a card may
+	therefore fall short of a whole number of GiB by 1/128, so an RTX 4090 satisfies 24Gi.
+	Waiting for such a card needs feature level 4.
 
 *--gpu-share*
 	Reserve only the *--gpu-memory* amount. Other jobs with *--gpu-share* may use the rest

@@ -59,6 +59,9 @@ reason.
 
 # OPTIONS
 
+*--everyone*
+	Make *last* and *all* include other users' jobs. At most 100 jobs can be selected.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).
 

@@ -14,7 +14,7 @@
 namespace gpl::attempt {
 namespace {
 
-constexpr std::size_t offset_bytes = 8;
+constexpr std::size_t offset_bytes = line_offset_bytes;
 
 }  // namespace
 

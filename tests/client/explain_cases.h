@@ -107,7 +107,12 @@ inline std::vector<ExplainCase> cases_of_devices() {
       {"too_little_memory",
        "--gpu cuda --gpu-memory 40G",
        {lab1(), peer("lab2", {t4(0), rtx4090(1)}), mac()}},
-      {"memory_that_only_looks_equal", "--gpu cuda --gpu-memory 24Gi", {[] {
+      {"memory_that_only_looks_equal", "--gpu cuda --gpu-share --gpu-memory 24Gi", {[] {
+         PeerView view = peer("lab1", {rtx4090(0)});
+         view.accelerators[0].memory_bytes = gib(24) - 12'345'678;
+         return view;
+       }()}},
+      {"memory_of_the_nominal_size", "--gpu cuda --gpu-memory 24Gi", {[] {
          PeerView view = peer("lab1", {rtx4090(0)});
          view.accelerators[0].memory_bytes = gib(24) - 12'345'678;
          return view;

@@ -56,13 +56,13 @@ TEST_CASE("a state says its place in the queue, and how far several tasks are") 
   CHECK(state_words(queued) == "queued (#2)");
   queued.tasks = 10;
   queued.succeeded = 7;
-  CHECK(state_words(queued) == "queued 7/10");  // the others wait for their next try
+  CHECK(state_words(queued) == "queued (7/10 ended)");  // the others wait for their next try
   wire::JobSummary running = in_state("running");
   CHECK(state_words(running) == "running");
   running.tasks = 100;
   running.succeeded = 35;
   running.failed = 2;
-  CHECK(state_words(running) == "running 37/100");
+  CHECK(state_words(running) == "running (37/100 ended)");
 }
 
 TEST_CASE("the state of an ended job is its outcome") {

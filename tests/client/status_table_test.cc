@@ -95,9 +95,8 @@ TEST_CASE("of several machines the line tells how many may be lost") {
         "Cluster 7f3a: 4 of 4 peers up, leader lab1. Tolerates the loss of 1 machine.\n");
   status.can_lose = 0;
   status.voters = 1;
-  CHECK(
-      cluster_line(status) ==
-      "Cluster 7f3a: 4 of 4 peers up, leader lab1. Cannot tolerate the loss of another machine.\n");
+  CHECK(cluster_line(status) ==
+        "Cluster 7f3a: 4 of 4 peers up, leader lab1. Cannot tolerate the loss of a machine.\n");
 }
 
 TEST_CASE("without a leader that is what the line says") {
@@ -232,7 +231,7 @@ TEST_CASE("a job on several peers shows these, and how many there are more") {
   many.succeeded = 35;
   many.failed = 2;
   many.where = {"lab1 cuda:0", "lab1 cuda:1", "mac"};
-  CHECK(only_job(many).find("running 37/100  3m    lab1, mac  ") != std::string::npos);
+  CHECK(only_job(many).find("running (37/100 ended)  3m    lab1, mac  ") != std::string::npos);
   CHECK(only_job(many).find("  (2 failed") != std::string::npos);
   many.where = {"a", "b", "c", "d", "e"};
   CHECK(only_job(many).find(" a, b, c +2 ") != std::string::npos);

@@ -88,6 +88,14 @@ TEST_CASE("of several holders all have to end, or enough of them") {
   CHECK(change_of(judge(cpus(4), peer, now)) == "enough of job 1 and job 2 end");
 }
 
+TEST_CASE("jobs that must all end are not named again as jobs of which enough must end") {
+  Requirement asked = cpus(4);
+  asked.memory_bytes = 64 * gib;
+  CHECK(
+      explain(asked, {loaded({load(4, 8, "job 1", 180), load(3, 8, "job 2", 60)})}, now).headline ==
+      "waiting: lab1 can run it when job 1 and job 2 end");
+}
+
 TEST_CASE("those who are not listed are counted, and what is waited for is an amount") {
   PeerView peer = loaded({load(2, 0, "job 1", 180)});
   peer.cpus_held = 8;

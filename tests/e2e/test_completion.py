@@ -156,6 +156,12 @@ def test_fish_offers_job_files_to_run(place):
     assert "job.toml" in offered_by_fish(place, "gpl run j")
 
 
+def test_fish_completes_a_path_with_an_escaped_blank(place):
+    need("fish")
+    (place.work / "our data").mkdir()
+    assert offered_by_fish(place, "gpl run --stage our\\ d") == {"our data/"}
+
+
 def test_zsh_takes_the_script(gpl, tmp_path):
     need("zsh")
     (tmp_path / "_gpl").write_text(script(gpl, "zsh"))

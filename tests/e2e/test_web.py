@@ -224,6 +224,19 @@ def test_an_array_is_shown_by_task(web, run):
     assert [file["path"] for file in web.api(f"jobs/{job}/files", task=4)["files"]] == ["out4"]
 
 
+def test_a_task_shows_its_line(web, run):
+    (run.work / "lines").write_text("lr=0.1\n<b>lr=0.2\n")
+    job = submit(run, "true", "--each-line", "lines", *NO_MACHINE, wait=False)
+    assert [web.api(f"jobs/{job}/parameters", task=task)["line"] for task in (0, 1)] == ["lr=0.1", "<b>lr=0.2"]
+    assert web.request(f"/api/jobs/{job}/parameters?task=2").status == 400
+    job = submit(run, "true", "--array", "1,5", *NO_MACHINE, wait=False)
+    assert [web.request(f"/api/jobs/{job}/parameters?task={task}").status for task in (1, 2)] == [200, 404]
+    lines = [str(number) * 100_000 for number in range(10)] * 5  # more than one chunk
+    (run.work / "lines").write_text("\n".join(lines))
+    job = submit(run, "true", "--each-line", "lines", *NO_MACHINE, wait=False)
+    assert [task for task in range(50) if web.api(f"jobs/{job}/parameters", task=task)["line"] != lines[task]] == []
+
+
 def test_a_gang_has_a_log(web, run):
     job = submit(run, "echo node", "--nodes", "1")
     assert web.api(f"jobs/{job}")["kind"] == "gang"

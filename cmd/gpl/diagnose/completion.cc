@@ -118,8 +118,8 @@ function __gpl_complete
     set -l words (commandline -opc)
     set -l word (commandline -ct)
     set -l option (string match -r -- '^--[^=]*=' "$word")
-    set -l value (string replace -- "$option" '' "$word")
     set -l typed (string unescape -- "$word"; or echo "$word")
+    set -l value (string replace -- "$option" '' "$typed")
     for line in (gpl complete $words[2..-1] "$typed" 2>/dev/null)
         switch $line
             case ':command *'

@@ -17,6 +17,7 @@
 namespace gpl::attempt {
 
 inline constexpr std::string_view lines_path = ".gpl/lines";  ///< in the tree
+inline constexpr std::size_t line_offset_bytes = 8;
 /// The kernel takes no longer variable.
 inline constexpr std::size_t most_line_bytes = std::size_t{128} * 1024 - sizeof "GPL_TASK_LINE=";
 

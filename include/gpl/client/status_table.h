@@ -16,6 +16,7 @@ struct Screen {
   Instant now;
   std::optional<std::size_t> width;        ///< in columns; nothing: no terminal, nothing is cut
   std::optional<std::size_t> height = {};  ///< lines that may be taken
+  bool is_live = false;  ///< running jobs come first, then the queue, then ended jobs
 };
 
 /// The cluster on one screen: a line for it, a table of its peers, one of its jobs.

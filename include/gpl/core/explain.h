@@ -16,13 +16,17 @@ namespace gpl {
 
 class ClusterState;
 
-/// Two sizes to be compared by a person: in bytes where they are not equal and would look it.
+/// Two sizes to be compared by a person: in MiB or bytes where they differ but would look equal.
 struct MemoryWords {
   MemoryWords(std::uint64_t one_bytes, std::uint64_t other_bytes)
       : one(format_memory_size(one_bytes)), other(format_memory_size(other_bytes)) {
     if (one_bytes == other_bytes || one != other) return;
-    one = std::to_string(one_bytes) + " bytes";
-    other = std::to_string(other_bytes) + " bytes";
+    const bool needs_bytes = one_bytes >> 20U == other_bytes >> 20U;
+    const auto exact = [&](std::uint64_t bytes) {
+      return needs_bytes ? std::to_string(bytes) + " bytes" : std::to_string(bytes >> 20U) + " MiB";
+    };
+    one = exact(one_bytes);
+    other = exact(other_bytes);
   }
   std::string one;
   std::string other;

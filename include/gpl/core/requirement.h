@@ -110,6 +110,10 @@ struct Requirement {
   friend bool operator==(const Requirement&, const Requirement&) = default;
 };
 
+/// The free memory that a GPU needs for the job, in bytes; 0 if the job names none. Drivers report
+/// slightly less than a card's nominal size, so a whole GPU may fall short of whole GiB by 1/128.
+std::uint64_t min_gpu_memory(const Requirement& requirement);
+
 /// Whether the requirement makes sense by itself: Code::invalid names the option and the value. A
 /// job's devices are all of one kind, so a framework that drives another kind is refused.
 Status validate(const Requirement& requirement);

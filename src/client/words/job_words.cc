@@ -230,7 +230,8 @@ std::string state_words(const wire::JobSummary& job) {
     return job.failed > 0 && !has_failed(job) ? "interrupted" : outcome_in_short(*job.outcome);
   const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
   if (job.tasks > 1 && (done > 0 || state == JobState::running))
-    return printable(job.state) + " " + std::to_string(done) + "/" + std::to_string(job.tasks);
+    return printable(job.state) + " (" + std::to_string(done) + "/" + std::to_string(job.tasks) +
+           " ended)";
   if (state == JobState::queued && job.position > 0)
     return "queued (#" + std::to_string(job.position) + ")";
   return printable(job.state);

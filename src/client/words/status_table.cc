@@ -239,7 +239,10 @@ std::string fault_tolerance(const wire::ClusterStatus& status) {
     return "The queue has no second copy.";
   if (status.unprotected)
     return "The queue has no current second copy, because the other peer is down or behind.";
-  if (status.can_lose == 0) return "Cannot tolerate the loss of another machine.";
+  if (status.can_lose == 0)
+    return std::ranges::all_of(status.peers, is_reachable)
+               ? "Cannot tolerate the loss of a machine."
+               : "Cannot tolerate the loss of another machine.";
   if (status.voters == 1)
     return "The queue is on two machines. If " + printable(status.leader) +
            " fails, run 'gpl peers recover' on the other.";
@@ -342,7 +345,7 @@ std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen
   for (;;) {
     std::vector<wire::JobSummary> jobs(active.begin(), active.end());
     jobs.insert(jobs.end(), ended.begin(), ended.end());
-    std::ranges::sort(jobs, {}, &wire::JobSummary::id);
+    if (!screen.is_live) std::ranges::sort(jobs, {}, &wire::JobSummary::id);
     std::string text = head + jobs_text(jobs, screen);
     if (jobs.size() < all) text += more_line(all - jobs.size(), "gpl status --all --everyone");
     for (const wire::JobSummary& job : jobs)

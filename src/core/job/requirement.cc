@@ -174,7 +174,11 @@ Status read_count(const std::string& option, const std::optional<std::string>& v
   if (!value) return success();
   into = number_in<int>(*value);
   if (into && *into >= 0) return success();
-  return refused_option(option, *value, "expected a non-negative integer");
+  const bool is_fraction = option == "gpus" && value->find_first_of("./") != std::string::npos;
+  return refused_option(
+      option, *value,
+      std::string("expected a non-negative integer") +
+          (is_fraction ? ". For part of a GPU, pass --gpu-share and --gpu-memory SIZE" : ""));
 }
 
 Status read_size(const std::string& option, const std::optional<std::string>& value,
@@ -190,7 +194,12 @@ Status read_kind(const RequirementText& text, Requirement& requirement) {
   if (!text.gpu || to_lower(*text.gpu) == "any") return success();
   requirement.kind = accelerator_kind(to_lower(*text.gpu));
   if (requirement.kind) return success();
-  return refused_option("gpu", *text.gpu, "expected cuda, rocm, mps, xpu or any");
+  std::string why = "expected cuda, rocm, mps, xpu or any";
+  if (number_in<int>(*text.gpu).value_or(1000) < 100)
+    why += ". For a number of GPUs, pass --gpus " + *text.gpu;
+  else if (std::ranges::any_of(*text.gpu, is_digit))
+    why += ". For a model, pass --gpu-model " + shell_words({"*" + *text.gpu + "*"});
+  return refused_option("gpu", *text.gpu, why);
 }
 
 Status read_capability(const RequirementText& text, Requirement& requirement) {
@@ -342,6 +351,12 @@ Status validate(const Requirement& requirement) {
           "the job uses the image's own software");
   }
   return check_kinds(requirement);
+}
+
+std::uint64_t min_gpu_memory(const Requirement& requirement) {
+  const std::uint64_t bytes = requirement.gpu_memory_bytes.value_or(0);
+  const bool is_nominal = !requirement.gpu_share && bytes % (std::uint64_t{1} << 30U) == 0;
+  return is_nominal ? bytes - bytes / 128 : bytes;
 }
 
 Result<Requirement> parse_requirement(const RequirementText& text) {

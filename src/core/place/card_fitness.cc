@@ -22,8 +22,7 @@ bool lacks_gpu_room(const PeerOffer& offer, const Allocation& allocation, const 
         *card->memory_bytes - std::min(*card->memory_bytes, **card->outside_bytes);
     const bool waits_if_busy = *card->when_busy == BusyGpus::wait ||
                                (*card->when_busy == BusyGpus::automatic && avoids_busy);
-    return left < asked.gpu_memory_bytes.value_or(0) ||
-           (waits_if_busy && !asked.gpu_share && is_busy(*card));
+    return left < min_gpu_memory(asked) || (waits_if_busy && !asked.gpu_share && is_busy(*card));
   });
 }
 

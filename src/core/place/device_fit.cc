@@ -40,7 +40,7 @@ void check_abilities(const Requirement& requirement, const PeerView& peer,
   if (requirement.gpu_memory_bytes && !candidate.memory_bytes) {
     candidate.lacks.push_back(ReasonCode::gpu_memory_unknown);
   } else if (requirement.gpu_memory_bytes &&
-             *candidate.memory_bytes < *requirement.gpu_memory_bytes) {
+             *candidate.memory_bytes < min_gpu_memory(requirement)) {
     candidate.lacks.push_back(ReasonCode::gpu_memory);
   }
   if (!requirement.compute_capability) return;
@@ -74,7 +74,7 @@ void check_holds(const Requirement& requirement, const PeerView& peer, DeviceCan
   if (candidate.slice == nullptr)
     candidate.outside_bytes =
         candidate.device->outside_bytes->value_or(used - std::min(used, shared_bytes));
-  candidate.memory_is_used = *requirement.gpu_memory_bytes > candidate.left_bytes();
+  candidate.memory_is_used = min_gpu_memory(requirement) > candidate.left_bytes();
 }
 
 void check_condition(const Requirement& requirement, const PeerView& peer,
@@ -165,7 +165,10 @@ Reason lack_of(ReasonCode code, const Requirement& requirement, const DeviceCand
     const std::string inside = "*" + asked + "*";
     Remedy remedy{(device.name.empty() ? "any model" : device.name) + " is acceptable",
                   "the job requests " + asked, 30};
-    if (matches_model(inside, device.name)) remedy = {"you pass --gpu-model '" + inside + "'"};
+    if (matches_model(inside, device.name))
+      return lack(
+          device.name + ", but --gpu-model must match the whole name, as '" + inside + "' does",
+          {"you pass --gpu-model '" + inside + "'"}, asked, device.name);
     return lack((device.name.empty() ? "its model is unknown" : device.name) + ", not " + asked,
                 std::move(remedy), asked, device.name.empty() ? "unknown" : device.name);
   }

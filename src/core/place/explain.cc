@@ -238,6 +238,16 @@ std::string awaited(const std::vector<Reason>& reasons) {
   }
   // One job may have both a device and the processors.
   if (devices.size() == 1) std::erase(parts, devices.front());
+  // Once all of some jobs have ended, so have enough of them.
+  std::vector<std::string> certain = parts;
+  if (devices.size() == 1) certain.push_back(devices.front());
+  for (const std::string& all : certain) {
+    const std::string jobs_end = all.substr(0, all.size() - (all.ends_with(" ends") ? 1 : 0));
+    for (const char* some : {"enough of ", "enough tasks of "}) {
+      std::erase(parts, some + jobs_end);
+      if (std::ranges::count(devices, some + jobs_end) > 0) devices.clear();
+    }
+  }
   if (!devices.empty()) parts.push_back(joined(devices, " or "));
   return in_words(parts);
 }

@@ -60,7 +60,7 @@ bool frees_by_jobs(const Requirement& requirement, const DeviceCandidate& candid
   if (candidate.set_aside) return false;
   if (!candidate.memory_is_used) return true;
   return *candidate.memory_bytes - std::min(*candidate.memory_bytes, candidate.outside_bytes) >=
-         *requirement.gpu_memory_bytes;
+         min_gpu_memory(requirement);
 }
 
 // When the last of the jobs in its way must be over; nothing when one has no limit.

@@ -17,7 +17,8 @@ constexpr std::size_t max_running_exchanges = 4;
 /// These requests can wait long for an unreachable worker, so they must not delay the others. An
 /// observer gets no large response to them.
 bool reads_job_output(const Request& request) {
-  return request.path.ends_with("/log") || request.path.ends_with("/files");
+  return request.path.ends_with("/log") || request.path.ends_with("/files") ||
+         request.path.ends_with("/parameters");
 }
 
 void reject_path(WebExchange& exchange) {
@@ -36,6 +37,7 @@ void route_job(WebExchange& exchange, JobId id, std::string_view suffix) {
                         : suffix == "/explanation" ? get_web_explanation
                         : suffix == "/resources"   ? get_web_resources
                         : suffix == "/files"       ? get_web_files
+                        : suffix == "/parameters"  ? get_web_parameters
                         : suffix == "/log"         ? get_web_log
                                                    : nullptr;
   if (endpoint == nullptr) return reject_path(exchange);

@@ -24,6 +24,8 @@ void get_web_services(WebExchange& exchange);
 void get_web_job(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_explanation(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_resources(WebExchange& exchange, const wire::JobSummary& job);
+/// The values that distinguish one task of an array.
+void get_web_parameters(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_files(WebExchange& exchange, const wire::JobSummary& job);
 /// `job_json` with the display strings.
 Json web_job_json(const wire::JobSummary& job);

@@ -1,7 +1,9 @@
 // The endpoints of `gpl web` that describe one job, except its log.
+#include "gpl/attempt/task_lines.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/service_status.h"
+#include "gpl/core/bytes.h"
 #include "gpl/posix/clock.h"
 #include "gpl/views/resources_json.h"
 #include "web/api/web_endpoints.h"
@@ -37,6 +39,24 @@ std::vector<std::string> web_file_problems(const wire::Results& results) {
       problems.push_back(missing.message);
   if (problems.empty() && !results.lacking.empty()) problems.push_back(results.lacking);
   return problems;
+}
+
+/// Passes exactly `bytes` bytes to `done`. A peer responds with one chunk at a time.
+void read_lines_data(WebExchange& exchange, JobId job, std::uint64_t offset, std::uint64_t bytes,
+                     const std::function<void(const std::string&)>& done,
+                     const std::string& read = "") {
+  if (read.size() >= bytes) return done(read);
+  exchange.query<wire::FilePiece>(
+      wire::FetchFile{job,
+                      {},
+                      std::string(attempt::lines_path),
+                      offset + read.size(),
+                      static_cast<std::uint32_t>(bytes - read.size())},
+      [&exchange, job, offset, bytes, done, read](const wire::FilePiece& piece) {
+        if (piece.data.empty())
+          return exchange.fail(HttpStatus::bad_gateway, "the job's --each-line data is damaged");
+        read_lines_data(exchange, job, offset, bytes, done, read + piece.data);
+      });
 }
 
 }  // namespace
@@ -91,6 +111,29 @@ void get_web_resources(WebExchange& exchange, const wire::JobSummary& job) {
                                      [&exchange](const wire::JobResources& resources) {
                                        exchange.succeed(views::resources_json(resources, true));
                                      });
+}
+
+void get_web_parameters(WebExchange& exchange, const wire::JobSummary& job) {
+  if (!job.description || !std::holds_alternative<Array>(job.description->shape))
+    return exchange.fail(HttpStatus::not_found, name_of_job(job.id) + " is not an array");
+  const TaskRange tasks = tasks_of(job.description->shape);
+  const auto task = exchange.number("task", tasks.first.value, tasks.first.value, tasks.last.value);
+  if (!task) return;
+  if (tasks_among(job.description->shape, {TaskId{*task}, TaskId{*task}}).empty())
+    return exchange.fail(HttpStatus::not_found,
+                         name_of_job(job.id) + " has no task " + std::to_string(*task));
+  if (!job.description->has_lines) return exchange.succeed({{"task", *task}, {"line", nullptr}});
+  constexpr std::size_t offset_bytes = attempt::line_offset_bytes;
+  read_lines_data(
+      exchange, job.id, *task * offset_bytes, 2 * offset_bytes,
+      [&exchange, id = job.id, task](const std::string& ends) {
+        const std::uint64_t start = read_u64(ends, 0);
+        const std::uint64_t bytes =
+            std::min<std::uint64_t>(read_u64(ends, offset_bytes) - start, attempt::most_line_bytes);
+        read_lines_data(exchange, id, start, bytes, [&exchange, task](const std::string& line) {
+          exchange.succeed({{"task", *task}, {"line", line}});
+        });
+      });
 }
 
 void get_web_files(WebExchange& exchange, const wire::JobSummary& job) {

@@ -41,8 +41,16 @@ function overview(job) {
       [isActive(job) ? "cancel" : "rerun", job.job]));
 }
 
-/** @param {Job} job */
-function tasksCard(job) {
+/** @param {Scope} scope @param {Job} job */
+function taskParameters(scope, job) {
+  /** @type {{task: number, line: string?}?} */
+  const data = scope.poll(withQuery(`jobs/${job.job}/parameters`, {task: parameter("task")}), 600000).data;
+  return data && h("p.toolbar", {}, `Task ${data.task} gets `, h("code", {}, `GPL_TASK_ID=${data.task}`),
+    data.line !== null && [" and the argument ", h("code", {}, data.line)]);
+}
+
+/** @param {Scope} scope @param {Job} job */
+function tasksCard(scope, job) {
   const {succeeded, failed, cancelled, under_way: running, waiting} = job;
   return card("Tasks",
     h("div.heading", {}, `${succeeded + failed + cancelled} of ${job.tasks} ended`,
@@ -50,6 +58,7 @@ function tasksCard(job) {
         .map(([state, count]) => count > 0 && badge(state, `${count} ${state}`)),
       h("span.muted.trailing", {}, job.rate_text)),
     taskBar(job),
+    job.kind === "array" && job.readable && taskParameters(scope, job),
     job.failed_tasks.length > 0 && h("p.toolbar", {}, "Failed:",
       job.failed_tasks.slice(0, MAX_FAILED_RANGES).map(({first, last}) =>
         h("a", {href: routeWith({task: first})}, first === last ? `task ${first}` : `tasks ${first}-${last}`)),
@@ -119,7 +128,7 @@ export function jobView(scope, id) {
     heading(job.name ? `Job ${job.job}: ${job.name}` : `Job ${job.job}`, jobBadge(job)),
     job.category === "waiting" ? card("Why it is waiting", explanation(scope, job)) : job.why && note(job.why),
     overview(job),
-    job.service ? card("Service", serviceStatus(job.job, job.service)) : job.tasks > 1 && tasksCard(job),
+    job.service ? card("Service", serviceStatus(job.job, job.service)) : job.tasks > 1 && tasksCard(scope, job),
     dependenciesCard(scope, job),
     job.readable ? logCard(job) :
       placeholder("No permission", note("Your key can list this job, but cannot read its log or files.")),

@@ -38,6 +38,19 @@ std::optional<wire::Refused> if_ambiguous(const ClusterState& state, const std::
                        std::nullopt};
 }
 
+/// A leader from before level 4 compares GPU memory exactly, and would never place such a job.
+bool needs_nominal_size(const ClusterState& state, const JobDescription& job, Instant now) {
+  Requirement exact = job.requirement;
+  if (state.feature_level() >= 4 || min_gpu_memory(exact) == exact.gpu_memory_bytes.value_or(0))
+    return false;
+  --*exact.gpu_memory_bytes;  // no longer a whole number of GiB
+  const auto is_impossible = [&](const Requirement& requirement) {
+    return explain_new(state, requirement, true, now, least_peers(job.shape), job.spec.time_limit)
+               .verdict == Verdict::never;
+  };
+  return is_impossible(exact) && !is_impossible(job.requirement);
+}
+
 }  // namespace
 
 bool all_have_reported(const Consensus& consensus) {
@@ -86,6 +99,13 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
     Explanation explanation = explain_new(state, job.requirement, all_reported, now,
                                           least_peers(job.shape), job.spec.time_limit);
     if (explanation.verdict == Verdict::never) return never(std::move(explanation));
+    if (needs_nominal_size(state, job, now))
+      return wire::Refused{exit_failed,
+                           "the GPUs have slightly less than " +
+                               format_memory_size(*job.requirement.gpu_memory_bytes) +
+                               " of memory, which is accepted only once the whole cluster is "
+                               "upgraded. Pass a smaller --gpu-memory",
+                           std::nullopt};
   }
   return command::Submit{asked.request, submitter, job, std::move(placings), now};
 }
