@@ -231,8 +231,8 @@ TEST_CASE("a job on several peers shows these, and how many there are more") {
   many.succeeded = 35;
   many.failed = 2;
   many.where = {"lab1 cuda:0", "lab1 cuda:1", "mac"};
-  CHECK(only_job(many).find("running (37/100 ended)  3m    lab1, mac  ") != std::string::npos);
-  CHECK(only_job(many).find("  (2 failed") != std::string::npos);
+  CHECK(only_job(many).find("running  3m    lab1, mac  ") != std::string::npos);
+  CHECK(only_job(many).find("  (37/100 ended; 2 failed") != std::string::npos);
   many.where = {"a", "b", "c", "d", "e"};
   CHECK(only_job(many).find(" a, b, c +2 ") != std::string::npos);
   many.state = "ended";

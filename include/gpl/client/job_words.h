@@ -22,7 +22,9 @@ std::string outcome_words(const Outcome& outcome);
 /// The same in a word or two, for a table.
 std::string outcome_in_short(const Outcome& outcome);
 
-/// "running", "running 37/100", "queued (#2)", "succeeded", "failed (3)".
+/// Returns "37/100 ended" for a job whose tasks are in progress, and otherwise "".
+std::string format_ended_tasks(const wire::JobSummary& job);
+/// "running", "running (37/100 ended)", "queued (#2)", "succeeded", "failed (3)".
 std::string state_words(const wire::JobSummary& job);
 
 /// The run time of a job that has started, and the waiting time of one that has not. Returns

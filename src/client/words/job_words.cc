@@ -223,15 +223,21 @@ std::string outcome_in_short(const Outcome& outcome) {
                     outcome);
 }
 
+std::string format_ended_tasks(const wire::JobSummary& job) {
+  const JobState state = status_of(job).state;
+  const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
+  const bool is_in_progress = state == JobState::running || (done > 0 && state != JobState::ended);
+  if (job.tasks < 2 || *job.service || !is_in_progress) return "";
+  return std::to_string(done) + "/" + std::to_string(job.tasks) + " ended";
+}
+
 std::string state_words(const wire::JobSummary& job) {
   if (std::string own = *job.service ? format_service_state(job) : ""; !own.empty()) return own;
   const JobState state = status_of(job).state;
   if (state == JobState::ended && job.outcome)
     return job.failed > 0 && !has_failed(job) ? "interrupted" : outcome_in_short(*job.outcome);
-  const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
-  if (job.tasks > 1 && (done > 0 || state == JobState::running))
-    return printable(job.state) + " (" + std::to_string(done) + "/" + std::to_string(job.tasks) +
-           " ended)";
+  if (const std::string ended = format_ended_tasks(job); !ended.empty())
+    return printable(job.state) + " (" + ended + ")";
   if (state == JobState::queued && job.position > 0)
     return "queued (#" + std::to_string(job.position) + ")";
   return printable(job.state);

@@ -215,7 +215,7 @@ std::string reason_of_end(const wire::JobSummary& job) {
 }
 
 std::string note_of(const wire::JobSummary& job, Instant now) {
-  std::vector<std::string> parts;
+  std::vector<std::string> parts = {format_ended_tasks(job)};
   const std::string id = std::to_string(job.id.value);
   if (job.tasks > 1 && job.failed > 0)
     parts.push_back(std::to_string(job.failed) +
@@ -322,10 +322,11 @@ std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& s
   table.last_may_be_cut = true;
   for (const wire::JobSummary& job : jobs) {
     const std::optional<Duration> time = elapsed_time(job, screen.now);
-    table.rows.push_back(
-        {{std::to_string(job.id.value), state_words(job), time ? format_short(*time) : "-",
-          place_cell(job.where), format_user(job), command_cell(job)},
-         note_of(job, screen.now)});
+    table.rows.push_back({{std::to_string(job.id.value),
+                           progress_note(job).empty() ? state_words(job) : printable(job.state),
+                           time ? format_short(*time) : "-", place_cell(job.where),
+                           format_user(job), command_cell(job)},
+                          note_of(job, screen.now)});
   }
   if (screen.width.value_or(narrow_width) < narrow_width) remove_column(table, "USER");
   return table.rows.empty() ? "" : to_text(table, screen.width);
