@@ -626,7 +626,7 @@ A queued job still imports the submitted copy of each editable install there, th
 directory _.gpl/python_ at the front of its PYTHONPATH. A source outside the current
 directory is staged for this if it has at most 256 MiB; otherwise *gpl* warns. A module
 that ignore rules exclude is imported from the original package, but data files need *--stage*.
-If the command, or a shell script or makefile that it names, replaces PYTHONPATH or runs
+If the command, or a shell script, Python script or makefile that it names, replaces PYTHONPATH or runs
 *python -I* or *-E*, the environment is uploaded instead, as for another machine. If it cannot be, or a package has
 ignored files, *gpl* warns that the job will see later edits. A local run
 starts at once, and imports the originals.
@@ -799,7 +799,8 @@ _DIR_ starts without one.
 A checkpoint also has the files that *--out* names, as far as they are written. They
 therefore remain results if the attempt is lost. The next attempt has them only below
 _.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
-which the job appends in _DIR_; *gpl* warns if an attempt starts a log elsewhere again.
+which the job appends in _DIR_; *gpl* warns if an attempt starts a log (see below), or a _.txt_, _.out_ or _.tsv_
+file, elsewhere again.
 
 Each copy represents one point in time. *gpl* waits for files that are open for writing,
 and starts over if a file changes. It also waits until the job has paused its writing for 5

@@ -154,9 +154,9 @@ def test_a_periodic_copy_waits_for_the_rest_of_a_save(start):
 
 @pytest.mark.parametrize("rows, warns", [("echo $GPL_ATTEMPT >>", True), ("seq $GPL_ATTEMPT >", False)])
 def test_a_log_that_lacks_the_lines_of_earlier_attempts_gets_a_warning(start, rows, warns):
-    done = start()("run", "--checkpoint", "ckpt", "--retries", "1", "--out", "log.csv", "--", "sh", "-c",
-                   f"mkdir -p ckpt; touch ckpt/a; {rows} log.csv; [ $GPL_ATTEMPT = 2 ]")
-    assert (done.returncode, b"started log.csv again" in done.stderr) == (0, warns)
+    done = start()("run", "--checkpoint", "ckpt", "--retries", "1", "--out", "log.txt", "--", "sh", "-c",
+                   f"mkdir -p ckpt; touch ckpt/a; {rows} log.txt; [ $GPL_ATTEMPT = 2 ]")
+    assert (done.returncode, b"started log.txt again" in done.stderr) == (0, warns)
 
 
 COUNT = ("mkdir -p ckpt out; n=$(($(cat ckpt/n$GPL_TASK_ID 2>/dev/null || echo 0) + 1)); echo $(cat code) $n;"

@@ -27,6 +27,11 @@ std::optional<std::string> read_log_start(int work, const std::string& path) {
   return start;
 }
 
+bool may_be_appended_to(const std::string& path) {
+  return is_log_name(path) || path.ends_with(".txt") || path.ends_with(".out") ||
+         path.ends_with(".tsv");
+}
+
 }  // namespace
 
 std::string restarted_logs_warning(const std::string& work, const CheckpointWish& checkpoint) {
@@ -43,7 +48,7 @@ std::string restarted_logs_warning(const std::string& work, const CheckpointWish
       if (names_left-- == 0) return "";
       const std::string saved = prefix + child.name;
       if (child.type == DT_DIR || child.type == DT_UNKNOWN) pending.push_back(saved + "/");
-      if (!is_log_name(saved)) continue;
+      if (!may_be_appended_to(saved)) continue;
       const std::string path = saved.substr(saved.find('/', saved_outputs_prefix.size()) + 1);
       const std::optional<std::string> before = read_log_start(root.value().get(), saved);
       const std::optional<std::string> now = read_log_start(root.value().get(), path);

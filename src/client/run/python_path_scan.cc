@@ -16,6 +16,8 @@
 namespace gpl::client {
 namespace {
 
+constexpr std::size_t max_script_bytes = std::size_t{256} * 1024;
+
 /// Returns the words of one line of shell code, without quotes and without a comment.
 std::vector<std::string> shell_words_of(std::string_view line) {
   std::vector<std::string> words(1);
@@ -65,11 +67,27 @@ bool ignores_python_path(const std::vector<std::string>& words) {
   return false;
 }
 
+/// Looks for a line that sets the variable for a child process and does not use its old value.
+bool python_script_sets_python_path(const std::filesystem::path& path) {
+  std::error_code missing;
+  if (path.extension() != ".py" || !std::filesystem::is_regular_file(path, missing)) return false;
+  const std::string text =
+      posix::read_file_at(AT_FDCWD, path.c_str(), max_script_bytes).value_or("");
+  return std::ranges::any_of(split(text, '\n'), [](std::string_view line) {
+    const std::string code = joined(shell_words_of(line), "");
+    const std::size_t at = code.find("PYTHONPATH");
+    if (at == std::string::npos || at != code.rfind("PYTHONPATH") || at == 0) return false;
+    const std::string_view rest = std::string_view(code).substr(at - 1);
+    return rest.starts_with("[PYTHONPATH]=") || rest.substr(1).starts_with("PYTHONPATH:") ||
+           rest.starts_with(",PYTHONPATH=");
+  });
+}
+
 /// Returns "" for anything but a shell script or a makefile.
 std::string read_shell_code(const std::filesystem::path& path) {
   std::error_code missing;
   if (!std::filesystem::is_regular_file(path, missing)) return "";
-  Result<std::string> text = posix::read_file_at(AT_FDCWD, path.c_str(), std::size_t{256} * 1024);
+  Result<std::string> text = posix::read_file_at(AT_FDCWD, path.c_str(), max_script_bytes);
   if (!text.ok()) return "";
   const std::string_view first_line =
       std::string_view(text.value()).substr(0, text.value().find('\n'));
@@ -94,6 +112,7 @@ bool drops_python_path(const std::vector<std::string>& command, const std::strin
       for (const std::string& word : words) {
         if (texts.size() > max_scripts || names.size() >= max_names || !names.insert(word).second)
           continue;
+        if (python_script_sets_python_path(std::filesystem::path(directory) / word)) return true;
         std::string code = read_shell_code(std::filesystem::path(directory) /
                                            (word == "make" ? "Makefile" : word));
         if (!code.empty()) texts.push_back(std::move(code));
