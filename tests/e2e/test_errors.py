@@ -254,7 +254,7 @@ def test_help_fits_80_columns_and_begins_with_examples(run):
     done = run("run", "--help")
     assert done.returncode == 0 and done.stderr == b""
     text = lines(done.stdout)
-    assert text.index("Job:") < 24 and max(map(len, text)) <= 80
+    assert text.index("Resources:") < 24 and max(map(len, text)) <= 80
     assert any(line.startswith("  gpl run -- ") for line in text[:6])
     for option in ("--out", "--env", "--stage", "--no-stage", "--stdin", "--time-limit", "--name",
                    "--json", "--quiet", "--local"):

@@ -15,7 +15,7 @@ constexpr const char* metrics_help =
 
 Usage: gpl metrics [OPTIONS]
 
-A value that is unknown has no sample. For Prometheus to scrape, 'gpl web' serves
+An unknown value has no sample. For Prometheus to scrape, 'gpl web' serves
 the same text at /metrics.
 )";
 

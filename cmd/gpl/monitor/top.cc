@@ -30,26 +30,10 @@ constexpr const char* top_help =
 
 Usage: gpl top [OPTIONS] [JOB...]
 
-'?' is a value that is unknown. 'idle' marks a job that holds a GPU without using
+'?' is an unknown value. 'idle' marks a job that holds a GPU without using
 it. 'busy' marks a GPU of which other programs hold more than half the memory.
 A wide terminal also shows temperature and power.
 )";
-
-std::string top_text(const wire::ClusterStatus& status, const wire::ClusterLoad& load,
-                     client::Screen screen) {
-  screen.is_live = true;
-  std::string gpus = client::format_gpu_table(client::list_gpus(status, load), screen);
-  if (!gpus.empty()) gpus += "\n";
-  if (screen.height)
-    *screen.height -=
-        std::min(*screen.height, static_cast<std::size_t>(std::ranges::count(gpus, '\n')));
-  const auto waiting = std::ranges::count_if(status.active, client::is_waiting);
-  const std::string rates = "Jobs in the last minute: " + std::to_string(status.submitted_lately) +
-                            " submitted, " + std::to_string(status.ended_lately) +
-                            " ended. Waiting: " + (status.more_active > 0 ? "at least " : "") +
-                            std::to_string(waiting) + "\n";
-  return gpus + client::cluster_text(status, screen, rates);
-}
 
 /// The jobs that the user has named. The status of a busy cluster may omit them.
 class JobSelection {
@@ -82,11 +66,28 @@ class JobSelection {
   std::map<JobId, wire::JobSummary> jobs_;
 };
 
-void draw_top(const wire::ClusterStatus& status, const wire::ClusterLoad& load, Duration age) {
+std::string top_text(const wire::ClusterStatus& status, const JobSelection& selection,
+                     const wire::ClusterLoad& load, client::Screen screen) {
+  screen.is_live = true;
+  std::string gpus = client::format_gpu_table(client::list_gpus(status, load), screen);
+  if (!gpus.empty()) gpus += "\n";
+  if (screen.height)
+    *screen.height -=
+        std::min(*screen.height, static_cast<std::size_t>(std::ranges::count(gpus, '\n')));
+  const auto waiting = std::ranges::count_if(status.active, client::is_waiting);
+  const std::string rates = "Jobs in the last minute: " + std::to_string(status.submitted_lately) +
+                            " submitted, " + std::to_string(status.ended_lately) +
+                            " ended. Waiting: " + (status.more_active > 0 ? "at least " : "") +
+                            std::to_string(waiting) + "\n";
+  return gpus + client::cluster_text(selection.narrow(status), screen, rates);
+}
+
+void draw_top(const wire::ClusterStatus& status, const JobSelection& selection,
+              const wire::ClusterLoad& load, Duration age) {
   const auto [rows, columns] = client::terminal_size(STDOUT_FILENO);
-  const std::string text = top_text(status, load, {posix::wall_clock(), columns, rows - 1}) +
-                           (age > seconds(3) ? "No response for " + format_short(age) + ". " : "") +
-                           "Press q to quit.";
+  const std::string text =
+      top_text(status, selection, load, {posix::wall_clock(), columns, rows - 1}) +
+      (age > seconds(3) ? "No response for " + format_short(age) + ". " : "") + "Press q to quit.";
   std::string frame;
   std::size_t row = 0;
   for (const std::string_view line : split(text, '\n'))
@@ -112,7 +113,7 @@ int top(Call& call) {
   // gpl 0.1.0 has no measurements.
   wire::ClusterLoad load = session.ask_for<wire::ClusterLoad>(wire::AskLoad{}).value_or({});
   if (!terminal_width())
-    return print(top_text(selection.narrow(status.value()), load, {posix::wall_clock(), {}}));
+    return print(top_text(status.value(), selection, load, {posix::wall_clock(), {}}));
   bool leaves = false;
   bool is_due = false;
   const auto signals =
@@ -132,7 +133,7 @@ int top(Call& call) {
   client::Asked load_request;
   bool awaits_load = false;
   while (waited.ok() && !leaves) {
-    draw_top(selection.narrow(status.value()), load, loop.now() - told_at);
+    draw_top(status.value(), selection, load, loop.now() - told_at);
     if (!std::exchange(awaits_load, true))
       load_request = session.ask(wire::AskLoad{}, [&](wire::Answer&& answer) {
         auto* measured = std::get_if<wire::ClusterLoad>(&answer);
@@ -145,7 +146,7 @@ int top(Call& call) {
       if (told == nullptr) return;
       status = std::move(*told);
       told_at = loop.now();
-      draw_top(selection.narrow(status.value()), load, {});
+      draw_top(status.value(), selection, load, {});
     });
     const posix::Timer next = loop.after(seconds(1), [&] { is_due = true; });
     waited = session.run_until([&] { return std::exchange(is_due, false) || leaves; });

@@ -322,11 +322,12 @@ std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& s
   table.last_may_be_cut = true;
   for (const wire::JobSummary& job : jobs) {
     const std::optional<Duration> time = elapsed_time(job, screen.now);
-    table.rows.push_back({{std::to_string(job.id.value),
-                           progress_note(job).empty() ? state_words(job) : printable(job.state),
-                           time ? format_short(*time) : "-", place_cell(job.where),
-                           format_user(job), command_cell(job)},
-                          note_of(job, screen.now)});
+    table.rows.push_back(
+        {{std::to_string(job.id.value),
+          format_ended_tasks(job).empty() ? state_words(job) : printable(job.state),
+          time ? format_short(*time) : "-", place_cell(job.where), format_user(job),
+          command_cell(job)},
+         note_of(job, screen.now)});
   }
   if (screen.width.value_or(narrow_width) < narrow_width) remove_column(table, "USER");
   return table.rows.empty() ? "" : to_text(table, screen.width);

@@ -198,7 +198,8 @@ Status read_kind(const RequirementText& text, Requirement& requirement) {
   if (number_in<int>(*text.gpu).value_or(1000) < 100)
     why += ". For a number of GPUs, pass --gpus " + *text.gpu;
   else if (std::ranges::any_of(*text.gpu, is_digit))
-    why += ". For a model, pass --gpu-model " + shell_words({"*" + *text.gpu + "*"});
+    why += ". For a model, pass --gpu-model " +
+           shell_words({"*" + text.gpu->substr(0, text.gpu->find(':')) + "*"});
   return refused_option("gpu", *text.gpu, why);
 }
 
