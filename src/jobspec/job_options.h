@@ -45,7 +45,7 @@ struct JobOption {
 
   cli::OptionRow row;
   Type type;
-  int scope;
+  std::uint8_t scope;
   Requires needs;
   /// Called for each value, and with "" for a flag. Null if the option only has a meaning together
   /// with others, and is read with those.

@@ -36,7 +36,7 @@ std::string as_ticket(std::string body) {
 }
 
 void check_membership(const std::string& bytes) {
-  using namespace gpl::probe;
+  using namespace gpl::config;
   static const std::string valid =
       encode_membership({gpl::auth::Key::draw().derive(gpl::auth::Role::member).value(), 1});
   // The first value of a key counts, so the input overrides the valid record.

@@ -225,7 +225,7 @@ std::vector<PeerId> first_copy_candidates(const ClusterState& state, std::vector
   std::erase_if(linked, [&](PeerId peer) {
     return state.find_peer(peer) != nullptr && is_leaving_cluster(state, peer);
   });
-  std::ranges::stable_partition(linked, [&](PeerId id) {
+  std::stable_partition(linked.begin(), linked.end(), [&](PeerId id) {
     const PeerRecord* peer = state.find_peer(id);
     return peer == nullptr ||
            (peer->offer.closed != draining_word && peer->offer.closed != disk_full_word);
