@@ -37,9 +37,7 @@ bool is_of_task(std::string_view variable) {
 /// Equal for the calls that one interpreter may serve.
 std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::Start& start,
                             const AttemptSite& site) {
-  static_assert(
-      job_field_count == 62,
-      "a job has a new field: decide whether calls that differ in it may share an interpreter");
+  // A new field of a job fails the assertion in abridged(), which refers here.
   AttemptOrder same;
   same.allocation = order.allocation;
   same.description.spec.folder = order.description.spec.folder;

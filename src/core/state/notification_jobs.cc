@@ -15,8 +15,7 @@ bool is_former_member(const Roster& roster, const std::string& person, Instant a
 }
 
 JobDescription notification_for(JobId id, const JobDescription& subject) {
-  static_assert(job_field_count == 62,
-                "a job has a new field: decide whether a notification inherits it");
+  // A new field of a job fails the assertion in abridged(), which refers here.
   JobDescription job;
   job.spec.command = {"sh", "-c", *subject.notify};
   job.spec.name = "notify-" + std::to_string(id.value);
