@@ -69,8 +69,8 @@ def test_a_queued_job_imports_editable_installs_as_they_were_submitted(run, peer
 def test_a_job_that_drops_its_pythonpath_still_imports_the_submitted_code(run, peer, command):
     (run.work / "src").mkdir()
     (run.work / "src/own.py").write_text("print('submitted')\n")
-    (run.work / "child.py").write_text("import os, subprocess\n"
-                                       "subprocess.run(['python', '-c', 'import own'], env={**os.environ, 'PYTHONPATH': '.'})")
+    (run.work / "child.py").write_text("import os, subprocess\nenv = {**os.environ, 'PYTHONPATH': '.'}\n"
+                                       "subprocess.run(['python', '-c', 'import own'], env=env)")
     (run.work / "outer.sh").write_text("sh ./inner.sh\n")
     (run.work / "inner.sh").write_text("export PYTHONPATH=\"$PWD\"\npython -c 'import own'\n")
     venv = Venv(run.base / "venv").install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
