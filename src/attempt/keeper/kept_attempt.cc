@@ -287,12 +287,23 @@ bool KeptAttempt::take_rest(Moment now) {
   return execs_.empty();
 }
 
+bool KeptAttempt::output_reports_sigkill() {
+  return std::ranges::any_of(KeptOutput::streams, [this](wire::OutputStream stream) {
+    constexpr std::uint64_t tail_bytes = 4096;
+    const char* const name = stream == wire::OutputStream::out ? "stdout" : "stderr";
+    const posix::Fd file(::openat(folder().descriptor(), name, O_RDONLY | O_CLOEXEC));
+    const std::uint64_t from = std::max(output_.bytes(stream), tail_bytes) - tail_bytes;
+    return ::lseek(file.get(), static_cast<off_t>(from), SEEK_SET) >= 0 &&
+           reports_sigkill(posix::read_bytes(file.get(), tail_bytes).value_or(""));
+  });
+}
+
 /// The peer saves the last checkpoint, unless the attempt is lost.
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
   std::optional<Interruption> cause = interruption();
   if (!cause && std::holds_alternative<Exited>(outcome()) && exit_status(outcome()) != 0 &&
-      watch->has_seen_oom_kill())
+      (watch->has_seen_kill() || output_reports_sigkill()))
     cause = {Interruption::Kind::killed, site().loop.now(), {}};
   if (!cause || std::holds_alternative<Lost>(outcome())) return;
   const std::vector<std::string> paths = watch->unfinished_files(*cause);

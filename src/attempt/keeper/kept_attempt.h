@@ -66,6 +66,7 @@ class KeptAttempt : public AttemptRun {
   void carry_input(Moment now);
   void carry_execs();
   void supervise_replica(const ServiceOptions& service);
+  bool output_reports_sigkill();
   void record_unfinished_save();
   void tell_user(const std::string& message);
   void read(std::size_t stream);

@@ -12,7 +12,6 @@
 #include "gpl/artifact/folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
-#include "gpl/posix/process_usage.h"
 
 namespace gpl::attempt {
 namespace {
@@ -53,8 +52,6 @@ SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish 
   if (Result<posix::Fd> opened = posix::open_folder(work); opened.ok())
     work_ = std::move(opened).value();
   watch_below("", false);
-  sample_oom_kills();
-  earlier_oom_kills_ = oom_kills_;
 }
 
 SaveWatch::~SaveWatch() {
@@ -111,6 +108,7 @@ void SaveWatch::take(const posix::FileEvent& event) {
     case Kind::created:
     case Kind::modified:
       event.is_directory ? watch_below(path + "/", true) : history_.modified(path, loop_.now());
+      if (!event.is_directory && !is_log_name(path)) kills_.note_write(work_.get(), path);
       break;
     case Kind::closed:
       history_.closed(path, loop_.now());
@@ -128,14 +126,6 @@ void SaveWatch::take(const posix::FileEvent& event) {
   }
   is_complete_ = is_complete_ && history_.size() <= max_watched_files;
 }
-
-void SaveWatch::sample_oom_kills() {
-  constexpr Duration interval = seconds(10);
-  earlier_oom_kills_ = std::exchange(oom_kills_, posix::count_oom_kills());
-  next_sample_ = loop_.after(interval, [this] { sample_oom_kills(); });
-}
-
-bool SaveWatch::has_seen_oom_kill() const { return posix::count_oom_kills() > earlier_oom_kills_; }
 
 std::vector<std::string> SaveWatch::unfinished_files(const Interruption& interruption) {
   // Only other attempts can keep the queue filled.

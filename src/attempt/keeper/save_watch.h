@@ -1,12 +1,12 @@
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "attempt/keeper/hidden_kills.h"
 #include "attempt/keeper/save_history.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/core/job.h"
@@ -44,9 +44,7 @@ class SaveWatch {
 
   /// Once no process is left: the files of a save that was cut short, relative to `work`.
   std::vector<std::string> unfinished_files(const Interruption& interruption);
-  /// Whether the kernel has killed any process for lack of memory in the last 10 to 20 seconds. A
-  /// wrapper such as torchrun reports that as an ordinary failure.
-  bool has_seen_oom_kill() const;
+  bool has_seen_kill() const { return kills_.has_seen_kill(); }
 
  private:
   friend class SaveEvents;
@@ -54,7 +52,6 @@ class SaveWatch {
   void watch_below(const std::string& path, bool is_new);
   void forget_below(const std::string& path);
   void unwatch(int watch);
-  void sample_oom_kills();
   void take(const posix::FileEvent& event);
   std::vector<std::string> unfinished_by_times(const Interruption& interruption) const;
 
@@ -65,9 +62,7 @@ class SaveWatch {
   posix::Fd work_;
   std::map<int, std::string> directories_;  ///< by watch; each is "" or ends with a slash
   SaveHistory history_{checkpoint_.folder};
-  std::uint64_t oom_kills_ = 0;          ///< at the last sample
-  std::uint64_t earlier_oom_kills_ = 0;  ///< at the one before
-  posix::Timer next_sample_;
+  HiddenKills kills_{loop_};
   bool is_complete_ = true;
 };
 

@@ -1,6 +1,7 @@
 #include <cstdlib>
 
 #include "gpl/posix/file_events.h"
+#include "gpl/posix/file_holders.h"
 #include "gpl/posix/job_cgroup.h"
 #include "gpl/posix/job_mounts.h"
 #include "gpl/posix/mount_namespace.h"
@@ -51,6 +52,9 @@ JobCgroup::~JobCgroup() = default;
 std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; }
 
 std::uint64_t count_oom_kills() { return 0; }
+std::vector<pid_t> descendants_holding(int, const std::string&) { return {}; }
+Fd watch_exit(pid_t) { return {}; }
+bool has_died_of_sigkill(int) { return false; }
 
 OomScore::OomScore() = default;
 void OomScore::raise() const {}

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+#include <vector>
+
+#include "gpl/posix/fd.h"
+
+namespace gpl::posix {
+
+/// Returns the descendants of this process that have the file at `path` open, which is relative to
+/// the directory `at`. It returns none where the system does not say.
+std::vector<pid_t> descendants_holding(int at, const std::string& path);
+
+/// Returns a descriptor that becomes readable when the process has exited. It need not be a child.
+Fd watch_exit(pid_t process);
+/// Whether SIGKILL has ended the process of a `watch_exit`. Always false before Linux 6.15.
+bool has_died_of_sigkill(int exit_descriptor);
+
+}  // namespace gpl::posix
