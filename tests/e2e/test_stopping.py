@@ -143,6 +143,17 @@ def test_a_save_does_not_count_if_a_wrapper_hides_its_kill_for_lack_of_memory(gp
         assert (done.returncode, done.stdout.decode().strip()) == (0, str({"ckpt/last": "old"}))
 
 
+@pytest.mark.parametrize("wrapper, pause", [
+    (["sh", "-c", '"$@" || exit 1', "sh"], 0),
+    pytest.param([PYTHON, "-c", "import subprocess, sys; sys.exit(subprocess.call(sys.argv[1:]) != 0)"], 1,
+                 marks=needs("pidfd_exit_status")),
+], ids=["reported", "silent"])
+def test_a_save_does_not_count_if_a_wrapper_hides_its_kill(start, wrapper, pause):
+    done = start()("run", "--checkpoint", "ckpt", "--retries", "2", "--", *wrapper, PYTHON, "-c", SAVER,
+                   f'file = write("ckpt/last", "torn"); time.sleep({pause})')
+    assert (done.returncode, done.stdout.decode().strip()) == (0, str({"ckpt/last": "old"}))
+
+
 def test_a_periodic_copy_waits_for_the_rest_of_a_save(start):
     node = start()
     # The first copy is due after 4 to 6 seconds, and the pauses are shorter than a quarter of the interval.
@@ -152,11 +163,13 @@ def test_a_periodic_copy_waits_for_the_rest_of_a_save(start):
     assert ok(node, "logs", job) == "saved"
 
 
-@pytest.mark.parametrize("rows, warns", [("echo $GPL_ATTEMPT >>", True), ("seq $GPL_ATTEMPT >", False)])
-def test_a_log_that_lacks_the_lines_of_earlier_attempts_gets_a_warning(start, rows, warns):
-    done = start()("run", "--checkpoint", "ckpt", "--retries", "1", "--out", "log.txt", "--", "sh", "-c",
-                   f"mkdir -p ckpt; touch ckpt/a; {rows} log.txt; [ $GPL_ATTEMPT = 2 ]")
-    assert (done.returncode, b"started log.txt again" in done.stderr) == (0, warns)
+@pytest.mark.parametrize("write, name, warns", [
+    ("echo $GPL_ATTEMPT >>", "scores", True), ("seq $GPL_ATTEMPT >", "log.txt", False),
+    ("echo $GPL_ATTEMPT >", "model.pt", False)])
+def test_a_file_that_lacks_the_lines_of_earlier_attempts_gets_a_warning(start, write, name, warns):
+    done = start()("run", "--checkpoint", "ckpt", "--retries", "1", "--out", name, "--", "sh", "-c",
+                   f"mkdir -p ckpt; touch ckpt/a; {write} {name}; [ $GPL_ATTEMPT = 2 ]")
+    assert (done.returncode, f"started {name} again".encode() in done.stderr) == (0, warns)
 
 
 COUNT = ("mkdir -p ckpt out; n=$(($(cat ckpt/n$GPL_TASK_ID 2>/dev/null || echo 0) + 1)); echo $(cat code) $n;"

@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cstddef>
 #include <optional>
 #include <vector>
@@ -27,9 +29,12 @@ std::optional<std::string> read_log_start(int work, const std::string& path) {
   return start;
 }
 
+/// False for the formats that are always written as a whole.
 bool may_be_appended_to(const std::string& path) {
-  return is_log_name(path) || path.ends_with(".txt") || path.ends_with(".out") ||
-         path.ends_with(".tsv");
+  return std::ranges::none_of(
+      std::array{".pt", ".pth", ".ckpt", ".safetensors", ".onnx", ".gguf", ".keras", ".npz",
+                 ".parquet", ".png", ".jpg", ".jpeg", ".gif", ".svg", ".pdf", ".mp4"},
+      [&](const char* suffix) { return path.ends_with(suffix); });
 }
 
 }  // namespace
@@ -54,8 +59,8 @@ std::string restarted_logs_warning(const std::string& work, const CheckpointWish
       const std::optional<std::string> now = read_log_start(root.value().get(), path);
       if (before && now && !now->starts_with(*before))
         return "warning: this attempt started " + printable(path) +
-               " again, so the file lacks the lines of earlier attempts. Keep a file to which the "
-               "job appends in " +
+               " again, so the file lacks what earlier attempts wrote to it. If the job appends to "
+               "the file, keep it in " +
                printable(checkpoint.folder) + "/";
     }
   }
