@@ -628,7 +628,8 @@ directory is staged for this if it has at most 256 MiB; otherwise *gpl* warns. A
 that ignore rules exclude is imported from the original package, but data files need *--stage*.
 If the command, or a shell script, Python script or makefile that it names, replaces PYTHONPATH or runs
 *python -I* or *-E*, the environment is uploaded instead, as for another machine. If it cannot be, or a package has
-ignored files, *gpl* warns that the job will see later edits. A local run
+ignored files, *gpl* warns that the job will see later edits. A Python process of the job puts the
+directory back when it replaces PYTHONPATH for a child, and warns if the child's command line drops it. A local run
 starts at once, and imports the originals.
 
 A file that you edited by hand in site-packages does not make two environments differ.
@@ -799,8 +800,8 @@ _DIR_ starts without one.
 A checkpoint also has the files that *--out* names, as far as they are written. They
 therefore remain results if the attempt is lost. The next attempt has them only below
 _.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
-which the job appends in _DIR_; *gpl* warns if an attempt starts a log (see below), or a _.txt_, _.out_ or _.tsv_
-file, elsewhere again.
+which the job appends in _DIR_; *gpl* warns if an attempt replaces an earlier attempt's file with
+other contents, except for model, image and similar files that are always written whole.
 
 Each copy represents one point in time. *gpl* waits for files that are open for writing,
 and starts over if a file changes. It also waits until the job has paused its writing for 5
@@ -809,8 +810,9 @@ growing for 20 seconds is treated as a log and copied as it is, unless it has sh
 periodic copy is made once the job has been signalled to stop.
 
 A save that SIGKILL cuts short does not count, nor does one during which SIGTERM kills the
-command. If the kernel kills a process for lack of memory at most 20 seconds before the command fails,
-that counts as such a kill too. The save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
+command. A wrapper such as *torchrun* turns the kill into a failure. *gpl* recognizes it if the
+last 4 KiB of the output report it, if the kernel killed a process for lack of memory in the last
+20 seconds, or, from Linux 6.15, by the exit status of the process that was writing. The save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
 previous one and the remaining files. Such a save comprises the files that were written under
 their final names after the signal to stop and within 30 seconds of the kill, or within 10
 seconds of an unannounced kill, and

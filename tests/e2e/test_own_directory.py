@@ -81,6 +81,27 @@ def test_a_job_that_drops_its_pythonpath_still_imports_the_submitted_code(run, p
     assert succeed(run, "attach", job) == "submitted"
 
 
+@pytest.mark.parametrize("start, expected", [
+    ("subprocess.run(CHILD, env={**os.environ, 'PYTHONPATH': '.'})", "submitted"),
+    ("subprocess.run(CHILD, env={}, close_fds=False)", "submitted"),
+    ("os.environ['PYTHONPATH'] = '.'; os.system('python -c \"import own\"')", "submitted"),
+    ("del os.environ['PYTHONPATH']; os.execv(sys.executable, CHILD)", "submitted"),
+    ("subprocess.run([sys.executable, '-I', '-c', 'import own'])", "edited later"),
+], ids=["env", "spawn", "environ", "deleted", "-I"])
+def test_a_module_that_drops_pythonpath_for_a_child_never_runs_later_edits_silently(run, peer, start, expected):
+    (run.work / "src").mkdir()
+    (run.work / "src/own.py").write_text("print('submitted')\n")
+    (run.work / "src/starter.py").write_text(
+        f"import os, subprocess, sys\nCHILD = [sys.executable, '-c', 'import own']\n{start}\n")
+    venv = Venv(run.base / "venv").install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
+    gate = succeed(run, "submit", "--", "sh", "-c", f"until [ -e {run.base}/go ]; do sleep 0.05; done")
+    job = succeed(run, "submit", "--after", gate, "--", "python", "-c", "import starter", env=venv.active(run))
+    (run.work / "src/own.py").write_text("print('edited later')\n")
+    (run.base / "go").touch()
+    done = run("attach", job)
+    assert (done.stdout.decode().strip(), b"own.py" in done.stderr) == (expected, expected != "submitted")
+
+
 def test_such_a_job_stays_in_place_with_a_warning_if_it_needs_ignored_modules(run, peer):
     (run.work / "src").mkdir()
     (run.work / "src/generated.py").touch()

@@ -9,7 +9,7 @@ import importlib
 import importlib.machinery
 import os
 import sys
-from typing import Any, Sequence
+from typing import Any, Callable, Sequence
 
 _HOOK_DIRECTORY = os.path.dirname(os.path.abspath(__file__))
 _JOB_DIRECTORY = os.path.dirname(os.path.dirname(_HOOK_DIRECTORY))
@@ -43,10 +43,100 @@ class _UnstagedModuleFinder:
         return importlib.machinery.PathFinder.find_spec(name, originals) if originals else None
 
 
-def _redirect_imports() -> None:
+def _read_copies() -> list[tuple[str, str]]:
     with open(os.path.join(_HOOK_DIRECTORY, "sources"), "rb") as file:
         paths = [os.fsdecode(path) for path in file.read().split(b"\0")]
-    copies = list(zip(paths[0::2], paths[1::2]))
+    return list(zip(paths[0::2], paths[1::2]))
+
+
+def _with_hook(python_path: Any) -> bytes:
+    hook, value = os.fsencode(_HOOK_DIRECTORY), os.fsencode(python_path)
+    return value if hook in value.split(b":") else b":".join(filter(None, [hook, value]))
+
+
+def _find_edited_module() -> str | None:
+    import filecmp
+    for source, copy in _read_copies():
+        root = os.path.join(_JOB_DIRECTORY, copy)
+        for directory, _, names in os.walk(root):
+            for staged in (os.path.join(directory, name) for name in names if name.endswith(".py")):
+                original = os.path.join(source, os.path.relpath(staged, root))
+                if os.path.isfile(original) and os.path.isfile(staged) and not filecmp.cmp(staged, original):
+                    return original
+    return None
+
+
+_was_bypassed = False
+
+
+def _warn_if_bypassed(arguments: Any) -> None:
+    """Warn about a command line that drops PYTHONPATH by itself, if the sources have changed since the submission."""
+    global _was_bypassed
+    import re
+    words = [arguments] if isinstance(arguments, (str, bytes, os.PathLike)) else arguments
+    drops = (r"\bPYTHONPATH=(?!\S*\$\{?PYTHONPATH)|\b(unset|-u) PYTHONPATH|\benv -i"
+             r"|python[\d.]*( -\w+)* -[a-bd-lA-V]*[IE]")
+    if _was_bypassed or not re.search(drops, " ".join(map(os.fsdecode, words))):
+        return
+    _was_bypassed = True
+    edited = _find_edited_module()
+    if edited and sys.stderr:
+        print("gpl: warning: a child process drops the job's PYTHONPATH, so it sees edits made after the submission, "
+              f"such as in {edited!r}. Extend the variable instead, and do not pass -I or -E to Python",
+              file=sys.stderr)
+
+
+def _keep_hook_in_children() -> None:
+    """Put the hook back wherever this process replaces PYTHONPATH for a child. os.environ shows the program's value."""
+    def intercept(module: Any, name: str, adjust: Callable[[list[Any]], None]) -> None:
+        original: Any = getattr(module, name, None)
+
+        def call(*given: Any, **options: Any) -> Any:
+            arguments = list(given)
+            try:
+                adjust(arguments)
+            except (IndexError, TypeError, ValueError, OSError):
+                pass  # The original function reports wrong arguments.
+            return original(*arguments, **options)
+        if original:
+            # With these, pickle refers to the function by its usual name.
+            call.__name__ = call.__qualname__ = name
+            call.__module__ = module.__name__
+            setattr(module, name, call)
+
+    def set_variable(arguments: list[Any]) -> None:
+        if os.fsdecode(arguments[0]) == "PYTHONPATH":
+            arguments[1] = _with_hook(arguments[1])
+
+    def execute(arguments: list[Any]) -> None:
+        _warn_if_bypassed(arguments[1])
+        if arguments[2] is not None:
+            variables = {os.fsencode(name): value for name, value in dict(arguments[2]).items()}
+            arguments[2] = {**variables, b"PYTHONPATH": _with_hook(variables.get(b"PYTHONPATH", b""))}
+
+    def fork_and_execute(arguments: list[Any]) -> None:
+        _warn_if_bypassed(arguments[0])
+        if arguments[5] is not None:
+            variables = dict(line.split(b"=", 1) for line in arguments[5])
+            variables[b"PYTHONPATH"] = _with_hook(variables.get(b"PYTHONPATH", b""))
+            arguments[5] = [b"=".join(pair) for pair in variables.items()]
+
+    def unset_variable(name: Any, unset: Callable[[Any], None] = os.unsetenv) -> None:
+        os.putenv(name, "") if os.fsdecode(name) == "PYTHONPATH" else unset(name)
+
+    intercept(os, "putenv", set_variable)
+    setattr(os, "unsetenv", unset_variable)
+    if hasattr(os.environ, "putenv"):  # Python 3.8
+        vars(os.environ).update(putenv=os.putenv, unsetenv=os.unsetenv)
+    intercept(os, "system", lambda arguments: _warn_if_bypassed(arguments[0]))
+    for name in ("execv", "execve", "posix_spawn", "posix_spawnp"):
+        intercept(os, name, execute)
+    intercept(importlib.import_module("_posixsubprocess"), "fork_exec", fork_and_execute)
+    intercept(sys.modules.get("subprocess"), "_fork_exec", fork_and_execute)
+
+
+def _redirect_imports() -> None:
+    copies = _read_copies()
     sys.path[:] = _relocate(sys.path, copies)
     # Build back ends keep the locations of modules in dictionaries, in a generated module or in their finder.
     owners = [module for name, module in sys.modules.items() if "editable" in name]
@@ -71,4 +161,5 @@ def _run_hidden_sitecustomize() -> None:
 
 if __name__ == "sitecustomize":
     _redirect_imports()
+    _keep_hook_in_children()
     _run_hidden_sitecustomize()
