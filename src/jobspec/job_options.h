@@ -12,7 +12,7 @@ namespace gpl::jobspec {
 /// The declaration of a job option. The commands' options, their help and completions, and the keys
 /// of job files are all derived from it.
 struct JobOption {
-  /// What a value is. That decides its TOML type, and whether ~/ is expanded.
+  /// The type of the value. It determines the TOML type, and whether ~/ is expanded.
   enum class Type : std::uint8_t {
     flag,
     text,

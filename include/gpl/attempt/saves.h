@@ -5,7 +5,7 @@
 
 #include "gpl/core/time.h"
 
-/// What the keeper and the peer both assume about the way that a job saves its checkpoint.
+/// Assumptions about a job's saves that the keeper and the peer share.
 namespace gpl::attempt {
 
 /// Files that follow each other within this time belong to one save.
