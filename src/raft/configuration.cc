@@ -1,7 +1,9 @@
 #include "gpl/raft/configuration.h"
 
 #include <algorithm>
+#include <bit>
 #include <functional>
+#include <set>
 #include <tuple>
 
 #include "gpl/core/bytes.h"
@@ -23,9 +25,12 @@ bool ascends(const std::vector<NodeId>& ids) {
 
 bool is_gone(const MemberFacts& member) { return member.silent_for >= replaced_after; }
 
+/// A voter or a leader gives way to a member for which this is less.
+auto handicap(const MemberFacts& member) { return std::pair(member.on_battery, member.is_closed); }
+
 /// Less is fitter.
 auto unfitness(const MemberFacts& member) {
-  return std::tuple(member.gives_up, is_gone(member), member.on_battery, !member.answers,
+  return std::tuple(member.gives_up, is_gone(member), handicap(member), !member.answers,
                     member.wireless, member.process_began, member.id);
 }
 
@@ -34,6 +39,30 @@ bool is_ready(const MemberFacts& member) {
 }
 
 bool stays(const MemberFacts& member) { return !member.gives_up && !is_gone(member); }
+
+bool lacks_link(const MemberFacts& member, NodeId other) {
+  return std::ranges::count(member.unlinked, other) > 0;
+}
+
+/// Makes those members give up that should not vote: sleeping ones, unless the leader may sleep
+/// too, and those without a direct link to the leader or to a better member.
+std::vector<MemberFacts> without_unsuitable(std::vector<MemberFacts> members, NodeId leader) {
+  const auto order = [leader](const MemberFacts& member) {
+    return std::tuple(member.id != leader, is_gone(member), handicap(member), !member.is_voter,
+                      member.id);
+  };
+  std::ranges::sort(members, {}, order);
+  std::set<NodeId> chosen;
+  for (MemberFacts& member : members) {
+    const bool is_asleep =
+        member.on_battery && member.silent_for >= asleep_after && !members.front().on_battery;
+    if (is_asleep ||
+        std::ranges::any_of(member.unlinked, [&](NodeId id) { return chosen.contains(id); }))
+      member.gives_up = true;
+    if (!member.gives_up) chosen.insert(member.id);
+  }
+  return members;
+}
 
 class Choice {
  public:
@@ -77,16 +106,16 @@ class Choice {
     return best;
   }
 
-  /// The fittest voter that should lead instead of one that is about to go, or runs on a battery,
-  /// of those for which `can` holds.
+  /// The fittest voter that should lead instead of one that is about to go or has a handicap, among
+  /// those for which `can` holds.
   template <class Can>
   const MemberFacts* heir(Can can) const {
     const auto leader = std::find_if(members_.begin(), members_.end(),
                                      [&](const MemberFacts& m) { return m.id == leader_; });
-    if (leader == members_.end() || !(leader->gives_up || leader->on_battery)) return nullptr;
+    if (leader == members_.end()) return nullptr;
     return fittest([&](const MemberFacts& m) {
       return m.is_voter && m.id != leader_ && !m.gives_up && can(m) &&
-             (leader->gives_up || !m.on_battery);
+             (leader->gives_up || handicap(m) < handicap(*leader));
     });
   }
 
@@ -105,11 +134,12 @@ class Choice {
     return staying_ < odd_target(usable);
   }
 
-  /// A machine that stays on, in the place of one on a battery.
+  /// A machine that stays on or accepts connections, in the place of one that does not.
   bool replaces_unfit(const MemberFacts& ready) const {
-    if (ready.on_battery || voters_ != staying_) return false;
-    return std::any_of(members_.begin(), members_.end(),
-                       [](const MemberFacts& m) { return m.is_voter && m.on_battery; }) &&
+    if (voters_ != staying_) return false;
+    return std::any_of(
+               members_.begin(), members_.end(),
+               [&](const MemberFacts& m) { return m.is_voter && handicap(ready) < handicap(m); }) &&
            voters_ == odd_target(voters_);
   }
 
@@ -186,7 +216,28 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
 std::size_t wanted_voters(std::size_t members) { return members < 3 ? 1 : members < 7 ? 3 : 5; }
 
 VoterStep next_voter_step(const std::vector<MemberFacts>& members, NodeId leader) {
-  return Choice(members, leader).next();
+  return Choice(without_unsuitable(members, leader), leader).next();
+}
+
+std::size_t tolerated_losses(const std::vector<MemberFacts>& voters) {
+  constexpr std::size_t max_voters = 12;  // a cluster has at most six
+  std::vector<MemberFacts> live = voters;
+  std::erase_if(live, [](const MemberFacts& voter) { return !voter.answers; });
+  live.resize(std::min(live.size(), max_voters));
+  const auto can_be_elected = [&](std::size_t candidate, unsigned failed) {
+    std::size_t votes = 0;
+    for (std::size_t i = 0; i < live.size(); ++i)
+      if ((failed >> i & 1U) == 0 && !lacks_link(live[candidate], live[i].id)) ++votes;
+    return (failed >> candidate & 1U) == 0 && votes > voters.size() / 2;
+  };
+  std::size_t fatal = live.size();
+  for (unsigned failed = 0; failed < 1U << live.size(); ++failed) {
+    bool has_leader = false;
+    for (std::size_t i = 0; i < live.size(); ++i)
+      has_leader = has_leader || can_be_elected(i, failed);
+    if (!has_leader) fatal = std::min(fatal, static_cast<std::size_t>(std::popcount(failed)));
+  }
+  return std::max<std::size_t>(fatal, 1) - 1;
 }
 
 }  // namespace gpl::raft

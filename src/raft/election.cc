@@ -81,7 +81,20 @@ bool is_disk_stuck(const State& state) {
 void reset_election_timer(State& state) {
   const auto timeout = static_cast<std::uint64_t>(state.options.election_timeout.count_ms);
   const auto extra = static_cast<std::int64_t>(state.prng.below(timeout));
-  state.election_at = state.now + state.options.election_timeout + milliseconds(extra);
+  const std::int64_t factor = state.is_lazy && !state.is_voter() ? lazy_timeout_factor : 1;
+  state.election_at =
+      state.now + milliseconds((state.options.election_timeout.count_ms + extra) * factor);
+}
+
+/// All voters notice at the same moment, so they take turns to avoid a split vote.
+void lose_leader(State& state) {
+  const std::int64_t turn = std::ranges::count_if(state.configuration().voters, [&](NodeId id) {
+    return id != state.leader && id < state.options.id;
+  });
+  const std::int64_t heartbeat_ms = state.options.heartbeat.count_ms;
+  state.leader = NodeId{};
+  state.election_at =
+      std::min(state.election_at, state.now + milliseconds(heartbeat_ms * (1 + 6 * turn) / 10));
 }
 
 void become_follower(State& state, Term term, NodeId leader) {

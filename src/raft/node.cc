@@ -111,6 +111,7 @@ void follow_configuration(State& state) {
                                          : Progress(id, state.log.last_index() - 1, state.now));
   }
   state.lead.followers = std::move(followers);
+  state.lead.active = {ids.begin(), ids.end()};
 }
 
 Node::Node(Options options, Restored restored, Moment now)
@@ -226,6 +227,12 @@ void Node::reached(Moment now, NodeId id) {
   }
 }
 
+void Node::unreachable(Moment now, NodeId id) {
+  State& state = *state_;
+  advance_clock(state, now);
+  if (state.role == Role::follower && state.leader == id && state.is_voter()) lose_leader(state);
+}
+
 void Node::make_lazy(NodeId id) {
   Progress* follower = state_->follower(id);
   if (follower == nullptr || follower->is_lazy() || !configuration().is_learner(id)) return;
@@ -236,7 +243,25 @@ void Node::make_lazy(NodeId id) {
 
 void Node::flush_to(NodeId id) {
   Progress* follower = state_->follower(id);
-  if (follower != nullptr && follower->is_lazy()) follower->set_lazy_target(last_index());
+  if (follower == nullptr || !follower->is_lazy()) return;
+  follower->set_lazy_target(last_index());
+  state_->lead.active.insert(id);
+}
+
+void Node::make_eager(NodeId id) {
+  Progress* follower = state_->follower(id);
+  if (follower == nullptr) return;
+  follower->set_lazy_target(std::nullopt);
+  state_->lead.active.insert(id);
+}
+
+void Node::set_lazy(bool is_lazy) {
+  if (!std::exchange(state_->is_lazy, is_lazy) && is_lazy) reset_election_timer(*state_);
+}
+
+bool Node::is_lazy(NodeId id) const {
+  const Progress* follower = std::as_const(*state_).follower(id);
+  return follower != nullptr && follower->is_lazy();
 }
 
 void Node::snapshot_saved(const SnapshotMark& mark) { compact(*state_, mark); }

@@ -123,14 +123,17 @@ void repeat(State& state, Progress& follower) {
   }
 }
 
+template <class Visit>
+void for_each_other_voter(const State& state, Visit visit) {
+  for (const NodeId id : state.configuration().voters)
+    if (const Progress* follower = state.follower(id)) visit(*follower);
+}
+
 bool has_quorum(const State& state) {
   std::size_t live = state.is_voter() ? 1 : 0;
-  for (const Progress& follower : state.lead.followers) {
-    if (state.configuration().is_voter(follower.id()) &&
-        follower.is_live(state.now, state.options.election_timeout)) {
-      ++live;
-    }
-  }
+  for_each_other_voter(state, [&](const Progress& voter) {
+    if (voter.is_live(state.now, state.options.election_timeout)) ++live;
+  });
   return live >= state.configuration().quorum();
 }
 
@@ -139,9 +142,7 @@ Index majority_match(State& state) {
   std::vector<Index>& matches = state.matches;
   matches.clear();
   if (state.is_voter()) matches.push_back(state.disk.synced_index());
-  for (const Progress& follower : state.lead.followers) {
-    if (state.configuration().is_voter(follower.id())) matches.push_back(follower.match());
-  }
+  for_each_other_voter(state, [&](const Progress& voter) { matches.push_back(voter.match()); });
   const std::size_t quorum = state.configuration().quorum();
   if (matches.size() < quorum) return 0;
   const auto median = matches.begin() + static_cast<std::ptrdiff_t>(quorum - 1);
@@ -239,10 +240,16 @@ Index append_own(State& state, EntryKind kind, std::string data) {
 }
 
 void replicate(State& state) {
-  for (Progress& follower : state.lead.followers) feed(state, follower);
+  std::set<NodeId>& active = state.lead.active;
+  for (auto id = active.begin(); id != active.end();) {
+    Progress& follower = *state.follower(*id);
+    feed(state, follower);
+    id = follower.is_paused() ? active.erase(id) : std::next(id);
+  }
 }
 
 void ask_again(State& state, Progress& follower) {
+  state.lead.active.insert(follower.id());
   if (follower.state() == Progress::State::snapshot) {
     resume_snapshot(state, follower);
   } else {
@@ -265,7 +272,10 @@ void tick_leader(State& state) {
   if (state.lead.rounds_sent.size() > rounds_a_timeout(state) + 1) {
     state.lead.rounds_sent.pop_back();
   }
-  for (Progress& follower : state.lead.followers) repeat(state, follower);
+  for (Progress& follower : state.lead.followers) {
+    repeat(state, follower);
+    if (!follower.is_paused()) state.lead.active.insert(follower.id());
+  }
   send_heartbeats(state);
 }
 
@@ -275,6 +285,7 @@ void send_heartbeats(State& state) {
       const std::uint64_t quiet_rounds = state.lead.round - follower.answered_round();
       if (quiet_rounds == 0 || quiet_rounds % lazy_heartbeat_rounds != 0) continue;
       follower.set_lazy_target(state.log.last_index());
+      state.lead.active.insert(follower.id());
     }
     send_heartbeat(state, follower);
   }
@@ -302,11 +313,8 @@ std::optional<Moment> confirmed_at(const State& state) {
   if (state.is_lone_voter()) return state.now;
   std::vector<std::uint64_t> answered;
   if (state.is_voter()) answered.push_back(state.lead.round);
-  for (const Progress& follower : state.lead.followers) {
-    if (state.configuration().is_voter(follower.id())) {
-      answered.push_back(follower.answered_round());
-    }
-  }
+  for_each_other_voter(state,
+                       [&](const Progress& voter) { answered.push_back(voter.answered_round()); });
   const std::size_t quorum = state.configuration().quorum();
   if (answered.size() < quorum) return std::nullopt;
   std::sort(answered.begin(), answered.end(), std::greater<>());
@@ -319,6 +327,7 @@ void on_append_reply(State& state, NodeId from, const AppendReply& reply) {
   if (state.role != Role::leader) return;
   Progress* follower = state.follower(from);
   if (follower == nullptr) return;
+  state.lead.active.insert(from);
   mark_heard(state, *follower, reply.round);
   if (reply.accepted) {
     on_accepted(state, *follower, reply.match);
@@ -332,7 +341,8 @@ Index awaited_match(const State& state, Index index) {
   if (!state.is_lone_voter()) return index;
   bool any = false;
   Index furthest = 0;
-  for (const Progress& follower : state.lead.followers) {
+  for (const NodeId id : state.lead.active) {
+    const Progress& follower = *state.follower(id);
     if (!is_awaited(state, follower)) continue;
     any = true;
     furthest = std::max(furthest, follower.match());

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -136,7 +137,9 @@ struct Transfer {
 /// What only a leader has.
 struct Leadership {
   std::vector<Progress> followers;  ///< by id: all in the configuration but itself
-  Index noop = 0;                   ///< of its term
+  /// Includes every follower that is not paused. Only these are visited after an event.
+  std::set<NodeId> active;
+  Index noop = 0;  ///< of its term
   Moment heartbeat_at;
   std::uint64_t round = 0;
   std::deque<Moment> rounds_sent;  ///< when the present round was begun, and those before it
@@ -172,6 +175,7 @@ struct Node::State {
   Moment heard;      ///< from `leader`
   Index agreed = 0;  ///< the log is known to be the leader's up to here
   Moment election_at;
+  bool is_lazy = false;  ///< see Node::set_lazy
   std::optional<Incoming> incoming;
   Moment refused_until;  ///< no snapshot is taken before
 
@@ -217,6 +221,8 @@ using State = Node::State;
 
 /// Draws anew when a follower loses its patience.
 void reset_election_timer(State& state);
+/// See Node::unreachable.
+void lose_leader(State& state);
 /// A term above the present one begins, or the present one goes on under `leader` (0: not known).
 void become_follower(State& state, Term term, NodeId leader);
 /// What is due at a node that does not lead: an election, or another request for votes.

@@ -15,7 +15,7 @@ namespace {
 
 /// "1V 2 3b": node 1 is a voter, 2 a learner, 3 one on a battery. V voter, x does not answer, X for
 /// ten minutes, l lags, g gives up, b on a battery, w by radio, y up for a shorter time than
-/// others.
+/// others, c closed: two such members have no link.
 std::vector<MemberFacts> members(const std::string& text) {
   std::vector<MemberFacts> members;
   for (const char c : text) {
@@ -36,9 +36,13 @@ std::vector<MemberFacts> members(const std::string& text) {
     if (c == 'l') facts.caught_up = false;
     if (c == 'g') facts.gives_up = true;
     if (c == 'b') facts.on_battery = true;
+    if (c == 'c') facts.is_closed = true;
     if (c == 'w') facts.wireless = true;
     if (c == 'y') facts.process_began = Instant{1000};
   }
+  for (MemberFacts& one : members)
+    for (const MemberFacts& other : members)
+      if (one.is_closed && other.is_closed && one.id != other.id) one.unlinked.push_back(other.id);
   return members;
 }
 
@@ -66,6 +70,13 @@ struct Row {
 constexpr Row rows[] = {
     {"one is alone", "1V", "none"},
     {"of two the second is a learner", "1V 2", "none"},
+    {"two behind NAT do not vote", "1V 2c 3c", "none"},
+    {"they lose their votes", "1V 2Vc 3Vc", "demote 3"},
+    {"a leader behind NAT hands over", "1Vc 2V 3Vc", "hand over 2"},
+    {"one behind NAT may vote", "1V 2V 3c", "promote 3"},
+    {"a sleeping laptop loses its vote", "1V 2Vbx 3Vb", "demote 2"},
+    {"and so does the other one", "1V 2bx 3Vb", "demote 3"},
+    {"but not among laptops", "1Vb 2Vbx 3Vb", "none"},
     {"three are voters", "1V 2 3", "promote 2"},
     {"one after the other", "1V 2V 3", "promote 3"},
     {"and that is enough", "1V 2V 3V 4 5 6", "none"},
@@ -129,6 +140,14 @@ TEST_CASE("who is made a voter, who is not any more, and who leads") {
   }
 }
 
+TEST_CASE("the tolerated losses follow from the direct links") {
+  CHECK(tolerated_losses(members("1 2 3")) == 1);
+  CHECK(tolerated_losses(members("1 2 3x")) == 0);
+  CHECK(tolerated_losses(members("1 2c 3c")) == 0);
+  CHECK(tolerated_losses(members("1 2 3 4 5")) == 2);
+  CHECK(tolerated_losses(members("1 2 3c 4c 5c")) == 1);
+}
+
 TEST_CASE("one or two members have one voter, three have three, seven have five") {
   const std::size_t wanted[] = {1, 1, 1, 3, 3, 3, 3, 5, 5, 5};
   for (std::size_t n = 0; n < std::size(wanted); ++n) CHECK(wanted_voters(n) == wanted[n]);
@@ -148,6 +167,12 @@ TEST_CASE("step by step it comes to rest, and never takes the majority away") {
       facts.gives_up = *rc::gen::inRange(0, 5) == 0;
       facts.on_battery = *rc::gen::arbitrary<bool>();
       facts.wireless = *rc::gen::arbitrary<bool>();
+      facts.is_closed = *rc::gen::arbitrary<bool>();
+      for (MemberFacts& other : all) {
+        if (*rc::gen::inRange(0, 6) != 0) continue;
+        other.unlinked.push_back(facts.id);
+        facts.unlinked.push_back(other.id);
+      }
       facts.process_began = Instant{*rc::gen::inRange<std::int64_t>(0, 4)};
       all.push_back(facts);
     }

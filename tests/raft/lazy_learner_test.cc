@@ -51,6 +51,15 @@ TEST_CASE("heartbeats make up for a lost flush") {
   CHECK(net.at(node(2)).commit_index() == index);
 }
 
+TEST_CASE("an eager learner receives what was withheld") {
+  Network net = voter_and_lazy_learner();
+  const Index index = net.propose(node(1), "a");
+  net.run(milliseconds(300));
+  net.at(node(1)).make_eager(node(2));
+  net.run(milliseconds(200));
+  CHECK(net.at(node(2)).commit_index() == index);
+}
+
 TEST_CASE("a voter is never lazy") {
   Network net = voter_and_lazy_learner();
   REQUIRE(net.at(node(1)).promote(net.now(), node(2)).ok());

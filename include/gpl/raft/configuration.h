@@ -51,8 +51,13 @@ struct MemberFacts {
   // Of the machine: a voter is to be one that stays on.
   bool on_battery = false;
   bool wireless = false;
-  Instant process_began;  ///< longest up is best
+  Instant process_began;              ///< longest up is best
+  bool is_closed = false;             ///< it accepts no connections, as behind NAT
+  std::vector<NodeId> unlinked = {};  ///< members without a direct link to it; symmetric
 };
+
+/// A voter with a battery that is silent for this long is probably asleep, and loses its vote.
+inline constexpr Duration asleep_after = seconds(3);
 
 /// A member that has not answered for so long does not count any more; a voter is replaced.
 inline constexpr Duration replaced_after = seconds(600);
@@ -75,7 +80,12 @@ struct VoterStep {
 };
 
 /// The next step towards the right number of voters on the fittest machines: odd, adding before
-/// removing. `members` are all of the configuration, `leader` is one of them and a voter.
+/// removing, and all with direct links to each other. `members` are all of the configuration,
+/// `leader` is one of them and a voter.
 VoterStep next_voter_step(const std::vector<MemberFacts>& members, NodeId leader);
+
+/// How many voters may fail, whichever they are, so that one of the others can still be elected
+/// over direct links. Only `id`, `answers` and `unlinked` are used.
+std::size_t tolerated_losses(const std::vector<MemberFacts>& voters);
 
 }  // namespace gpl::raft

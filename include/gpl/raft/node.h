@@ -98,7 +98,7 @@ struct Restored {
 
 /// A lazy learner (Node::make_lazy) receives a message at least once in this many heartbeat rounds.
 inline constexpr std::uint64_t lazy_heartbeat_rounds = 25;
-/// It counts as live for this many election timeouts. Its own timeout should be equally long.
+/// It counts as live for this many election timeouts.
 inline constexpr std::int64_t lazy_timeout_factor = 6;
 
 enum class Role { follower, pre_candidate, candidate, leader };
@@ -140,10 +140,18 @@ class Node {
   Status transfer(Moment now, NodeId to);
   /// This node can be reached anew; what was on its way there is lost. It is asked at once.
   void reached(Moment now, NodeId id);
+  /// The connection to `id` has closed. If that is this voter's leader, it requests pre-votes
+  /// without waiting for the election timeout. Voters that still hear the leader ignore them.
+  void unreachable(Moment now, NodeId id);
   /// Makes a learner lazy until the term ends or it is promoted: once it has the current log, it
   /// receives entries only after `flush_to` and with its infrequent heartbeats. A lone voter never
   /// awaits it. Does nothing unless this node leads and `id` is a learner.
   void make_lazy(NodeId id);
+  /// Undoes `make_lazy`.
+  void make_eager(NodeId id);
+  /// Whether this node is lazy at its leader. As a learner, it then waits `lazy_timeout_factor`
+  /// times as long before it considers the leader lost.
+  void set_lazy(bool is_lazy);
   /// Replicates to a lazy learner until it knows that the current last entry is committed.
   void flush_to(NodeId id);
   /// The state machine at `mark` is on disk as the newest snapshot: the log may be cut up to it,
@@ -179,6 +187,8 @@ class Node {
   Index match_of(NodeId id) const;
   /// Leader: when the follower last answered. Nothing: never in this term.
   std::optional<Moment> heard_from(NodeId id) const;
+  /// Leader: see `make_lazy`.
+  bool is_lazy(NodeId id) const;
   /// Leader: when the newest heartbeat round that a majority has answered was begun: no other node
   /// led before that moment. A lone voter: the moment of the last event. Nothing: none answered yet
   /// in this term, or not the leader.
