@@ -19,6 +19,10 @@ Result<std::uint16_t> parse_port(const std::string& text) {
   return Error{Code::invalid, in_quotes(text) + " is not a port from 1 to 65535"};
 }
 
+static Result<Duration> parse_duration_or_zero(const std::string& text) {
+  return text == "0" || text == "0s" ? Duration{} : parse_duration(text);
+}
+
 Status read_service_options(const cli::ParsedOptions& options, JobRequest& asked,
                             std::string& faulty) {
   Status status = success();
@@ -52,6 +56,8 @@ Status read_service_options(const cli::ParsedOptions& options, JobRequest& asked
   read("replicas", parse_replicas, shape.replicas);
   read("start-timeout", parse_duration, service.start_timeout);
   read("idle", parse_duration, service.idle);
+  read("min-ready", parse_duration_or_zero, *service.min_ready);
+  read("update-timeout", parse_duration, *service.update_timeout);
   return status;
 }
 

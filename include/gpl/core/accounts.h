@@ -23,7 +23,8 @@ struct UsageClock {
   static constexpr Duration max_step = seconds(90);
   Instant last_at;  ///< the last timestamp that was accepted
   std::uint64_t elapsed_ms = 0;
-  std::uint64_t undecayed_ms = 0;  ///< reported by the leader; less than an hour
+  std::uint64_t undecayed_ms = 0;    ///< reported by the leader; less than an hour
+  Hint<4, Instant> resumed_at = {};  ///< the end of the latest gap that was not charged
   friend bool operator==(const UsageClock&, const UsageClock&) = default;
 };
 
@@ -90,9 +91,12 @@ class Accounts {
   /// Advances the clock to a command's timestamp, if that is plausible.
   void observe(Instant at);
   /// Adopts the leader's time of day, and decays all usage by `elapsed`, which is not negative.
-  void tick(Instant at, Duration elapsed);
+  /// `records_gaps`: the feature level allows UsageClock::resumed_at.
+  void tick(Instant at, Duration elapsed, bool records_gaps = false);
   /// Charges the person's current use up to the clock. Call it before that use changes.
   void charge(std::string_view person);
+  /// Takes back the charge for holding `amounts` from `since` until now. Call `charge` first.
+  void refund(std::string_view person, const ResourceAmounts& amounts, Instant since);
   void add_use(const QueueName& owner, const ResourceAmounts& amounts);
   void remove_use(const QueueName& owner, const ResourceAmounts& amounts);
   /// Returns whether anything changed. An error changes nothing.

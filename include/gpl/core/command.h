@@ -99,6 +99,8 @@ struct Report {
   std::optional<Instant> began_at;  ///< the first of them, if it did
   Duration took;  ///< all of them, by the peer's clock: what is placed next follows from that
   Instant at;
+  /// How long before `at` the last of them ended, if the peer was down or cut off meanwhile.
+  Hint<4, Duration> delay = {};
   friend bool operator==(const Report&, const Report&) = default;
 };
 /// Tasks that wait end as cancelled; attempts are told to end, each time anew, and are under way
@@ -256,6 +258,7 @@ struct SetReadiness {
   Fence attempt;
   Readiness readiness = Readiness::unready;
   Instant at;
+  Hint<4, bool> is_on_trial = {};  ///< see ReplicaState
   friend bool operator==(const SetReadiness&, const SetReadiness&) = default;
 };
 
@@ -269,6 +272,10 @@ struct ReplaceReplicas {
   Placing placing;
   std::vector<PlacingName> replaced;
   Instant at;
+  /// In a move: the replica keeps serving until its replacement is ready.
+  Since<4, bool> overlaps = {};
+  /// The update `job` has reached its --update-timeout, and is rolled back. Nothing is replaced.
+  Since<4, bool> abandons_update = {};
   friend bool operator==(const ReplaceReplicas&, const ReplaceReplicas&) = default;
 };
 

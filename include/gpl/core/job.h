@@ -193,6 +193,11 @@ struct ServiceOptions {
   Submitter owner;
   /// The submitter means to update another user's service. That peer clears it.
   bool updates_any_owner = false;
+  static constexpr Duration default_min_ready = seconds(5);
+  /// As an update, it is complete only when its replicas have been ready for this long.
+  Since<4, std::optional<Duration>> min_ready = {};
+  /// As an update, it is rolled back unless it is complete this long after its submission.
+  Since<4, std::optional<Duration>> update_timeout = {};
   friend bool operator==(const ServiceOptions&, const ServiceOptions&) = default;
 };
 /// One version of a named service. Its tasks are replicas, which are restarted when they end.

@@ -98,6 +98,16 @@ inline constexpr std::string_view draining_word = "draining";
 inline constexpr std::string_view leaving_word = "leaving the cluster";
 inline constexpr std::string_view disk_full_word = "out of disk space";
 
+/// A machine's suitability as a voter, and the connections to it that fail.
+struct PeerLinks {
+  static constexpr std::size_t max_closed = 256;
+  std::vector<PeerId> closed_to;  ///< the peers that cannot connect to it, ascending
+  std::uint16_t port = 0;         ///< on which it listens; set only with `closed_to`
+  bool has_battery = false;
+  bool never_votes = false;
+  friend bool operator==(const PeerLinks&, const PeerLinks&) = default;
+};
+
 /// What a peer lends the cluster, as it reports it: the part of a PeerView that goes into the log.
 struct PeerOffer {
   std::string name;
@@ -118,6 +128,7 @@ struct PeerOffer {
   /// the driver has not yet listed cards that were offered by name.
   Hint<4, bool> awaits_gpus = {};
   Hint<4, bool> is_leaving = {};  ///< other peers should take over its data
+  Hint<4, PeerLinks> links = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 

@@ -33,6 +33,11 @@ inline bool is_leaving(const PlacedTasks& placed) {
 inline bool accepts_connections(const PlacedTasks& placed) {
   return placed.replica->readiness != Readiness::unready && !is_leaving(placed);
 }
+/// Whether a replica accepts connections and counts towards the completion of an update.
+inline bool has_proven_itself(const PlacedTasks& placed) {
+  return accepts_connections(placed) && !*placed.replica->is_on_trial &&
+         !*placed.replica->is_outgoing;
+}
 /// Whether a replica has worked for long enough that its earlier failures no longer count.
 inline bool is_stable(const PlacedTasks& placed, Instant now) {
   const std::optional<Instant> since = placed.replica->first_ready_at;

@@ -19,6 +19,12 @@ struct ReplicaState {
   /// It gets no new connections, and its worker stops it when the open ones have closed.
   bool is_draining = false;
   Duration start_delay;  ///< the back-off after a failure, during which it keeps its resources
+  /// It belongs to an update, and has been ready, but not yet for --min-ready. If it ends now, the
+  /// update fails.
+  Hint<4, bool> is_on_trial = {};
+  /// It is being moved, and serves until its replacement is ready. The same task is queued or
+  /// assigned a second time, so the job's counts exceed its tasks by one for each such replica.
+  Hint<4, bool> is_outgoing = {};
   friend bool operator==(const ReplicaState&, const ReplicaState&) = default;
 };
 

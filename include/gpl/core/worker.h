@@ -191,6 +191,7 @@ class Worker {
     TaskResults results;
     // Only for a replica:
     bool is_ready = false;
+    std::optional<Moment> ready_since;
     bool is_unused = false;
     std::optional<Moment> used_at;  ///< its last connection closed, or it became ready
     std::optional<Moment> draining_since;
@@ -220,6 +221,8 @@ class Worker {
   void look_after(const WorkerView& view, const PlacedTasks& placed, const Fence& fence,
                   Known& known, bool is_last);
   void look_after_replica(const WorkerView& view, const PlacedTasks& placed, Known& known);
+  bool is_on_trial(const WorkerView& view, const PlacedTasks& placed, Known& known);
+  Duration delay_of(const WorkerView& view, const Fence& fence) const;
   /// Of tasks that the keeper does not know; adds those that may begin to `next`.
   void settle_unknown(const WorkerView& view, const PlacedTasks& placed, TaskRange tasks,
                       std::vector<TasksEnd>& ends, std::vector<TaskRange>& next);

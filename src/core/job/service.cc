@@ -34,10 +34,16 @@ Status validate_health_options(const ServiceOptions& service) {
                                     " ASCII characters and without spaces"};
   for (const auto& [option, time] :
        {std::pair("start-timeout", std::optional(service.start_timeout)),
-        std::pair("idle", service.idle)})
+        std::pair("idle", service.idle), std::pair("update-timeout", *service.update_timeout)})
     if (time && (*time < seconds(1) || *time > longest_duration))
       return Error{Code::invalid, std::string(option) + ": must be between 1s and " +
                                       format_duration(longest_duration)};
+  const Duration min_ready = service.min_ready->value_or(ServiceOptions::default_min_ready);
+  if (min_ready < Duration{} || min_ready > seconds(3600))
+    return Error{Code::invalid, "min-ready: must be at most 1h"};
+  if (*service.update_timeout && **service.update_timeout <= min_ready)
+    return Error{Code::invalid, "update-timeout: must be longer than --min-ready, which is " +
+                                    format_duration(min_ready)};
   return success();
 }
 

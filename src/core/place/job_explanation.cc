@@ -9,6 +9,7 @@
 #include "core/place/steering.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/links.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
@@ -178,6 +179,10 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
              !keeper.empty() && explanation.verdict == Verdict::fits) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = keeper;
+  } else if (const std::string links = format_gang_obstacle(state, *job.description, now);
+             !links.empty()) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + links;
   } else if (explanation.verdict == Verdict::fits) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = turn_headline(explanation, in_front) + words_in_front(in_front);

@@ -33,8 +33,21 @@ class ReplacementPlanner {
       else if (keeps_failing(placed))
         room = find_untried_room();
       if (!room) continue;
-      return plan(attempt_of(placed).task, *room, *wish().seen[*room].allocation, {placed.name});
+      const bool overlaps = may_overlap(placed);
+      Plan move =
+          plan(attempt_of(placed).task, *room, *wish().seen[*room].allocation, {placed.name});
+      move->overlaps = overlaps;
+      return move;
     }
+    return std::nullopt;
+  }
+
+  Plan abandon_late_update() {
+    const std::optional<Duration> timeout = *service_of(*job_.description)->update_timeout;
+    if (!timeout || job_.service_state().replaces == JobId{}) return std::nullopt;
+    const Instant due = job_.submitted_at + *timeout;
+    if (is_due(due, now_)) return command::ReplaceReplicas{job_.id, {}, {}, now_, false, true};
+    pass_.come_back(due);
     return std::nullopt;
   }
 
@@ -92,17 +105,26 @@ class ReplacementPlanner {
                      demand_of(*job_.description));
   }
 
+  /// A replacement must start from the last checkpoint, which exists only once the replica has
+  /// ended.
+  bool may_overlap(const PlacedTasks& placed) const {
+    return state_.feature_level() >= decltype(command::ReplaceReplicas::overlaps)::added_in &&
+           accepts_connections(placed) && !state_.find_peer(placed.peer)->down_at &&
+           !service_of(*job_.description)->has_loss_policy && !job_.description->checkpoint &&
+           fits_quota({});
+  }
+
   /// Whether no replica of this version is starting or stopping.
   bool is_settled() const {
     return job_.service_state().reservations.empty() &&
            std::ranges::all_of(state_.placed_of(job_.id), [&](AttemptId id) {
              const PlacedTasks& placed = *state_.find_placed(id);
-             return accepts_connections(placed) || state_.find_peer(placed.peer)->down_at;
+             return has_proven_itself(placed) || state_.find_peer(placed.peer)->down_at;
            });
   }
 
   bool should_move(const PlacedTasks& placed) {
-    if (is_leaving(placed)) return false;
+    if (is_leaving(placed) || *placed.replica->is_outgoing) return false;
     const PeerRecord& peer = *state_.find_peer(placed.peer);
     // A running program survives a driver that has merely stopped responding to queries.
     const auto must_leave = [&](const DeviceClaim& claim) {
@@ -188,7 +210,8 @@ std::vector<command::ReplaceReplicas> plan_replacements(const ClusterState& stat
         (!plans.empty() && plans.back().job == job->service_state().replaces))
       continue;
     ReplacementPlanner planner(state, *job, now, pass);
-    ReplacementPlanner::Plan plan = planner.move_replica();
+    ReplacementPlanner::Plan plan = planner.abandon_late_update();
+    if (!plan) plan = planner.move_replica();
     if (!plan) plan = planner.make_room_for_update();
     if (plan) plans.push_back(std::move(*plan));
   }

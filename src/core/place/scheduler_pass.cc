@@ -11,6 +11,7 @@
 #include "core/state/state_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
+#include "gpl/core/links.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -196,11 +197,17 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
   ++looked_;
   std::vector<std::size_t> rooms;
   const bool for_good = has_enough_others(job, wish);
+  const std::size_t wanted = gang.nodes + gang.more_nodes;
+  bool has_closed_peer = false;
   const auto collect = [&](std::size_t room) {
-    if (!refuses(job, room, for_good) && lets(wish, room, job)) rooms.push_back(room);
-    return rooms.size() == gang.nodes + gang.more_nodes;
+    if (refuses(job, room, for_good) || !lets(wish, room, job)) return false;
+    rooms.push_back(room);
+    const PeerOffer& offer = state_->find_peer(search_.rooms()[room].peer())->offer;
+    has_closed_peer = has_closed_peer || !offer.links->closed_to.empty();
+    return rooms.size() == wanted && !has_closed_peer;
   };
   search_.best(wish, job.submitter.peer, collect, true);
+  if (has_closed_peer) keep_connected(rooms, wanted);
   if (rooms.size() < gang.nodes) {
     await_refusers(job);
     return Look::stuck;
@@ -213,6 +220,16 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
     gangs_.back().nodes.push_back({take(job.id, room, allocation), allocation});
   }
   return Look::placed;
+}
+
+void PassAtWork::keep_connected(std::vector<std::size_t>& rooms, std::size_t wanted) const {
+  std::vector<PeerId> peers;
+  peers.reserve(rooms.size());
+  for (const std::size_t room : rooms) peers.push_back(search_.rooms()[room].peer());
+  peers = pick_connected(*state_, peers, wanted);
+  std::erase_if(rooms, [&](std::size_t room) {
+    return std::ranges::count(peers, search_.rooms()[room].peer()) == 0;
+  });
 }
 
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
@@ -386,14 +403,18 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     starts[{!again, free_by.value_or(latest), -room.free_cpus(), memory_taken, number}] = free_by;
   }
   KeptPeer kept{place, {}, Instant{}};
+  std::vector<PeerId> candidates;
   for (const auto& [order, free_by] : starts) {
     Room& room = search_.rooms()[std::get<4>(order)];
     // Services, and programs outside gpl, may never release what they use.
     search_.count_check();
     if (!judge(wish.asked, with_services_only(*state_, room), now_).fits()) continue;
-    kept.peers.insert(room.peer());
+    candidates.push_back(room.peer());
     kept.free_by = kept.free_by && free_by ? std::max(kept.free_by, free_by) : std::nullopt;
-    if (kept.peers.size() < least_peers(job.shape)) continue;
+    if (candidates.size() < least_peers(job.shape)) continue;
+    const std::vector<PeerId> group = pick_connected(*state_, candidates, least_peers(job.shape));
+    if (group.size() < least_peers(job.shape)) continue;
+    kept.peers = {group.begin(), group.end()};
     for (Room& each : search_.rooms())
       if (kept.peers.contains(each.peer()))
         reservations_.emplace_back(*state_, place, wish.asked, each.peer(), each.view(),
@@ -405,7 +426,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
   const bool fits_lifetimes = std::ranges::all_of(search_.rooms(), [&](const Room& room) {
     return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
   });
-  wish.never_alone = kept.peers.empty() && fits_lifetimes && record.refused_by.empty() &&
+  wish.never_alone = candidates.empty() && fits_lifetimes && record.refused_by.empty() &&
                      fixed_port_of(job) == 0 && job.services->empty() &&
                      format_keeper_wait(*state_, job).empty();
   return std::nullopt;

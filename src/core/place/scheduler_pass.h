@@ -127,6 +127,7 @@ class PassAtWork {
   bool place_on_trial(const JobRecord& job, const Steering& steering, Remaining& remaining);
   bool may_look() const;
   Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
+  void keep_connected(std::vector<std::size_t>& rooms, std::size_t wanted) const;
   bool has_enough_others(const JobRecord& job, const Wish& wish);
   bool blocks_own_service(const JobRecord& job, Room& room, const Allocation& allocation);
   void await_refusers(const JobRecord& job);

@@ -24,7 +24,8 @@ Status apply(State& state, const command::SetQuota& set, Effect& effect) {
 Status apply(State& state, const command::UsageTick& tick, Effect&) {
   if (tick.elapsed < Duration{} || tick.elapsed > command::UsageTick::max_elapsed)
     return Error{Code::invalid, "the elapsed time of a usage tick is out of range"};
-  state.accounts.tick(tick.at, tick.elapsed);
+  state.accounts.tick(tick.at, tick.elapsed,
+                      state.counters.feature_level >= decltype(UsageClock::resumed_at)::added_in);
   return success();
 }
 
@@ -76,8 +77,11 @@ void start_charging(State& state, const PlacedTasks& placed) {
   index_use(state, placed);
 }
 
-void stop_charging(State& state, const PlacedTasks& placed) {
+void stop_charging(State& state, const PlacedTasks& placed, std::optional<Instant> idle_since) {
   charge_owner(state, placed);
+  if (idle_since && state.counters.feature_level >= decltype(command::Report::delay)::added_in)
+    state.accounts.refund(person_of(*state.jobs.find(placed.job)), amounts_of(placed.allocation),
+                          std::max(*idle_since, placed.placed_at));
   state.accounts.remove_use(queue_of(*state.jobs.find(placed.job)), amounts_of(placed.allocation));
   state.index.preemptible.erase(placed.name.attempt);
 }

@@ -20,6 +20,7 @@ std::string person_of_service(const State& state, const command::Submit& submit)
 /// Counts an assignment as its owner's current use. It changes no stored record.
 void index_use(State& state, const PlacedTasks& placed);
 void start_charging(State& state, const PlacedTasks& placed);
-void stop_charging(State& state, const PlacedTasks& placed);
+/// The time from `idle_since` on is not charged.
+void stop_charging(State& state, const PlacedTasks& placed, std::optional<Instant> idle_since);
 
 }  // namespace gpl

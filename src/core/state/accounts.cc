@@ -100,8 +100,11 @@ void Accounts::observe(Instant at) {
   }
 }
 
-void Accounts::tick(Instant at, Duration elapsed) {
-  if (!is_within_a_step(at, clock_.last_at)) clock_.last_at = at;
+void Accounts::tick(Instant at, Duration elapsed, bool records_gaps) {
+  if (!is_within_a_step(at, clock_.last_at)) {
+    clock_.last_at = at;
+    if (records_gaps) clock_.resumed_at = at;
+  }
   clock_.undecayed_ms += static_cast<std::uint64_t>(elapsed.count_ms);
   for (; clock_.undecayed_ms >= decay_period_ms; clock_.undecayed_ms -= decay_period_ms) {
     for (const auto& [person, use] : uses_) charge(person);
@@ -120,6 +123,16 @@ void Accounts::charge_until(Account& account, std::uint64_t elapsed_ms) const {
 }
 
 void Accounts::charge(std::string_view person) { charge_until(open(person), clock_.elapsed_ms); }
+
+void Accounts::refund(std::string_view person, const ResourceAmounts& amounts, Instant since) {
+  since = std::max({since, *clock_.resumed_at, Instant{}});
+  if (since >= clock_.last_at) return;
+  const auto time = static_cast<std::uint64_t>((clock_.last_at - since).count_ms);
+  Account& account = open(person);
+  account.gpu_ms -= std::min(account.gpu_ms, accumulated(0, amounts.gpus, time));
+  account.cpu_ms -= std::min(account.cpu_ms, accumulated(0, amounts.cpus, time));
+  account.decayed_cost -= std::min(account.decayed_cost, accumulated(0, cost_of(amounts), time));
+}
 
 /// A person with an assignment gets an account even if the table is full.
 Account& Accounts::open(std::string_view person) {

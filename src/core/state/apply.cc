@@ -256,6 +256,8 @@ Status apply(State& state, const command::Report& report, Effect& effect) {
   if (const PlacedTasks* placed = find_placing(state, report.placing);
       placed != nullptr && !placed->begun && report.began_at && has_task(placed->tasks, first))
     change.start(PlacedTasks(*placed), first, *report.began_at);
+  if (const PlacedTasks* placed = find_placing(state, report.placing))
+    change.backdate(*placed, *report.delay);
   for (const TasksEnd& end : report.ends) {
     const PlacedTasks* placed = find_placing(state, report.placing);
     if (placed != nullptr) job = placed->job;

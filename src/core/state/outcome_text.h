@@ -21,5 +21,6 @@ std::string dependency_unmet(FeatureLevel level, const Dependency& dependency, b
 std::string service_ended(const std::string& name);
 /// For an update whose command exited with code 0.
 std::string exited_before_ready();
+std::string update_timed_out();
 
 }  // namespace gpl::outcome_text

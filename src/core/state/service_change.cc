@@ -95,8 +95,10 @@ void ServiceChange::submitted(JobId id) {
 
 void ServiceChange::resized(JobId id) {
   JobRecord& record = change_.write_job(id);
-  const TaskRange added{{record.waiting_count + record.under_way_count + record.ended_count},
-                        tasks_of(record.description->shape).last};
+  std::uint64_t tasks = record.waiting_count + record.under_way_count + record.ended_count;
+  for (const AttemptId attempt : values_of(state_.index.by_job, id))
+    if (*state_.placed.find(attempt)->replica->is_outgoing) --tasks;
+  const TaskRange added{{tasks}, tasks_of(record.description->shape).last};
   if (added.first <= added.last) {
     record.waiting_count += added.count();
     add_run(state_.waiting, WaitingTasks{id, added, once_unblocked});
@@ -115,8 +117,12 @@ void ServiceChange::end_replica(const PlacedTasks& placed, const TasksEnd& end) 
   record.ran_on = state_.peers.find(placed.peer)->offer.name;
   if (placed.begun)
     record.started_at = std::min(record.started_at.value_or(placed.begun->at), placed.begun->at);
-  const std::vector<RetriedTasks> earlier = take_runs(state_.retried, id, part.tasks);
-  add_run(state_.retried, RetriedTasks{id, part.tasks, earlier.empty() ? 1 : earlier[0].count + 1});
+  if (*placed.replica->is_outgoing) {
+    change_.leave(part);
+    change_.unsettled_.push_back(id);
+    return state_.index.touch(job(id));
+  }
+  count_attempt(id, part.tasks);
   change_.queue_again(part, {});
   state_.index.touch(job(id));
   if (std::vector<std::uint32_t>& failures = write(id).failures;
@@ -134,12 +140,18 @@ void ServiceChange::end_replica(const PlacedTasks& placed, const TasksEnd& end) 
     return;
   }
   record_failure(placed, end.outcome);
-  if (job(id).service_state().replaces == JobId{} || placed.replica->first_ready_at || is_lost)
+  const bool has_passed_trial = placed.replica->first_ready_at && !*placed.replica->is_on_trial;
+  if (job(id).service_state().replaces == JobId{} || has_passed_trial || is_lost)
     return restart(placed, end.refusal == TasksEnd::Refusal::none);
   // The update has failed.
   write(id).ending = end.outcome == Outcome{Exited{0}}
                          ? FailedToStart{0, 125, outcome_text::exited_before_ready()}
                          : end.outcome;
+}
+
+void ServiceChange::count_attempt(JobId id, TaskRange task) {
+  const std::vector<RetriedTasks> earlier = take_runs(state_.retried, id, task);
+  add_run(state_.retried, RetriedTasks{id, task, earlier.empty() ? 1 : earlier[0].count + 1});
 }
 
 void ServiceChange::record_failure(const PlacedTasks& placed, const Outcome& outcome) {
@@ -163,17 +175,19 @@ void ServiceChange::restart(const PlacedTasks& placed, bool in_place) {
     wait_until(placed.job, task, std::max(Instant{}, change_.at_ + restart_delay(failures)));
 }
 
-void ServiceChange::set_readiness(AttemptId id, Readiness readiness) {
-  PlacedTasks& placed = state_.placed.write(id);
+void ServiceChange::set_readiness(const command::SetReadiness& report) {
+  const Readiness readiness = report.readiness;
+  PlacedTasks& placed = state_.placed.write(report.attempt.attempt);
   ReplicaState& replica = *placed.replica;
   ServiceState& service = write(placed.job);
   // A connection arrived while the service was becoming idle.
   if (service.is_idle && replica.readiness == Readiness::unused && readiness == Readiness::ready)
     service.is_idle = replica.is_draining = false;
   replica.readiness = readiness;
+  replica.is_on_trial = *report.is_on_trial;
   if (readiness != Readiness::unready) {
     replica.first_ready_at = replica.first_ready_at.value_or(change_.at_);
-    service.was_ready = true;
+    if (!*report.is_on_trial) service.was_ready = true;
   }
   state_.index.touch(job(placed.job));
 }
@@ -181,14 +195,28 @@ void ServiceChange::set_readiness(AttemptId id, Readiness readiness) {
 void ServiceChange::replace(const command::ReplaceReplicas& command) {
   for (const PlacingName& name : command.replaced) {
     const PlacedTasks placed = *state_.placed.find(name.attempt);
-    if (placed.job != command.job)
+    if (placed.job != command.job && !*placed.replica->is_outgoing)
       write(placed.job)
           .reservations.push_back(
               {{placed.tasks.front(), placed.peer, placed.allocation}, command.job});
-    drain(name.attempt);
+    *command.overlaps ? begin_overlap(placed) : drain(name.attempt);
   }
   write(command.job).reservations.push_back({command.placing});
   state_.index.touch(job(command.job));
+}
+
+/// Queues the replica's task a second time.
+void ServiceChange::begin_overlap(const PlacedTasks& placed) {
+  state_.placed.write(placed.name.attempt).replica->is_outgoing = true;
+  count_attempt(placed.job, placed.tasks.front());
+  ++change_.write_job(placed.job).waiting_count;
+  add_run(state_.waiting, WaitingTasks{placed.job, placed.tasks.front(), {}});
+  change_.review(placed.job);
+}
+
+void ServiceChange::abandon_update(JobId id) {
+  write(id).ending = FailedToStart{0, 125, outcome_text::update_timed_out()};
+  state_.index.touch(job(id));
 }
 
 void ServiceChange::wake(JobId id) {
@@ -218,6 +246,7 @@ void ServiceChange::reconcile() {
   std::set<std::string>& changed = state_.index.changed_services;
   while (!changed.empty()) {
     const std::string name = std::move(changed.extract(changed.begin()).value());
+    for (const JobId id : active_ids(state_, name)) review_moves(id);
     for (const JobId id : active_ids(state_, name)) review_update(id);
     for (const JobId id : active_ids(state_, name)) review_idleness(id);
     for (const JobId id : values_of(state_.index.services, name)) remove_unwanted(id);
@@ -227,11 +256,22 @@ void ServiceChange::reconcile() {
   }
 }
 
+void ServiceChange::review_moves(JobId id) {
+  for (const AttemptId attempt : values_of(state_.index.by_job, id)) {
+    const PlacedTasks& placed = *state_.placed.find(attempt);
+    if (!*placed.replica->is_outgoing || is_leaving(placed)) continue;
+    const auto replaces_it = [&](const PlacedTasks& other) {
+      return other.tasks == placed.tasks && has_proven_itself(other);
+    };
+    if (count_replicas(state_, id, replaces_it) > 0) drain(attempt);
+  }
+}
+
 void ServiceChange::review_update(JobId id) {
   const JobId previous = job(id).service_state().replaces;
   if (previous == JobId{}) return;
   if (is_active_service(state_.jobs.find(previous))) {
-    const std::size_t ready = count_replicas(state_, id, accepts_connections);
+    const std::size_t ready = count_replicas(state_, id, has_proven_itself);
     // The cluster may have room for fewer replicas than were requested.
     const bool has_all_that_fit = ready > 0 && ready == job(id).under_way_count &&
                                   job(previous).under_way_count == 0 &&
@@ -369,9 +409,10 @@ Status apply(State& state, const command::SetReadiness& report, Effect& effect) 
   const PlacedTasks* placed = find_placing(state, report.attempt.placing());
   effect.changed = placed != nullptr && attempt_of(*placed) == report.attempt &&
                    is_service(*state.jobs.find(placed->job)->description) &&
-                   placed->replica->readiness != report.readiness;
+                   (placed->replica->readiness != report.readiness ||
+                    placed->replica->is_on_trial != report.is_on_trial);
   StateChange change(state, effect.applied, report.at);
-  if (effect.changed) ServiceChange(change).set_readiness(report.attempt.attempt, report.readiness);
+  if (effect.changed) ServiceChange(change).set_readiness(report);
   return success();
 }
 
@@ -379,21 +420,28 @@ Status apply(State& state, const command::ReplaceReplicas& replace, Effect& effe
   const JobRecord* job = state.jobs.find(replace.job);
   const TaskId task = replace.placing.tasks.first;
   const Error stale{Code::invalid, "the replicas of " + name_of_job(replace.job) + " have changed"};
+  StateChange change(state, effect.applied, replace.at);
+  if (*replace.abandons_update) {
+    if (!is_active_service(job) || job->service_state().replaces == JobId{}) return stale;
+    ServiceChange(change).abandon_update(job->id);
+    return success();
+  }
   if (job == nullptr || !is_wanted_replica(*job, task) || has_reservation(*job, task) ||
       replace.placing.tasks.last != task || replace.replaced.empty())
     return stale;
   const bool is_move = !waits_from(state, job->id, task);
+  if (*replace.overlaps && !is_move) return stale;
   std::set<PlacingName> seen;
   for (const PlacingName& name : replace.replaced) {
     const PlacedTasks* placed = find_placing(state, name);
     if (placed == nullptr || is_leaving(*placed) || !seen.insert(name).second ||
         !is_active_service(state.jobs.find(placed->job)))
       return stale;
-    if (is_move ? placed->job != job->id || attempt_of(*placed).task != task
+    if (is_move ? placed->job != job->id || attempt_of(*placed).task != task ||
+                      *placed->replica->is_outgoing
                 : placed->job != job->service_state().replaces)
       return stale;
   }
-  StateChange change(state, effect.applied, replace.at);
   ServiceChange(change).replace(replace);
   return success();
 }

@@ -21,8 +21,9 @@ class ServiceChange {
   void resized(JobId id);
   /// `placed` must be a copy, because the assignment is removed.
   void end_replica(const PlacedTasks& placed, const TasksEnd& end);
-  void set_readiness(AttemptId id, Readiness readiness);
+  void set_readiness(const command::SetReadiness& report);
   void replace(const command::ReplaceReplicas& command);
+  void abandon_update(JobId id);
   void wake(JobId id);
 
   /// Brings every touched service in line with its description, and settles the StateChange.
@@ -38,6 +39,10 @@ class ServiceChange {
   void record_failure(const PlacedTasks& placed, const Outcome& outcome);
   void restart(const PlacedTasks& placed, bool in_place);
 
+  void begin_overlap(const PlacedTasks& placed);
+  void count_attempt(JobId id, TaskRange task);
+
+  void review_moves(JobId id);
   void review_update(JobId id);
   void review_idleness(JobId id);
   void remove_unwanted(JobId id);

@@ -48,8 +48,8 @@ Status audit_counters(const StateCounters& counters) {
   return success();
 }
 
-Status audit_counts(const JobRecord& job) {
-  const std::uint64_t all = count_tasks(job.description->shape);
+Status audit_counts(const JobRecord& job, std::uint64_t outgoing_replicas) {
+  const std::uint64_t all = count_tasks(job.description->shape) + outgoing_replicas;
   const std::uint64_t counts[] = {job.waiting_count, job.under_way_count, job.ended_count};
   std::uint64_t sum = 0;
   for (const std::uint64_t count : counts) {
@@ -114,7 +114,12 @@ Status audit_job(const State& state, const JobRecord& job) {
   if (std::ranges::adjacent_find(peers, std::greater_equal<>(), &JobWorker::id) != peers.end())
     return wrong("the peers of " + name_of_job(job.id) + " are not in ascending order");
   if (Status service = audit_service(job); !service.ok()) return service;
-  return audit_counts(job);
+  std::uint64_t outgoing = 0;
+  if (is_service(*job.description) && !job.has_ended())
+    for (const PlacedTasks* placed = state.placed.first(); placed != nullptr;
+         placed = state.placed.after(placed->name.attempt))
+      if (placed->job == job.id && *placed->replica->is_outgoing) ++outgoing;
+  return audit_counts(job, outgoing);
 }
 
 /// Runs lie in their jobs and are apart from each other; `count` is told of each.
@@ -279,7 +284,7 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (placed.name.attempt == AttemptId{} || placed.name.attempt >= state.counters.next_attempt ||
         placed.name.epoch > state.counters.epoch)
       return wrong(name + " has an ID or epoch that was never issued");
-    if (!are_alone(state, placed, held.tasks[placed.job]))
+    if (!*placed.replica->is_outgoing && !are_alone(state, placed, held.tasks[placed.job]))
       return wrong(name + " contains tasks that are also recorded elsewhere");
     for (const TaskRange& range : placed.tasks) counts[placed.job].under_way += range.count();
     return audit_allocation(placed, *job, held);

@@ -157,6 +157,22 @@ void StateChange::tell_to_end(const PlacedTasks& placed, TaskRange tasks) {
   for (const TaskRange& range : there) put_tasks(record.cancelled, range);
 }
 
+void StateChange::backdate(const PlacedTasks& placed, Duration delay) {
+  const Instant began_at = placed.begun ? placed.begun->at : placed.placed_at;
+  if (delay > Duration{} && began_at < at_)
+    backdated_ = {
+        placed.job,
+        std::max(began_at, at_ + milliseconds(-std::min(delay, longest_duration).count_ms))};
+}
+
+/// Other tasks of an array or a gang may have ended later.
+Instant StateChange::end_time_of(JobId job) const {
+  return backdated_ && backdated_->first == job &&
+                 std::holds_alternative<Single>(state_.jobs.find(job)->description->shape)
+             ? backdated_->second
+             : at_;
+}
+
 /// The tasks are under way no more.
 void StateChange::leave(const Part& part) {
   PlacedTasks& placed = state_.placed.write(part.placing);
@@ -166,7 +182,12 @@ void StateChange::leave(const Part& part) {
   write_job(placed.job).under_way_count -= part.tasks.count();
   if (!placed.tasks.empty()) return;
   state_.index.remove(placed);
-  stop_charging(state_, placed);
+  // Unless its end is known, an attempt is charged until its peer became unreachable.
+  const PeerRecord* peer = state_.peers.find(placed.peer);
+  stop_charging(state_, placed,
+                backdated_        ? std::optional(backdated_->second)
+                : peer != nullptr ? peer->down_at
+                                  : std::nullopt);
   state_.placed.erase(part.placing);
 }
 
@@ -174,7 +195,7 @@ void StateChange::add_ended(JobId job, TaskRange tasks, const Outcome& outcome) 
   JobRecord& record = write_job(job);
   record.ended_count += tasks.count();
   if (!is_success(outcome)) record.failed_count += tasks.count();
-  add_run(state_.ended, EndedTasks{job, tasks, outcome, at_});
+  add_run(state_.ended, EndedTasks{job, tasks, outcome, end_time_of(job)});
   for_each_of(state_.index.task_dependents, job,
               [&](JobId dependent) { to_unblock_.emplace_back(dependent, tasks); });
   unsettled_.push_back(job);
@@ -632,7 +653,7 @@ void StateChange::settle() {
 
 void StateChange::finish(JobRecord& job) {
   state_.index.touch(job);
-  job.ended_at = at_;
+  job.ended_at = end_time_of(job.id);
   trim_failure_history(job);
   job.end_number = state_.index.ends.empty() ? 1 : state_.index.ends.rbegin()->first + 1;
   state_.index.end(job);

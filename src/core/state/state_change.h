@@ -45,6 +45,8 @@ class StateChange {
     AttemptId placing;
     TaskRange tasks;
   };
+  /// The tasks of the assignment that this command ends had ended `delay` ago.
+  void backdate(const PlacedTasks& placed, Duration delay);
   /// Of tasks that are under way, as their peer reports it.
   void take_end(const Part& part, const TasksEnd& end);
   /// Tasks of which no outcome will be known: by `on_loss`, each is queued again or ends as lost,
@@ -71,6 +73,7 @@ class StateChange {
  private:
   friend class ServiceChange;
 
+  Instant end_time_of(JobId job) const;
   void leave(const Part& part);
   void end(const Part& part, const Outcome& outcome);
   void queue_again(const Part& part, Instant from);
@@ -97,6 +100,7 @@ class StateChange {
   State& state_;
   Applied& applied_;
   Instant at_;
+  std::optional<std::pair<JobId, Instant>> backdated_;
   std::vector<JobId> unsettled_;                         ///< jobs whose tasks have changed
   std::vector<std::pair<JobId, TaskRange>> to_unblock_;  ///< tasks whose counterparts have ended
 };

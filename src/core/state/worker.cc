@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t most_answers = 64;
 constexpr std::size_t most_words = 1024;
-constexpr std::size_t command_bytes = 64;  // at most, without its ends or its offer
+constexpr std::size_t command_bytes = 74;  // at most, without its ends or its offer
 constexpr std::size_t most_beside_offer_bytes = std::size_t{8} * 1024;
 
 /// By the clock of who asked: from when it asked, never from when the answer came.
@@ -142,8 +142,10 @@ void Worker::saved(const Fence& fence, TaskResults results) {
 }
 
 void Worker::probed(const Fence& fence, bool is_ready) {
-  if (const auto known = known_.find(fence); known != known_.end())
-    known->second.is_ready = is_ready;
+  const auto known = known_.find(fence);
+  if (known == known_.end()) return;
+  known->second.is_ready = is_ready;
+  if (!is_ready) known->second.ready_since.reset();
 }
 
 bool Worker::set_in_use(Moment now, const Fence& fence, bool is_in_use) {
@@ -471,9 +473,27 @@ void Worker::look_after_replica(const WorkerView& view, const PlacedTasks& place
   const Readiness readiness = !known.is_ready   ? Readiness::unready
                               : known.is_unused ? Readiness::unused
                                                 : Readiness::ready;
-  if (readiness == placed.replica->readiness) return;
-  report(command::SetReadiness{fence, readiness, view.clocks.at});
+  const bool on_trial = is_on_trial(view, placed, known);
+  if (readiness == placed.replica->readiness && on_trial == *placed.replica->is_on_trial) return;
+  report(command::SetReadiness{fence, readiness, view.clocks.at, on_trial});
   is_urgent_ = true;
+}
+
+/// A replica of an update is on trial from its first readiness until it has stayed ready for
+/// --min-ready.
+bool Worker::is_on_trial(const WorkerView& view, const PlacedTasks& placed, Known& known) {
+  const JobRecord& job = *view.state.find_job(placed.job);
+  const ReplicaState& replica = *placed.replica;
+  if (view.state.feature_level() < decltype(replica.is_on_trial)::added_in ||
+      job.service_state().replaces == JobId{} || (replica.first_ready_at && !*replica.is_on_trial))
+    return false;
+  if (!known.is_ready) return *replica.is_on_trial;
+  if (!known.ready_since) known.ready_since = view.clocks.now;
+  const Moment due =
+      *known.ready_since +
+      service_of(*job.description)->min_ready->value_or(ServiceOptions::default_min_ready);
+  if (view.clocks.now < due) wake(due);
+  return view.clocks.now < due;
 }
 
 /// A keeper has all on disk that it begins, but for a power failure, which leaves its marks.
@@ -575,7 +595,23 @@ void Worker::report_ends(const WorkerView& view, const PlacedTasks& placed,
   const Moment now = view.clocks.now;
   const Duration took = now - rows_.at(placed.name).since.value_or(now);
   if (began_at) began_at = time_of_beginning(view, placed, *began_at);
-  report(command::Report{placed.name, std::move(ends), began_at, took, view.clocks.at}, bytes);
+  const Duration delay = delay_of(view, placed.attempt_at(ends.back().tasks.last));
+  report(command::Report{placed.name, std::move(ends), began_at, took, view.clocks.at, delay},
+         bytes);
+}
+
+/// The keeper finds that an attempt is lost only when it starts again, so that time says nothing.
+Duration Worker::delay_of(const WorkerView& view, const Fence& fence) const {
+  constexpr Duration min_delay = seconds(2);
+  const auto known = known_.find(fence);
+  if (view.state.feature_level() < decltype(command::Report::delay)::added_in ||
+      known == known_.end() || !known->second.ended)
+    return {};
+  const EndedAttempt& ended = *known->second.ended;
+  if (!ended.started_at || std::holds_alternative<Lost>(ended.outcome)) return {};
+  const Duration delay = view.clocks.at - std::max(ended.at, *ended.started_at);
+  // The shortest delay still tells the state that the attempt ran while the peer was unreachable.
+  return delay >= min_delay ? delay : milliseconds(view.state.find_peer(self_)->down_at ? 1 : 0);
 }
 
 /// The state does not have the attempt: it has ended, or was given up. It is ended, and forgotten.
