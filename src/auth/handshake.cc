@@ -43,8 +43,8 @@ std::optional<Role> role_of(std::uint8_t word) {
 }
 
 std::optional<Purpose> purpose_of(std::uint8_t word) {
-  for (const Purpose purpose :
-       {Purpose::client, Purpose::link, Purpose::relay, Purpose::callback, Purpose::join})
+  for (const Purpose purpose : {Purpose::client, Purpose::link, Purpose::relay, Purpose::callback,
+                                Purpose::join, Purpose::passage})
     if (static_cast<std::uint8_t>(purpose) == word) return purpose;
   return std::nullopt;
 }

@@ -152,10 +152,21 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
         context_(loop.state()),
         socket_(context_->context) {}
 
-  void start(const PeerAddress& address, Duration at_most) {
+  void limit_to(Duration at_most) {
     deadline_ = loop_.after(at_most, [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->give_up();
     });
+  }
+
+  void greet(posix::Fd socket) {
+    greeting_.emplace(loop_, std::move(socket), auth::Handshake::initiate(*call_),
+                      [weak = weak_from_this()](auto made) {
+                        if (const auto self = weak.lock()) self->greeted(std::move(made));
+                      });
+    call_.reset();
+  }
+
+  void start(const PeerAddress& address) {
     const Status dialed = dial(address);
     if (dialed.ok()) return;
     refused_ = loop_.at(Moment{}, [weak = weak_from_this(), error = dialed.error()] {
@@ -184,11 +195,7 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
   void connected(const asio::error_code& failed) {
     if (!done_) return;
     if (failed) return tell(connect_error(where_, failed.value()));
-    greeting_.emplace(loop_, posix::Fd(socket_.release()), auth::Handshake::initiate(*call_),
-                      [weak = weak_from_this()](auto made) {
-                        if (const auto self = weak.lock()) self->greeted(std::move(made));
-                      });
-    call_.reset();
+    greet(posix::Fd(socket_.release()));
   }
 
   void greeted(Result<SecureSocket> made) {
@@ -232,7 +239,15 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
 SecureDialer::SecureDialer(posix::Loop& loop, const PeerAddress& address, auth::Call call,
                            Duration at_most, Done done)
     : state_(std::make_shared<State>(loop, address, std::move(call), std::move(done))) {
-  state_->start(address, at_most);
+  state_->limit_to(at_most);
+  state_->start(address);
+}
+
+SecureDialer::SecureDialer(posix::Loop& loop, posix::Fd socket, const PeerAddress& where,
+                           auth::Call call, Duration at_most, Done done)
+    : state_(std::make_shared<State>(loop, where, std::move(call), std::move(done))) {
+  state_->limit_to(at_most);
+  state_->greet(std::move(socket));
 }
 
 Refusals::Refusals(posix::Loop& loop, std::function<void(const std::string&)> note, Duration pause)
@@ -353,7 +368,8 @@ struct Gate::State : std::enable_shared_from_this<Gate::State> {
     // A person may stop a command, and a relay waits for one; a link's other end is never stopped
     // and well. Of a callback the reader is here.
     const auth::Purpose purpose = made.value().session.purpose;
-    if (purpose == auth::Purpose::client || purpose == auth::Purpose::relay)
+    if (purpose == auth::Purpose::client || purpose == auth::Purpose::relay ||
+        purpose == auth::Purpose::passage)
       allow_stopped_reader(made.value().socket.get());
     told_.entered(std::move(made).value());
   }

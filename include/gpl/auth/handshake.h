@@ -25,6 +25,9 @@ enum class Purpose : std::uint8_t {
   /// was dialled asks; machines only.
   callback = 4,
   join = 5,  ///< client protocol, to redeem a ticket; role member only
+  /// Bytes for another peer, which the responder only copies; machines only. The channel is not
+  /// used.
+  passage = 6,
 };
 
 /// Of the protocol between machines. Both ends are told in the clear.

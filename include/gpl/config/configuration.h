@@ -64,6 +64,7 @@ struct Configuration {
   std::optional<bool> enforce_limits;
   std::uint32_t max_processes = 16'384;  ///< of one attempt, including threads; 0: no limit
   std::optional<Duration> max_grace;     ///< see ResourceLimits
+  bool votes = true;                     ///< the machine may become a voter
   bool evict_inputs = false;  ///< a full disk may cost the last copy of an ended job's inputs
   /// Each owner's jobs run under a separate account. If unset, the system worker isolates them.
   std::optional<bool> isolate_jobs;

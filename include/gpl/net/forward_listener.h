@@ -35,6 +35,8 @@ class ForwardListener {
   const PeerAddress& address() const { return listeners_.front().address(); }
   /// Whether the program that made an accepted connection has given up on it.
   bool is_abandoned(int socket) const;
+  /// `dropped` is called for each connection whose data was refused because its user is unknown.
+  void on_dropped(std::function<void()> dropped) { dropped_ = std::move(dropped); }
   /// Passes a warning on, at most once a minute for each text.
   void warn(const std::string& text);
 
@@ -45,6 +47,7 @@ class ForwardListener {
   posix::Loop& loop_;
   Accepted accepted_;
   Warn warn_;
+  std::function<void()> dropped_ = [] {};
   std::set<uid_t> other_users_;
   std::map<std::string, Moment> warned_at_;
   std::vector<Listener> listeners_;

@@ -31,6 +31,9 @@ class SecureDialer {
   using Done = std::function<void(Result<SecureSocket>)>;
   SecureDialer(posix::Loop& loop, const PeerAddress& address, auth::Call call, Duration at_most,
                Done done);
+  /// Shakes hands over a socket that is already connected. `where` names it in errors.
+  SecureDialer(posix::Loop& loop, posix::Fd socket, const PeerAddress& where, auth::Call call,
+               Duration at_most, Done done);
 
  private:
   struct State;

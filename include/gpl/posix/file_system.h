@@ -4,11 +4,13 @@
 #include <sys/types.h>
 
 #include <bit>
+#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 
 #include "gpl/posix/fd.h"
 
@@ -23,6 +25,27 @@ bool sync_file(int file);
 bool sync_data(int file);
 /// Syncs the whole file system that holds `directory`.
 bool sync_file_system(int directory);
+
+/// Returns false if reading the byte at `offset` would wait for the disk, as far as the system
+/// says.
+bool is_cached(int file, std::uint64_t offset);
+
+/// Sets whether this thread may call the sync functions above, for as long as the object lives.
+/// They assert that, so that an event loop cannot come to wait for a disk unnoticed.
+class SyncRule {
+ public:
+  enum class Syncs { allowed, forbidden };
+  explicit SyncRule(Syncs syncs) : before_(std::exchange(current, syncs)) {}
+  ~SyncRule() { current = before_; }
+  SyncRule(const SyncRule&) = delete;
+  SyncRule& operator=(const SyncRule&) = delete;
+
+  static void check() { assert(current == Syncs::allowed && "an event loop must not sync"); }
+
+ private:
+  static inline thread_local Syncs current = Syncs::allowed;
+  Syncs before_;
+};
 /// A hint that the range will be synced soon. A size of 0 extends to the end of the file.
 void start_writeback(int file, std::uint64_t offset = 0, std::uint64_t size_bytes = 0);
 

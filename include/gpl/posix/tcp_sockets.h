@@ -33,8 +33,9 @@ bool bind_to_port(int socket, std::uint16_t port);
 bool is_port_bound(std::uint16_t port);
 
 /// Returns the user who has the other end of a loopback connection. Returns nothing if that end has
-/// been closed, because the kernel then forgets its owner.
-std::optional<uid_t> user_at_other_end(int socket);
+/// been closed, because the kernel then forgets its owner. Linux 6.17 still knows it for a moment,
+/// which `counts_closed` accepts.
+std::optional<uid_t> user_at_other_end(int socket, bool counts_closed = false);
 bool has_unread_data(int socket);
 
 /// Returns the sockets that these processes have open: an opaque path for each inode.

@@ -519,6 +519,7 @@ struct ClusterStatus {
   std::uint64_t more_ended = 0;               ///< that are not listed
   Hint<3, FeatureLevel> feature_level = {};   ///< of the cluster
   Hint<4, std::uint64_t> single_copies = {};  ///< items that should have two holders and have one
+  Hint<4, bool> cannot_recover = {};  ///< the client may not run `gpl peers recover` on this peer
 };
 struct Explained {
   Explanation explanation;

@@ -182,6 +182,13 @@ struct FindListener {
   std::uint16_t port = 0;  ///< 0: the port that gpl gave the attempt
   friend bool operator==(const FindListener&, const FindListener&) = default;
 };
+/// Adds a line of gpl's own to the standard error of a running attempt.
+struct Warn {
+  static constexpr FeatureLevel added_in = 4;
+  Fence attempt;
+  std::string text;
+  friend bool operator==(const Warn&, const Warn&) = default;
+};
 
 }  // namespace to_keeper
 
@@ -285,7 +292,8 @@ struct PeerToKeeperMessages
                    to_keeper::Current, to_keeper::OfferChanged, to_keeper::Watch, to_keeper::Follow,
                    to_keeper::Signal, to_keeper::Input, to_keeper::Exec, to_keeper::ExecSignal,
                    to_keeper::ExecTaken, to_keeper::Discard, to_keeper::Retire, to_keeper::Staged,
-                   to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener> {};
+                   to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener,
+                   to_keeper::Warn> {};
 using PeerToKeeper = OneOf<PeerToKeeperMessages>;
 struct KeeperToPeerMessages
     : Alternatives<KeeperHello, from_keeper::Grew, from_keeper::InputTaken, from_keeper::Ended,

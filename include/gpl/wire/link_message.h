@@ -34,6 +34,7 @@ struct LinkHello {
   Instant said_at = {};
   Hint<3, FeatureLevel> newest_level = {};   ///< that its gpl supports
   Hint<3, FeatureLevel> cluster_level = {};  ///< as far as it knows
+  Hint<4, bool> never_votes = {};
 
   /// The level of the messages that it can read. gpl 0.1.0 does not send one.
   FeatureLevel level() const {
@@ -116,7 +117,7 @@ struct RosterIs {
   friend bool operator==(const RosterIs&, const RosterIs&) = default;
 };
 
-/// Requests a link between two peers of which at least one is an ephemeral worker. The leader
+/// Requests a link between two peers that do not keep one. The leader
 /// forwards it, `to` replies in the same way, and each side dials the other.
 struct Rendezvous {
   static constexpr FeatureLevel added_in = 3;
@@ -126,15 +127,47 @@ struct Rendezvous {
   bool is_reply = false;
   friend bool operator==(const Rendezvous&, const Rendezvous&) = default;
 };
-/// From an ephemeral worker. The receiver closes the link unless it needs the link itself.
+/// The sender does not need the link. The receiver closes the link unless it needs the link itself.
 struct LinkUnused {
   static constexpr FeatureLevel added_in = 3;
   friend bool operator==(const LinkUnused&, const LinkUnused&) = default;
 };
 
-struct LinkMessages : Alternatives<LinkHello, LinkRefused, Ping, Pong, KnownPeers, RaftSays, Renew,
-                                   Renewed, Propose, Proposed, NotProposed, GiveUp, GivenUp,
-                                   CallBack, AskRoster, RosterIs, Rendezvous, LinkUnused> {};
+/// Arranges a connection through a third peer, the relay, which copies its bytes.
+struct RelayStep {
+  static constexpr FeatureLevel added_in = 4;
+  enum class Kind : std::uint8_t {
+    ask,    ///< to a possible relay: has it a direct link with `peer`?
+    offer,  ///< its response if it has
+    call,   ///< from the relay: `peer` has connected to it, and waits for the receiver
+  };
+  Kind kind = Kind::ask;
+  PeerId peer;
+  friend bool operator==(const RelayStep&, const RelayStep&) = default;
+};
+/// The sender has tried to connect to the receiver's port.
+struct PortTested {
+  static constexpr FeatureLevel added_in = 4;
+  bool is_open = false;
+  friend bool operator==(const PortTested&, const PortTested&) = default;
+};
+/// To the leader: whether the sender wants log entries only when they concern it. It holds for the
+/// term and the link. Unless `is_lazy`, the response is PaceSet.
+struct SetPace {
+  static constexpr FeatureLevel added_in = 4;
+  bool is_lazy = false;
+  friend bool operator==(const SetPace&, const SetPace&) = default;
+};
+struct PaceSet {
+  static constexpr FeatureLevel added_in = 4;
+  raft::Index commit = 0;  ///< the leader's
+  friend bool operator==(const PaceSet&, const PaceSet&) = default;
+};
+
+struct LinkMessages
+    : Alternatives<LinkHello, LinkRefused, Ping, Pong, KnownPeers, RaftSays, Renew, Renewed,
+                   Propose, Proposed, NotProposed, GiveUp, GivenUp, CallBack, AskRoster, RosterIs,
+                   Rendezvous, LinkUnused, RelayStep, PortTested, SetPace, PaceSet> {};
 using LinkMessage = OneOf<LinkMessages>;
 
 }  // namespace gpl::wire

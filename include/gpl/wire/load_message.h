@@ -55,7 +55,8 @@ struct PeerLoad {
   std::uint64_t received_bytes = 0;
   std::uint64_t term = 0;
   std::uint64_t commit_index = 0;
-  std::vector<FollowerLag> followers;  ///< only from the leader
+  std::vector<FollowerLag> followers;                ///< only from the leader
+  Hint<4, std::optional<Duration>> loop_delay = {};  ///< the longest in the last one to two minutes
 };
 
 /// A job that holds a GPU.

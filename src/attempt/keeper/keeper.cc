@@ -470,6 +470,9 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  [&](const to::Limit& said) {
                    if (KeptAttempt* run = find(said.attempt)) run->limit_to(said.time);
                  },
+                 [&](const to::Warn& said) {
+                   if (KeptAttempt* run = find(said.attempt)) run->warn(said.text);
+                 },
                  [&](const to::ExecTaken& said) {
                    if (AttemptExec* exec = find_exec(said.exec)) exec->taken(said.bytes);
                  },

@@ -214,6 +214,10 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   return found;
 }
 
+void KeptAttempt::warn(const std::string& text) {
+  if (running()) tell_user("warning: " + printable(text));
+}
+
 void KeptAttempt::tell_user(const std::string& message) {
   const char* newline = order().description.spec.terminal ? "\r\n" : "\n";
   output_.put(wire::OutputStream::err, "gpl: " + message + newline, site().loop.now());

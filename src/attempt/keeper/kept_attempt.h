@@ -37,6 +37,8 @@ class KeptAttempt : public AttemptRun {
   void drop_execs();
   /// Looks among the processes of the command and of `gpl exec`. Port 0 is the attempt's own.
   wire::from_keeper::ListenerFound find_own_listener(std::uint16_t wanted_port);
+  /// Adds a line to the job's standard error, unless its output has ended.
+  void warn(const std::string& text);
   /// As last reported; nothing unless the attempt is a replica.
   const std::optional<wire::ReplicaHealth>& health() const { return health_; }
 

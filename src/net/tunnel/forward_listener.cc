@@ -33,9 +33,10 @@ Status ForwardListener::add(const PeerAddress& wanted) {
 void ForwardListener::admit(posix::Fd socket) {
   reset_on_close(socket.get());
   if (!is_loopback_host(address().host)) return accepted_(std::move(socket));
-  const std::optional<uid_t> user = posix::user_at_other_end(socket.get());
+  const std::optional<uid_t> user = posix::user_at_other_end(socket.get(), true);
   if (user == ::geteuid() || (user && other_users_.contains(*user)))
     return accepted_(std::move(socket));
+  if (!user && posix::has_unread_data(socket.get())) dropped_();
   const std::string rule =
       "port " + std::to_string(address().port) + " is only for the user who forwards it";
   if (user)

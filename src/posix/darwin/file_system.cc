@@ -15,16 +15,23 @@ namespace gpl::posix {
 
 // fsync(2) leaves the data in the drive's cache. It is used only where the file system lacks
 // F_FULLFSYNC, because it could hide an I/O error.
+bool is_cached(int, std::uint64_t) { return true; }
+
 bool sync_file(int file) {
+  SyncRule::check();
   if (::fcntl(file, F_FULLFSYNC) != -1) return true;
   const bool is_unsupported =
       errno == ENOTSUP || errno == EOPNOTSUPP || errno == ENOTTY || errno == EINVAL;
   return is_unsupported && ::fsync(file) == 0;
 }
 
-bool sync_data(int file) { return sync_file(file); }
+bool sync_data(int file) {
+  SyncRule::check();
+  return sync_file(file);
+}
 
 bool sync_file_system(int directory) {
+  SyncRule::check();
   const int error = ::fsync_volume_np(directory, SYNC_VOLUME_FULLSYNC | SYNC_VOLUME_WAIT);
   if (error > 0) errno = error;
   return error == 0;

@@ -10,6 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <sys/uio.h>
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -50,9 +51,25 @@ FileSystemKind classify_file_system(const struct statfs& status) {
 
 }  // namespace
 
-bool sync_file(int file) { return ::fsync(file) == 0; }
-bool sync_data(int file) { return ::fdatasync(file) == 0; }
-bool sync_file_system(int directory) { return ::syncfs(directory) == 0; }
+bool is_cached(int file, std::uint64_t offset) {
+  char byte = 0;
+  const iovec buffer{&byte, 1};
+  return ::preadv2(file, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT) >= 0 ||
+         errno != EAGAIN;
+}
+
+bool sync_file(int file) {
+  SyncRule::check();
+  return ::fsync(file) == 0;
+}
+bool sync_data(int file) {
+  SyncRule::check();
+  return ::fdatasync(file) == 0;
+}
+bool sync_file_system(int directory) {
+  SyncRule::check();
+  return ::syncfs(directory) == 0;
+}
 
 void start_writeback(int file, std::uint64_t offset, std::uint64_t size_bytes) {
   (void)::sync_file_range(file, static_cast<off_t>(offset), static_cast<off_t>(size_bytes),

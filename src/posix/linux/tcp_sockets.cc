@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <sys/utsname.h>
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -128,6 +129,21 @@ std::optional<std::uint64_t> socket_inode_at(const std::string& path) {
   return number_in<std::uint64_t>(target.substr(prefix.size(), target.size() - prefix.size() - 1));
 }
 
+/// Earlier kernels report user 0 for a socket that its program has closed.
+bool keeps_owner_after_close() {
+  utsname system{};
+  if (::uname(&system) != 0) return false;
+  const std::vector<std::string_view> parts = split(system.release, '.');
+  return parts.size() >= 2 && std::pair(number_in<int>(parts[0]).value_or(0),
+                                        number_in<int>(parts[1]).value_or(0)) >= std::pair(6, 17);
+}
+
+/// A closed socket keeps its owner until its FIN is acknowledged, which Linux delays by 40 ms.
+bool names_owner(const inet_diag_msg& row, bool counts_closed) {
+  return row.idiag_inode != 0 ||
+         (counts_closed && row.idiag_state == TCP_FIN_WAIT1 && keeps_owner_after_close());
+}
+
 constexpr std::array<std::uint8_t, 2> tcp_families = {AF_INET, AF_INET6};
 
 }  // namespace
@@ -149,7 +165,7 @@ std::vector<TcpListener> tcp_listeners() {
   return listeners;
 }
 
-std::optional<uid_t> user_at_other_end(int socket) {
+std::optional<uid_t> user_at_other_end(int socket, bool counts_closed) {
   inet_diag_sockid id{};
   id.idiag_cookie[0] = id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
   const std::uint8_t family = read_endpoint(&::getpeername, socket, id.idiag_sport, id.idiag_src);
@@ -157,7 +173,7 @@ std::optional<uid_t> user_at_other_end(int socket) {
     return std::nullopt;
   const auto find_owner = [&](const SocketRows& rows) -> std::optional<uid_t> {
     for (const inet_diag_msg& row : rows)
-      if (row.idiag_inode != 0 && row.id.idiag_sport == id.idiag_sport &&
+      if (names_owner(row, counts_closed) && row.id.idiag_sport == id.idiag_sport &&
           row.id.idiag_dport == id.idiag_dport &&
           format_host(row.idiag_family, row.id.idiag_src) == format_host(family, id.idiag_src) &&
           format_host(row.idiag_family, row.id.idiag_dst) == format_host(family, id.idiag_dst))

@@ -13,12 +13,21 @@
 
 namespace gpl::posix {
 
-bool sync_file(int file) { return ::fsync(file) == 0; }
-bool sync_data(int file) { return ::fdatasync(file) == 0; }
+bool is_cached(int, std::uint64_t) { return true; }
+
+bool sync_file(int file) {
+  SyncRule::check();
+  return ::fsync(file) == 0;
+}
+bool sync_data(int file) {
+  SyncRule::check();
+  return ::fdatasync(file) == 0;
+}
 
 // POSIX allows sync to return before the writes are complete. Linux waits for them. A system that
 // does not wait needs its own implementation, as macOS has.
 bool sync_file_system(int directory) {
+  SyncRule::check();
   ::sync();
   return sync_file(directory);
 }

@@ -56,7 +56,7 @@ bool would_shadow_listener(const std::string& host, std::uint16_t port) {
   return port != 0 && std::ranges::any_of(tcp_listeners(), overlaps);
 }
 
-std::optional<uid_t> user_at_other_end(int socket) {
+std::optional<uid_t> user_at_other_end(int socket, bool) {
   const std::optional<TcpEndpoint> here = tcp_endpoint_by(&::getsockname, socket);
   const std::optional<TcpEndpoint> there = tcp_endpoint_by(&::getpeername, socket);
   if (!here || !there) return std::nullopt;
