@@ -105,7 +105,8 @@ Status Peer::State::build() {
                                               .seeds = options.seeds,
                                               .mdns = options.mdns,
                                               .epoch = read_epoch(local.state_folder),
-                                              .roster = std::move(roster).value()});
+                                              .roster = std::move(roster).value(),
+                                              .never_votes = !options.configuration.votes});
   if (!opened_cluster.ok()) return std::move(opened_cluster).error();
   cluster = std::move(opened_cluster).value();
   auto opened_storage =

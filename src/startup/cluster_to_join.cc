@@ -14,6 +14,7 @@ std::optional<peer::FoundCluster> search(posix::Loop& loop, Service& service,
                                          const Announcement& announcement,
                                          std::optional<Duration> at_most) {
   std::optional<peer::FoundCluster> found;
+  std::optional<net::PeerAddress> sighted;
   const peer::ClusterSearch searching = peer::search_cluster(
       loop, *service.options.key, service.options.seeds, service.options.mdns,
       [&](peer::FoundCluster cluster) {
@@ -24,7 +25,8 @@ std::optional<peer::FoundCluster> search(posix::Loop& loop, Service& service,
       [&](const Error& error) {
         service.refusal = error;
         loop.stop();
-      });
+      },
+      [&](const net::PeerAddress& address) { sighted = address; });
   posix::Timer limit;
   posix::Timer word;
   if (at_most) {
@@ -32,7 +34,11 @@ std::optional<peer::FoundCluster> search(posix::Loop& loop, Service& service,
   } else {
     word = loop.after(silent_search, [&] {
       announcement.report_progress(
-          service.options.seeds.empty()
+          sighted ? net::to_text(*sighted) +
+                        " was found by mDNS, but does not respond; still trying. "
+                        "Open TCP port " +
+                        std::to_string(sighted->port) + " in its firewall"
+          : service.options.seeds.empty()
               ? "no peer with this cluster key found on the local network yet; still "
                 "searching. If multicast is blocked, use: gpl worker --join=HOST:PORT"
               : "none of the listed peers has responded yet; still trying");

@@ -1,5 +1,7 @@
 #include "gpl/startup/peer_addition.h"
 
+#include <algorithm>
+
 #include "gpl/cli/session.h"
 #include "gpl/startup/invitation.h"
 #include "gpl/wire/status_fields.h"
@@ -17,12 +19,17 @@ struct PeerAddition {
   const client::SshHost& host;
   const RemoteInstallation& remote;
   const client::Voice& voice;
+  MemberRole role;
 
   Status run() const {
     const Result<std::string> id = run_gpl("ssh-relay --peer-id");
     if (!id.ok()) return id.error();
     const Result<Presence> before = presence_of(id.value());
     if (!before.ok()) return before.error();
+    if (before.value() != Presence::absent && role == MemberRole::admin && is_worker(id.value()))
+      return Error{Code::invalid, remote.host_name +
+                                      " already has the role worker. To change that, "
+                                      "run 'gpl leave' there, and then this command again"};
     // The cluster lists a stopped worker as up for a while, so the host is asked too.
     if (before.value() != Presence::absent && run_gpl("ssh-relay").ok()) {
       if (before.value() == Presence::down) return wait_until_up();
@@ -32,7 +39,8 @@ struct PeerAddition {
     // A ticket would change the role of a machine that only needs to be started.
     if (before.value() == Presence::absent)
       if (Status enrolled = enrol(); !enrolled.ok()) return enrolled;
-    const Result<std::string> started = run_gpl("worker --detach");
+    const Result<std::string> started =
+        run_gpl(role == MemberRole::admin ? "worker --join --detach" : "worker --detach");
     if (!started.ok()) return started.error();
     const std::string messages = attributed(started.value());
     for (const std::string_view line : split(messages, '\n')) voice.say(line);
@@ -72,11 +80,28 @@ struct PeerAddition {
     return Presence::absent;
   }
 
+  bool is_worker(const std::string& id) const {
+    const auto members = session.ask_for<wire::Members>(wire::AskMembers{});
+    return members.ok() &&
+           members.value().roster.is_worker(PeerId{number_in<std::uint64_t>(id, 16).value_or(0)});
+  }
+
+  /// A machine with the role worker stores neither the queue nor second copies for the others.
+  void warn_of_single_copy() const {
+    const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+    if (role != MemberRole::worker || !status.ok()) return;
+    const auto members = session.ask_for<wire::Members>(wire::AskMembers{});
+    if (members.ok() && std::ranges::count_if(status.value().peers, [&](const auto& peer) {
+                          return !members.value().roster.is_worker(peer.id);
+                        }) == 1)
+      voice.say(
+          "the queue and the second copies still depend on " + printable(status.value().leader) +
+          ", because a worker only runs jobs. For a machine that shares them, pass --role admin");
+  }
+
   Status enrol() const {
     const Result<auth::JoinTicket> ticket = request_ticket(
-        session,
-        {"", to_member_name(remote.host_name), MemberRole::worker, addition_ticket_validity, {}},
-        voice);
+        session, {"", to_member_name(remote.host_name), role, addition_ticket_validity, {}}, voice);
     if (!ticket.ok()) return ticket.error();
     const Result<std::string> output = run_gpl("join --quiet", ticket.value().text() + "\n");
     return output.ok() ? success() : Status(output.error());
@@ -91,6 +116,7 @@ struct PeerAddition {
       if (!presence.ok()) return presence.error();
       if (presence.value() == Presence::up) {
         voice.say("added " + remote.host_name + " to the cluster");
+        warn_of_single_copy();
         return success();
       }
       session.loop().run_one(milliseconds(100));
@@ -103,7 +129,7 @@ struct PeerAddition {
 
 }  // namespace
 
-Status add_peer(client::Session& session, const client::SshAddress& address,
+Status add_peer(client::Session& session, const client::SshAddress& address, MemberRole role,
                 const client::Voice& voice) {
   if (session.level() < wire::InviteMember::added_in)
     return Error{Code::unsupported, "the peer runs gpl " + session.peer_version() +
@@ -118,7 +144,7 @@ Status add_peer(client::Session& session, const client::SshAddress& address,
   const Result<RemoteInstallation> remote =
       ensure_installed(host.value(), *cluster.value().feature_level, voice);
   if (!remote.ok()) return remote.error();
-  return PeerAddition{session, host.value(), remote.value(), voice}.run();
+  return PeerAddition{session, host.value(), remote.value(), voice, role}.run();
 }
 
 }  // namespace gpl::startup

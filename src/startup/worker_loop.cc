@@ -13,6 +13,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/file_system.h"
 #include "gpl/posix/process_info.h"
 #include "gpl/posix/signals.h"
 #include "gpl/probe/last_crash.h"
@@ -115,7 +116,10 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   peer = std::move(opened).value();
   peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
   if (service.told_to_end) peer->stop();
-  loop.value()->run();
+  {
+    const posix::SyncRule rule(posix::SyncRule::Syncs::forbidden);
+    loop.value()->run();
+  }
   const bool left = peer->has_left();
   const bool key_is_of_no_use = left && peer->was_whole_cluster();
   const std::optional<Error> failure = peer->failure();

@@ -33,10 +33,12 @@ struct FollowerScene {
   std::vector<wire::PeerToKeeper> sent;
   OutputWatch watch{[this](const wire::PeerToKeeper& said) { sent.push_back(said); }};
   std::size_t far_followers = 0;
+  Pool pool{*loop, 2};
   OutputSources sources{local,         replicated,
                         names,         news,
                         attempts,      watch,
-                        far_followers, [this](const Fence& fence) { return folder / name(fence); }};
+                        far_followers, [this](const Fence& fence) { return folder / name(fence); },
+                        pool};
   std::vector<wire::Answer> answers;
   std::unique_ptr<Follower> follower;
 

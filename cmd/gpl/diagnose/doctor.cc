@@ -44,8 +44,8 @@ Usage: gpl doctor [OPTIONS]
 
 Checks the configuration, cluster key, state directory, disk, clock and GPU
 driver. If a worker runs here, also checks its job supervisor (the keeper) and
-write-ahead log, and the gpl versions in its cluster. Reports a recent crash of
-the worker or the keeper. Nothing is changed.
+write-ahead log, and the links and gpl versions in its cluster. Otherwise checks
+that the cluster responds. Reports a recent crash. Nothing is changed.
 
 With --gpus, it runs jobs instead. They check that each free GPU is the one that
 its job sees, and compute on it with each installed framework. The results are
@@ -96,6 +96,21 @@ bool uses_ssh(const config::Folders& folders) {
          !own_configuration(folders).value_or({}).meeting.ssh_peers.empty();
 }
 
+/// Connects as other commands do, to a cluster on other machines. An ssh login could prompt.
+std::vector<Finding> check_remote_cluster(const config::Folders& folders, bool has_own_peer) {
+  const client::ClusterChoice choice = cluster_choice({});
+  if (uses_ssh(folders) || (has_own_peer && choice.peers.empty())) return {};
+  const auto session = client::find_cluster(choice, folders, client::Voice(true));
+  if (session.ok() && session.value() == nullptr) return {};
+  const Result<wire::ClusterStatus> status =
+      session.ok() ? session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{})
+                   : session.error();
+  if (status.ok()) return {{Level::ok, "cluster", "responds"}};
+  // Without named peers, commands run locally if the cluster is merely out of reach.
+  const bool is_fatal = !choice.peers.empty() || status.error().code == Code::denied;
+  return {{is_fatal ? Level::fail : Level::warn, "cluster", status.error().message}};
+}
+
 /// What the peer says, and that it answers; of a machine without one what this process finds.
 std::vector<Finding> look(const client::Voice& voice) {
   std::vector<Finding> found;
@@ -136,6 +151,7 @@ std::vector<Finding> look(const client::Voice& voice) {
       add({*crash});
   }
   add(config::check_set_up(folders.value(), answers));
+  if (!trouble) add(check_remote_cluster(folders.value(), answers));
   for (Finding& row : found)
     if (!answers && row.subject == "peer" && row.level == Level::ok && uses_ssh(folders.value()))
       row.text = "none runs here, and commands connect through ssh. Test that with 'gpl status'";

@@ -75,6 +75,9 @@ void add_peer_load_metrics(const MetricSources& sources, const PeerLabels& names
     out.add({"transfer_received_bytes_total", "Bytes received from peers and clients over TCP.",
              "counter"},
             labels, load.received_bytes);
+    if (*load.loop_delay)
+      out.add({"loop_delay_seconds", "The longest recent delay of the peer's event loop."}, labels,
+              static_cast<double>((*load.loop_delay)->count_ms) / 1000);
     out.add({"raft_term", "The peer's Raft term."}, labels, load.term);
     out.add({"raft_commit_index", "The peer's Raft commit index."}, labels, load.commit_index);
     if (leader == peers.end() || leader->id != load.peer) continue;

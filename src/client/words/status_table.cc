@@ -245,7 +245,8 @@ std::string fault_tolerance(const wire::ClusterStatus& status) {
                : "Cannot tolerate the loss of another machine.";
   if (status.voters == 1)
     return "The queue is on two machines. If " + printable(status.leader) +
-           " fails, run 'gpl peers recover' on the other.";
+           (*status.cannot_recover ? " fails, an administrator must recover it."
+                                   : " fails, run 'gpl peers recover' on the other.");
   return "Tolerates the loss of " + counted(status.can_lose, "machine") + ".";
 }
 
@@ -275,13 +276,16 @@ std::string cluster_line(const wire::ClusterStatus& status) {
     return line + "leader " + printable(status.leader) + ". " + fault_tolerance(status) + "\n" +
            single_copies_line(status);
   if (status.peers.size() <= 1) return line + "no leader. No job starts until one is elected.\n";
+  const std::string remedy = *status.cannot_recover
+                                 ? "an administrator must recover the cluster; see gpl-peers(1).\n"
+                                 : "run 'gpl peers recover'.\n";
   if (status.voters > 1)
     return line + "no leader. No job starts until " + std::to_string(status.voters / 2 + 1) +
            " of the " + std::to_string(status.voters) +
-           " voters are up. If they are permanently lost, run 'gpl peers recover'.\n";
+           " voters are up. If they are permanently lost, " + remedy;
   return line +
-         "no leader. No job starts until the previous leader is back. If it is permanently lost, "
-         "run 'gpl peers recover'.\n";
+         "no leader. No job starts until the previous leader is back. If it is permanently lost, " +
+         remedy;
 }
 
 std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen& screen,

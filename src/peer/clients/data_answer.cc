@@ -12,6 +12,11 @@ namespace {
 constexpr Duration others_look_within = seconds(5);
 constexpr Duration others_remove_within = seconds(120);
 
+std::vector<PeerId> everyone(const DataContext& context) {
+  const ClusterState* state = context.replicated.known_state();
+  return state != nullptr ? context.mesh.up_among(state->peers()) : context.mesh.up();
+}
+
 class DataAnswer : public AnsweringWith<DataContext> {
  public:
   DataAnswer(ClientSession& session, OpenQuestion question, const DataContext& context,
@@ -22,7 +27,7 @@ class DataAnswer : public AnsweringWith<DataContext> {
     context().data.answer(asked_, guarded([this](wire::DataSets here) {
                             if (session().caller().is_peer) return answer(std::move(here));
                             all_ = std::move(here);
-                            ask_each(context().mesh.up(), asked_, timeout(),
+                            ask_each(everyone(context()), asked_, timeout(),
                                      [this](const Said& said) { add_up(said); });
                           }));
   }
@@ -72,19 +77,24 @@ class EnvironmentAnswer : public AnsweringWith<DataContext> {
           wanted.contents = asked_.contents;
           if (here && (takes_any || have_same_packages(*here, wanted)))
             found_ = {hex(context().local.identity.peer.value), shares_callers_files()};
-          if (here && takes_any) context().lender.add_environment(std::move(*here));
-          if (!takes_any || session().caller().is_peer) return answer(found_);
-          ask_each(context().mesh.up(), asked_, others_look_within, [this](const Said& said) {
-            for (const auto& [peer, told] : said)
-              if (const auto* there = std::get_if<wire::EnvironmentFound>(&told);
-                  there != nullptr && found_.peer.empty())
-                found_ = *there;
-            answer(found_);
-          });
+          if (!takes_any) return answer(found_);
+          if (!here) return ask_others();
+          context().lender.add_environment(std::move(*here), guarded([this] { ask_others(); }));
         }));
   }
 
  private:
+  void ask_others() {
+    if (session().caller().is_peer) return answer(found_);
+    ask_each(everyone(context()), asked_, others_look_within, [this](const Said& said) {
+      for (const auto& [peer, told] : said)
+        if (const auto* there = std::get_if<wire::EnvironmentFound>(&told);
+            there != nullptr && found_.peer.empty())
+          found_ = *there;
+      answer(found_);
+    });
+  }
+
   /// Other owners' jobs may be placed in an offered environment. Where jobs are isolated, a user
   /// can therefore add only one that root installed.
   bool may_offer(const std::string& root) const {

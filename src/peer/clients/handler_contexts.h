@@ -9,6 +9,7 @@
 #include "peer/base/disk_reserve.h"
 #include "peer/base/job_news.h"
 #include "peer/base/local_peer.h"
+#include "peer/base/loop_delay.h"
 #include "peer/base/pool.h"
 #include "peer/clients/jobs/job_deletion.h"
 #include "peer/clients/output/lingering_followers.h"
@@ -197,6 +198,7 @@ struct StatusContext {
 
 struct LoadContext {
   const LocalPeer& local;
+  const LoopDelay& loop_delay;
   PeerNames& names;
   Mesh& mesh;
   ReplicatedState& replicated;
@@ -216,6 +218,7 @@ struct DataContext {
   const LocalPeer& local;
   PeerNames& names;
   Mesh& mesh;
+  const ReplicatedState& replicated;
   DataSets& data;
   Lender& lender;
   JobPythons& pythons;

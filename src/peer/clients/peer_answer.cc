@@ -67,8 +67,16 @@ const PeerRecord* self_in(const PeersContext& context) {
 /// Until nothing runs here any more.
 class DrainAnswer : public AnsweringWith<PeersContext> {
  public:
-  using AnsweringWith::AnsweringWith;
-  void begin() override { look(); }
+  DrainAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
+              bool waits)
+      : AnsweringWith(session, question, context), waits_(waits) {}
+
+  void begin() override {
+    context().lender.set_draining(true, guarded([this](const Status& saved) {
+                                    if (!saved.ok()) return refuse(saved.error());
+                                    waits_ ? look() : answer(wire::Done{});
+                                  }));
+  }
 
  private:
   void look() {
@@ -82,6 +90,7 @@ class DrainAnswer : public AnsweringWith<PeersContext> {
     again_ = context().local.loop.after(look_again, [this] { look(); });
   }
 
+  bool waits_;
   posix::Timer again_;
 };
 
@@ -146,8 +155,11 @@ class ResumeAnswer : public AnsweringWith<PeersContext> {
       limit_ = context().local.loop.after(resumes_within, [this] { answer(wire::Done{}); });
       look();
     });
-    LiveCards& cards = context().cards;
-    device_.empty() ? cards.resume_all(done) : cards.set_drained(device_, false, done);
+    if (!device_.empty()) return context().cards.set_drained(device_, false, done);
+    context().lender.set_draining(false, guarded([this, done](const Status& saved) {
+                                    saved.ok() ? context().cards.resume_all(done)
+                                               : refuse(saved.error());
+                                  }));
   }
 
  private:
@@ -229,10 +241,7 @@ void drain_peer(const PeersContext& context, ClientSession& session, const OpenQ
     return session.hand_on(question, *peer, wire::DrainPeer{"", asked.wait, asked.device});
   if (!asked.device->empty())
     return session.work_on<CardDrainAnswer>(question, context, *asked.device, asked.wait);
-  if (Status status = context.lender.set_draining(true); !status.ok())
-    return session.refuse(question, status.error());
-  if (!asked.wait) return session.answer(question, wire::Done{});
-  session.work_on<DrainAnswer>(question, context);
+  session.work_on<DrainAnswer>(question, context, asked.wait);
 }
 
 void resume_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
@@ -241,9 +250,6 @@ void resume_peer(const PeersContext& context, ClientSession& session, const Open
   if (!peer || !may_name_card(session, question, *asked.device)) return;
   if (*peer != context.local.identity.peer)
     return session.hand_on(question, *peer, wire::ResumePeer{"", asked.device});
-  if (asked.device->empty())
-    if (Status status = context.lender.set_draining(false); !status.ok())
-      return session.refuse(question, status.error());
   session.work_on<ResumeAnswer>(question, context, *asked.device);
 }
 

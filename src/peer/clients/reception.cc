@@ -71,6 +71,12 @@ Reception::Reception(const SessionContext& context) : context_(context) {
         session->update_caller(with_owners_access(session->caller(), context_.mesh.roster()));
   });
   events.log_closed.subscribe(ticket_, [this] { resume(); });
+  events.caught_up.subscribe(ticket_, [this] { admit_waiting(); });
+  events.tick.subscribe(ticket_, [this] {
+    if (std::ranges::any_of(sessions_,
+                            [](const auto& each) { return !each.second->caller().is_peer; }))
+      context_.replicated.note_client();
+  });
 }
 
 Status Reception::listen() {
@@ -139,13 +145,23 @@ void Reception::begin_session(Caller caller, const std::function<Status(ClientSe
       return context_.local.tell("refused a connection: too many connections with client key " +
                                  caller.submitter.client);
   }
+  const bool is_client = !caller.is_peer && caller.rights != Caller::Rights::none;
+  if (is_client) context_.replicated.note_client();
   const std::uint64_t number = context_.pins.next_client();
   auto session = std::make_unique<ClientSession>(context_, number, std::move(caller),
                                                  [this, number] { sessions_.erase(number); });
   if (Status adopted = adopt(*session); !adopted.ok())
     return context_.local.note(adopted.error().message);
-  answers() ? session->resume() : session->pause();
+  const bool waits = is_client && answers() && context_.replicated.consensus().is_catching_up();
+  if (waits) waiting_.push_back(number);
+  answers() && !waits ? session->resume() : session->pause();
   sessions_.emplace(number, std::move(session));
+}
+
+void Reception::admit_waiting() {
+  for (const std::uint64_t number : std::exchange(waiting_, {}))
+    if (const auto session = sessions_.find(number); session != sessions_.end() && answers())
+      session->second->resume();
 }
 
 /// While it is being opened there is nothing to answer with; while it cannot be, there is why.

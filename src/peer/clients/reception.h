@@ -31,6 +31,7 @@ class Reception {
   /// The state is not ready from now on: what they ask waits until there is one to answer with.
   void pause();
   void resume();
+  void admit_waiting();
   Status listen_on(const std::string& path, mode_t mode);
   void accept(posix::Fd socket);
   Caller identify(const RemoteIdentity& remote) const;
@@ -40,6 +41,8 @@ class Reception {
   const SessionContext& context_;
 
   std::map<std::uint64_t, std::unique_ptr<ClientSession>> sessions_;
+  std::vector<std::uint64_t>
+      waiting_;  ///< sessions that are paused until a lazy peer has caught up
   std::vector<net::Listener> listeners_;
   Ticket ticket_;
 };

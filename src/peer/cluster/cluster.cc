@@ -41,6 +41,8 @@ Cluster::Cluster(const LocalPeer& local)
     : local_(local),
       news_(local.loop),
       names_(local.identity.peer, local.identity.name),
+      loop_delay_(local.loop),
+      pool_(local.loop, 2),
       replicated_(local.loop, local.identity.peer) {}
 
 Result<std::unique_ptr<Cluster>> Cluster::open(const LocalPeer& local, MeshOptions options,
@@ -54,7 +56,8 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const LocalPeer& local, MeshOptio
   cluster->mesh_ = std::move(opened).value();
   cluster->connect_ = connect ? std::move(connect) : connect_by_mesh(local.loop, *cluster->mesh_);
   cluster->far_.emplace(local.loop, cluster->connect_);
-  cluster->roster_sync_.emplace(local, *cluster->mesh_, cluster->replicated_, cluster->events_,
+  cluster->roster_sync_.emplace(local, cluster->pool_, *cluster->mesh_, cluster->replicated_,
+                                cluster->events_,
                                 [self = cluster.get()](const Error& error) { self->fail(error); });
   cluster->link_policy_.emplace(local, *cluster->mesh_, cluster->replicated_, cluster->events_);
   if (Status access = cluster->roster_sync_->check_own_access(); !access.ok())
@@ -70,7 +73,9 @@ Mesh::Told Cluster::mesh_callbacks() {
   Mesh::Told told;
   told.up = [this](PeerId peer) {
     names_.learn(peer, mesh_->hello_of(peer)->name);
-    local_.tell("connected to " + names_.of(peer));
+    const PeerId relay = mesh_->relay_of(peer);
+    local_.tell("connected to " + names_.of(peer) +
+                (relay != PeerId{} ? " through " + names_.of(relay) : ""));
     if (replicated_.is_open()) consensus().link_changed(peer);
     events_.link_up.publish(peer);
   };
@@ -91,6 +96,10 @@ Mesh::Told Cluster::mesh_callbacks() {
     local_.loop.at_end_of_turn(ticket_.guard([this, epoch] { join_epoch(epoch); }));
   };
   told.broker_for = [this](PeerId peer) { return broker_for(peer); };
+  told.write_later = [this](std::function<Status()> write,
+                            std::function<void(const Status&)> done) {
+    pool_.ask(ticket_, std::move(write), std::move(done));
+  };
   told.note = local_.note;
   return told;
 }
@@ -103,6 +112,7 @@ Consensus::Told Cluster::consensus_callbacks() {
   };
   told.ready = [this] { restored(); };
   told.leader_changed = [this] { events_.leader_changed.publish(); };
+  told.caught_up = [this] { events_.caught_up.publish(); };
   told.renewed = [this](const Renewed& response) { events_.lease_renewed.publish(response); };
   told.note = local_.note;
   told.closed = [this](const Error& error) {
@@ -136,7 +146,8 @@ Status Cluster::open_consensus() {
   if (local_.is_ephemeral) consensus_options.segment_bytes = 256 * kib;
   consensus_options.is_ephemeral = local_.is_ephemeral;
   consensus_options.standing = {probe::has_battery(probe::SystemRoot()),
-                                probe::is_wireless(probe::SystemRoot()), posix::wall_clock()};
+                                probe::is_wireless(probe::SystemRoot()), posix::wall_clock(),
+                                mesh_->options().never_votes};
   Reach reach{[this] { return mesh_->up(); },
               [this](PeerId to, const wire::LinkMessage& message) { mesh_->send(to, message); },
               [this](PeerId peer) { return mesh_->hello_of(peer); },
@@ -209,6 +220,7 @@ Status Cluster::recover() {
       (((read_epoch(local_.state_folder) >> drawn_bits) + 1) << drawn_bits) |
       (drawn.value() >> (64 - drawn_bits));
   suspend();
+  const posix::SyncRule rule(posix::SyncRule::Syncs::allowed);  // the log is closed
   if (Status recovered = consensus().recover(epoch); !recovered.ok()) {
     if (replicated_.state() != nullptr) restored();
     return recovered;
@@ -221,6 +233,7 @@ Status Cluster::recover() {
 /// Peers of other epochs have no links with this one from now on.
 void Cluster::note_epoch(std::uint64_t epoch) {
   if (epoch <= read_epoch(local_.state_folder)) return;
+  const posix::SyncRule rule(posix::SyncRule::Syncs::allowed);  // once for each recovery
   if (Status written = write_epoch(local_.state_folder, epoch); !written.ok())
     local_.note(written.error().message);
   mesh_->set_epoch(epoch);
@@ -249,6 +262,7 @@ void Cluster::join_epoch(std::uint64_t epoch) {
       "peer is joining again. Its old write-ahead log is kept in " +
       old);
   suspend();
+  const posix::SyncRule rule(posix::SyncRule::Syncs::allowed);  // the log is closed
   Proposals::Finished untold = consensus().give_up_proposals();
   replicated_.close();
   events_.epoch_joined.publish(epoch);

@@ -9,6 +9,7 @@
 #include "gpl/posix/loop.h"
 #include "peer/base/job_news.h"
 #include "peer/base/local_peer.h"
+#include "peer/base/loop_delay.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/link_policy.h"
@@ -51,6 +52,9 @@ class Cluster {
   Mesh& mesh() { return *mesh_; }
   /// See Mesh::Told::broker_for.
   PeerId broker_for(PeerId peer) const { return link_policy_->broker_for(peer); }
+  /// See LinkPolicy::links.
+  const PeerLinks& links() const { return link_policy_->links(); }
+  const LoopDelay& loop_delay() const { return loop_delay_; }
   FarSessions& far() { return *far_; }
   /// For a FarSessions with connections of its own.
   const FarSessions::Connect& connector() const { return connect_; }
@@ -76,7 +80,9 @@ class Cluster {
   ClusterEvents events_;
   JobNews news_;
   PeerNames names_;
+  LoopDelay loop_delay_;
   std::unique_ptr<Mesh> mesh_;
+  Pool pool_;  ///< for the roster and the address book, which the mesh saves last
   FarSessions::Connect connect_;
   std::optional<FarSessions> far_;
   PlacementRule rule_;

@@ -30,10 +30,12 @@ struct ClusterEvents {
   /// This peer discards its log and joins a cluster that was recovered without it.
   Event<std::uint64_t> epoch_joined;
   Event<> leader_changed;
+  /// Consensus::is_catching_up has become false.
+  Event<> caught_up;
   /// The leader's response to Consensus::ask.
   Event<const Renewed&> lease_renewed;
 
-  /// Also published when an ephemeral worker becomes reachable on demand (Mesh::is_up).
+  /// Also published when a peer becomes reachable on demand (Mesh::is_up).
   Event<PeerId> link_up;
   Event<PeerId> link_down;
   /// Mesh::roster has changed, or a membership may have expired.

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "peer/base/local_peer.h"
 #include "peer/cluster/cluster_events.h"
@@ -10,8 +12,9 @@
 
 namespace gpl::peer {
 
-/// Derives from the replicated state which links an ephemeral worker keeps, and which peers are
-/// reachable on demand. Used on the loop's thread. The arguments must outlive it.
+/// Derives from the replicated state which links this peer keeps, which peers are reachable on
+/// demand, and whether it follows the log lazily. Used on the loop's thread. The arguments must
+/// outlive it.
 class LinkPolicy {
  public:
   LinkPolicy(const LocalPeer& local, Mesh& mesh, ReplicatedState& replicated,
@@ -19,19 +22,27 @@ class LinkPolicy {
 
   /// See Mesh::Told::broker_for.
   PeerId broker_for(PeerId peer) const;
+  /// For this peer's offer.
+  const PeerLinks& links() const { return links_; }
 
  private:
-  void choose_standing_links();
+  void update();
+  bool is_leaf() const { return hubs_ && !hubs_->contains(local_.identity.peer); }
+  bool must_search(const ClusterState& state);
   std::set<PeerId> standing_peers(const ClusterState& state) const;
   bool lacks_a_home(const ClusterState& state) const;
-  void announce_reachable_workers();
+  void announce_reachable_peers(const ClusterState& state);
+  void review_closed(const ClusterState& state);
 
   const LocalPeer& local_;
   Mesh& mesh_;
   ReplicatedState& replicated_;
   ClusterEvents& events_;
+  std::optional<std::set<PeerId>> hubs_;  ///< see choose_hubs
   std::optional<Moment> leader_seen_at_;
   std::set<PeerId> announced_;
+  PeerLinks links_;
+  std::map<PeerId, Moment> unlinked_since_;  ///< of the peers that are up
   Ticket ticket_;
 };
 

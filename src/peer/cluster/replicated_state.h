@@ -44,6 +44,13 @@ class ReplicatedState {
     consensus_->propose(std::move(command), std::move(done));
   }
 
+  /// Keeps this peer from following the log lazily for a while.
+  void note_client() {
+    client_seen_at_ = loop_.now();
+    if (consensus_) consensus_->set_lazy(false);
+  }
+  Moment client_seen_at() const { return client_seen_at_; }
+
   // For the owner.
   void attach(std::unique_ptr<Consensus> consensus) { consensus_ = std::move(consensus); }
   void close() { consensus_.reset(); }
@@ -54,6 +61,7 @@ class ReplicatedState {
   PeerId self_;
   std::unique_ptr<Consensus> consensus_;
   bool ready_ = false;
+  Moment client_seen_at_;
 };
 
 }  // namespace gpl::peer

@@ -21,9 +21,10 @@ bool only_adds_ephemeral_workers(const Roster& before, const Roster& after) {
 
 }  // namespace
 
-RosterSync::RosterSync(const LocalPeer& local, Mesh& mesh, ReplicatedState& replicated,
+RosterSync::RosterSync(const LocalPeer& local, Pool& pool, Mesh& mesh, ReplicatedState& replicated,
                        ClusterEvents& events, std::function<void(const Error&)> excluded)
     : local_(local),
+      saves_(pool),
       mesh_(mesh),
       replicated_(replicated),
       events_(events),
@@ -97,11 +98,17 @@ void RosterSync::repeat_revocations(const Roster& recovered) {
 }
 
 void RosterSync::save() {
-  if (local_.is_ephemeral) return;
-  const Status saved = write_roster(local_.state_folder, mesh_.roster());
-  is_saved_ = saved.ok();
-  if (!std::exchange(has_save_failed_, !saved.ok()) && !saved.ok())
-    local_.note("cannot save the list of members (will retry): " + saved.error().message);
+  if (local_.is_ephemeral || saves_.pending() > 0) return;
+  saves_.ask(
+      [directory = local_.state_folder, roster = mesh_.roster()] {
+        return write_roster(directory, roster);
+      },
+      [this, version = mesh_.roster().version](const Status& saved) {
+        is_saved_ = saved.ok() && version == mesh_.roster().version;
+        if (!std::exchange(has_save_failed_, !saved.ok()) && !saved.ok())
+          local_.note("cannot save the list of members (will retry): " + saved.error().message);
+        if (saved.ok() && !is_saved_) save();
+      });
 }
 
 Status RosterSync::check_own_access() const {

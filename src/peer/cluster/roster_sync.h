@@ -15,8 +15,8 @@ namespace gpl::peer {
 class RosterSync {
  public:
   /// `excluded` is called when the roster no longer admits this machine.
-  RosterSync(const LocalPeer& local, Mesh& mesh, ReplicatedState& replicated, ClusterEvents& events,
-             std::function<void(const Error&)> excluded);
+  RosterSync(const LocalPeer& local, Pool& pool, Mesh& mesh, ReplicatedState& replicated,
+             ClusterEvents& events, std::function<void(const Error&)> excluded);
 
   /// Handles AskRoster and RosterIs. Returns false for other messages.
   bool take(PeerId from, const wire::LinkMessage& message);
@@ -33,6 +33,7 @@ class RosterSync {
   void tick();
 
   const LocalPeer& local_;
+  Strand saves_;
   Mesh& mesh_;
   ReplicatedState& replicated_;
   ClusterEvents& events_;

@@ -107,11 +107,12 @@ void Lender::look_at_environments() {
       Pool::Length::lengthy);
 }
 
-void Lender::add_environment(PythonEnvironment environment) {
+void Lender::add_environment(PythonEnvironment environment, std::function<void()> saved) {
   const auto is_it = [&](const PythonEnvironment& each) { return each.root == environment.root; };
-  if (machine_ && std::ranges::any_of(machine_->environments, is_it)) return;
-  remember_environment(environment.root);
-  if (!machine_) return;  // the first probe is repeated, and then includes it
+  const bool is_known = machine_ && std::ranges::any_of(machine_->environments, is_it);
+  if (!is_known) remember_environment(environment.root);
+  files_.submit([] {}, std::move(saved));
+  if (is_known || !machine_) return;  // the first probe is repeated, and then includes it
   machine_->environments.push_back(std::move(environment));
   compose();
 }
@@ -123,12 +124,16 @@ void Lender::remember_environment(const std::string& root) {
   added_roots_.push_back(root);
   std::string bytes;
   for (const std::string& each : added_roots_) bytes += each + '\0';
-  const Result<posix::Fd> directory = posix::open_folder(deps_.local.state_folder + "/peer");
-  const Status written = directory.ok()
-                             ? posix::replace_file_at(directory.value().get(), added_roots_file,
-                                                      bytes, posix::Durability::synced)
-                             : Status(directory.error());
-  if (!written.ok()) deps_.local.note(written.error().message);
+  files_.ask(
+      [path = deps_.local.state_folder + "/peer", bytes]() -> Status {
+        const Result<posix::Fd> directory = posix::open_folder(path);
+        if (!directory.ok()) return directory.error();
+        return posix::replace_file_at(directory.value().get(), added_roots_file, bytes,
+                                      posix::Durability::synced);
+      },
+      [this](const Status& written) {
+        if (!written.ok()) deps_.local.note(written.error().message);
+      });
 }
 
 /// A cluster that cannot record `awaits_gpus` would refuse GPU jobs meanwhile.
@@ -189,6 +194,7 @@ PeerOffer Lender::offer_now() const {
   offer.retiring_keeper = deps_.keeper.outdated();
   *offer.ephemeral = ephemeral_;
   offer.data = deps_.data.latest();
+  offer.links = deps_.links;
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
   offer.is_leaving = leaving_ && !ephemeral_;
@@ -196,10 +202,13 @@ PeerOffer Lender::offer_now() const {
   return offer;
 }
 
-Status Lender::set_draining(bool draining) {
-  Status status = peer::set_draining(deps_.local.state_folder, draining);
-  if (status.ok()) tell();
-  return status;
+void Lender::set_draining(bool draining, std::function<void(const Status&)> done) {
+  files_.ask([directory = deps_.local.state_folder,
+              draining] { return peer::set_draining(directory, draining); },
+             [this, done = std::move(done)](const Status& saved) {
+               if (saved.ok()) tell();
+               done(saved);
+             });
 }
 
 bool Lender::is_draining() const { return peer::is_draining(deps_.local.state_folder); }

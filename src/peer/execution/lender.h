@@ -27,6 +27,7 @@ class Lender {
  public:
   struct Dependencies {
     const LocalPeer& local;
+    const PeerLinks& links;
     Pool& pool;
     DiskReserve& disk;
     DataSets& data;
@@ -51,9 +52,11 @@ class Lender {
   void look();
 
   /// Offers an environment that the search does not find by itself, also after a restart.
-  void add_environment(PythonEnvironment environment);
+  /// `saved` is called from the loop.
+  void add_environment(PythonEnvironment environment, std::function<void()> saved);
 
-  Status set_draining(bool draining);
+  /// `done` is called from the loop, once the change is durable.
+  void set_draining(bool draining, std::function<void(const Status&)> done);
   bool is_draining() const;
   std::optional<Moment> disk_full_since() const { return disk_full_since_; }
   /// Nothing new is taken, or again: the peer leaves its cluster.
@@ -76,6 +79,7 @@ class Lender {
   PeerOffer offer_now() const;
 
   Dependencies deps_;
+  Strand files_{deps_.pool};
   config::Configuration configuration_;
   std::vector<std::string> added_roots_;  ///< of `add_environment`, oldest first
   Lending lending_;

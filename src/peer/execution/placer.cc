@@ -65,7 +65,9 @@ std::set<PeerId> Placer::unlinked(const ClusterState& state) const {
   std::set<PeerId> peers;
   for (const PeerId peer : state.peers()) {
     const bool is_linked = peer == deps_.local.identity.peer || deps_.mesh.is_up(peer);
-    if (!is_linked && !state.find_peer(peer)->down_at) peers.insert(peer);
+    if ((!is_linked || deps_.replicated.consensus().is_silent(peer)) &&
+        !state.find_peer(peer)->down_at)
+      peers.insert(peer);
   }
   return peers;
 }

@@ -12,6 +12,7 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/links/mesh.h"
+#include "peer/cluster/replicated_state.h"
 #include "peer/execution/keeper_link.h"
 
 namespace gpl::peer {
@@ -22,6 +23,7 @@ class Placer {
  public:
   struct Dependencies {
     const LocalPeer& local;
+    const ReplicatedState& replicated;
     DiskReserve& disk;
     const Mesh& mesh;
     const KeeperLink& keeper;

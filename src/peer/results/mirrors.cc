@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <iterator>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -138,8 +139,9 @@ void Mirrors::handed_over(Copy& copy, const TaskResults& results, const Outcome&
 Mirrors::CopyState Mirrors::state_of(const Fence& attempt) const {
   const auto entry = copies_.find(attempt);
   if (entry == copies_.end())
-    return reserved_.contains(attempt) || syncs_.is_writing(attempt) ? CopyState::in_progress
-                                                                     : CopyState::absent;
+    return reserved_.contains(attempt) || syncs_.is_writing(attempt) || writing_.contains(attempt)
+               ? CopyState::in_progress
+               : CopyState::absent;
   if (entry->second.stage != Stage::complete) return CopyState::in_progress;
   return entry->second.over->outcome ? CopyState::whole : CopyState::truncated;
 }
@@ -158,7 +160,10 @@ void Mirrors::discard(const Fence& attempt) {
   waiting_.erase(fence);
   incomplete_.erase(fence);
   around_.attempts.discarded(fence);
-  syncs_.remove(fence);
+  if (const auto write = writing_.find(fence); write != writing_.end())
+    write->second.was_discarded = true;
+  else
+    syncs_.remove(fence);
   touch(fence);  // another copy may take its place
   changed.publish(copy.subject, Change::removed);
 }
@@ -303,7 +308,6 @@ void Mirrors::follow(const wire::to_keeper::Follow& follow) {
   Copy* copy = find(follow.attempt);
   if (copy == nullptr) return;
   copy->given = {follow.out_bytes, follow.err_bytes};
-  if (copy->output) copy->output->follow(follow.on, follow.out_bytes, follow.err_bytes);
   if (copy->followed != follow.on && copy->question) end_question(*copy);
   copy->followed = follow.on;
   touch(follow.attempt);
@@ -336,10 +340,18 @@ void Mirrors::at_end_of_turn() {
 
 void Mirrors::look_after(Copy& copy) {
   const Fence fence = copy.subject.fence;
+  if (const auto write = writing_.find(fence); write != writing_.end()) {
+    write->second.was_touched = true;
+    return;
+  }
   if (copy.stage == Stage::waits) {
     has_place(copy) ? ask(copy) : static_cast<void>(waiting_.insert(fence));
   }
-  const bool has_grown = put_away(copy);
+  copy.backlog.empty() ? report(copy, false) : put_away(copy);
+}
+
+void Mirrors::report(Copy& copy, bool has_grown) {
+  const Fence fence = copy.subject.fence;
   if (copy.taken_bytes > 0 && copy.question)
     around_.far.say(*copy.question, wire::Taken{0, std::exchange(copy.taken_bytes, 0)});
   if (copy.stage == Stage::told && copy.backlog.empty() && !copy.syncing) {
@@ -365,6 +377,8 @@ void Mirrors::ask_waiting() {
 void Mirrors::ask(Copy& copy) {
   const Fence fence = copy.subject.fence;
   waiting_.erase(fence);
+  // The position from which to ask is known only after the write.
+  if (writing_.contains(fence)) return touch(fence);
   if (!around_.is_up(copy.subject.worker)) return break_off(copy, link_patience);
   // What came and was not put away comes again.
   copy.backlog.clear();
@@ -444,53 +458,74 @@ void Mirrors::fail_adoption(Copy& copy) {
         [this, subject = copy.subject] { changed.publish(subject, Change::no_room); }));
 }
 
-bool Mirrors::open(Copy& copy) {
-  if (copy.output) return true;
-  Result<attempt::KeptOutput> output = folders_.open(copy.subject, around_.cap_bytes, true);
-  if (!output.ok()) {
-    if (!std::exchange(copy.noted, true))
-      around_.note("cannot keep a copy of the output of job " +
-                   std::to_string(copy.subject.job.value) + ": " + output.error().message);
-    fail_adoption(copy);
-    // Readers must not wait for this copy, and turn to the worker instead.
-    around_.attempts.misses(copy.subject.fence, Missing::away);
-    copy.again =
-        around_.loop.after(disk_patience, [this, fence = copy.subject.fence] { touch(fence); });
-    return false;
-  }
-  if (copy.noted && copy.stage != Stage::broken)
-    around_.attempts.misses(copy.subject.fence, Missing::nothing);
-  copy.output = std::make_shared<attempt::KeptOutput>(std::move(output).value());
-  copy.output->follow(copy.followed, copy.given[0], copy.given[1]);
-  return true;
-}
-
-/// As much of the backlog as there is room for. Whether the copy has grown.
-bool Mirrors::put_away(Copy& copy) {
-  if (copy.backlog.empty() || !open(copy)) return false;
-  attempt::KeptOutput& output = *copy.output;
-  const Fence fence = copy.subject.fence;
-  auto piece = copy.backlog.begin();
-  for (; piece != copy.backlog.end(); ++piece) {
-    output.pass_over(piece->at.stream, std::exchange(piece->skipped_bytes, 0));
-    const std::size_t put =
-        output.put(piece->at.stream, piece->data, around_.loop.now(), piece->written_at);
-    copy.taken_bytes += put;
-    piece->data.erase(0, put);
+void Mirrors::Batch::put(Moment now) {
+  auto piece = pieces.begin();
+  for (; piece != pieces.end(); ++piece) {
+    output->pass_over(piece->at.stream, std::exchange(piece->skipped_bytes, 0));
+    const std::size_t taken = output->put(piece->at.stream, piece->data, now, piece->written_at);
+    put_bytes += taken;
+    piece->data.erase(0, taken);
     if (!piece->data.empty()) break;
   }
-  copy.backlog.erase(copy.backlog.begin(), piece);
+  pieces.erase(pieces.begin(), piece);
+}
+
+/// Writes as much of the backlog as there is room for, on the pool.
+void Mirrors::put_away(Copy& copy) {
+  writing_[copy.subject.fence] = {};
+  around_.pool.ask(
+      ticket_,
+      [batch = Batch{std::exchange(copy.output, {}), std::exchange(copy.backlog, {})},
+       folders = folders_, subject = copy.subject, cap = around_.cap_bytes,
+       followed = copy.followed, given = copy.given, now = around_.loop.now()]() mutable {
+        if (!batch.output) {
+          Result<attempt::KeptOutput> opened = folders.open(subject, cap, true);
+          if (opened.ok())
+            batch.output = std::make_shared<attempt::KeptOutput>(std::move(opened).value());
+          else
+            batch.error = opened.error();
+        }
+        if (batch.output) {
+          batch.output->follow(followed, given[0], given[1]);
+          batch.put(now);
+        }
+        return std::move(batch);
+      },
+      [this, fence = copy.subject.fence](Batch batch) { written(fence, std::move(batch)); });
+}
+
+void Mirrors::written(const Fence& fence, Batch batch) {
+  const Meanwhile meanwhile = writing_.extract(fence).mapped();
+  if (meanwhile.was_touched) touch(fence);
+  if (meanwhile.was_discarded) return syncs_.remove(fence);
+  Copy& copy = copies_.at(fence);
+  copy.backlog.insert(copy.backlog.begin(), std::make_move_iterator(batch.pieces.begin()),
+                      std::make_move_iterator(batch.pieces.end()));
+  if (batch.error) {
+    if (!std::exchange(copy.noted, true))
+      around_.note("cannot keep a copy of the output of " + name_of_job(copy.subject.job) + ": " +
+                   batch.error->message);
+    fail_adoption(copy);
+    // Readers must not wait for this copy, and turn to the worker instead.
+    around_.attempts.misses(fence, Missing::away);
+    copy.again = around_.loop.after(disk_patience, [this, fence] { touch(fence); });
+    return;
+  }
+  if (copy.noted && copy.stage != Stage::broken) around_.attempts.misses(fence, Missing::nothing);
+  attempt::KeptOutput& output = *batch.output;
+  if (copy.stage != Stage::broken || !copy.backlog.empty()) copy.output = batch.output;
+  copy.taken_bytes += batch.put_bytes;
   if (auto note = output.take_note()) {
     around_.note(*note);
     copy.may_have_gaps = copy.may_have_gaps || !copy.followed;
   }
-  if (const auto when = output.wake_at(); when && !copy.backlog.empty()) {
+  if (const auto when = output.wake_at(); when && !batch.pieces.empty()) {
     fail_adoption(copy);
     copy.again = around_.loop.at(*when, [this, fence] { touch(fence); });
   }
   const std::array<std::uint64_t, 2> bytes = {output.bytes(wire::OutputStream::out),
                                               output.bytes(wire::OutputStream::err)};
-  return std::exchange(copy.bytes, bytes) != bytes;
+  report(copy, std::exchange(copy.bytes, bytes) != bytes);
 }
 
 /// The worker has it on disk, so that it may be told before it is on this one.

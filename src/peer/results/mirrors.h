@@ -160,6 +160,20 @@ class Mirrors {
     Duration patience;  ///< until it is asked for again
     posix::Timer again;
   };
+  /// A copy's files and its backlog, while the pool has them.
+  struct Batch {
+    std::shared_ptr<attempt::KeptOutput> output;
+    std::vector<wire::Output> pieces;  ///< afterwards: those for which there was no room
+    std::uint64_t put_bytes = 0;
+    std::optional<Error> error = {};  ///< the files cannot be opened
+
+    void put(Moment now);
+  };
+  /// The events that a copy has had while its Batch was away.
+  struct Meanwhile {
+    bool was_touched = false;
+    bool was_discarded = false;
+  };
 
   // Which there are.
   void applied(const Command& command, const Applied& result);
@@ -184,8 +198,9 @@ class Mirrors {
   void refused(Copy& copy);
   void break_off(Copy& copy, Duration patience);
   void fail_adoption(Copy& copy);
-  bool open(Copy& copy);
-  bool put_away(Copy& copy);
+  void put_away(Copy& copy);
+  void written(const Fence& fence, Batch batch);
+  void report(Copy& copy, bool has_grown);
   void tell_end(Copy& copy);
 
   // Syncing.
@@ -197,6 +212,7 @@ class Mirrors {
   MirrorSyncs syncs_;
   std::map<Fence, Copy> copies_;
   std::set<Fence> reserved_;
+  std::map<Fence, Meanwhile> writing_;
   std::set<Fence> incomplete_;  ///< live copies
   std::set<Fence> waiting_;
   std::size_t questions_ = 0;

@@ -60,15 +60,22 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
             is_among(
                 trees_of(*state->find_job(state->find_placed(placed.back())->job)->description)));
   });
-  // An ephemeral worker may have no link to the holders of its task's checkpoint.
-  if (state != nullptr && deps_.local.is_ephemeral)
-    for (const AttemptId id : state->placed_on(deps_.local.identity.peer))
-      for (const command::Checkpoint& saved :
-           state->find_job(state->find_placed(id)->job)->checkpoints)
-        for (const PeerId holder : saved.holders)
-          if (saved.tree == tree && deps_.mesh.is_up(holder) &&
-              std::ranges::count(peers, holder) == 0)
-            peers.push_back(holder);
+  if (state == nullptr) return peers;
+  // This peer may have no link to the holders that the state names.
+  const auto add = [&](const std::vector<PeerId>& holders) {
+    for (const PeerId holder : holders)
+      if (deps_.mesh.is_up(holder) && std::ranges::count(peers, holder) == 0)
+        peers.push_back(holder);
+  };
+  for (const AttemptId id : state->placed_on(deps_.local.identity.peer)) {
+    const JobRecord& job = *state->find_job(state->find_placed(id)->job);
+    for (const command::Checkpoint& saved : job.checkpoints)
+      if (saved.tree == tree) add(saved.holders);
+    if (is_among(trees_of(*job.description))) add(*job.input_copies);
+  }
+  for (const PeerId peer : state->peers())
+    if (is_among(state->find_peer(peer)->offer.data) && !state->roster().is_ephemeral(peer))
+      add({peer});
   return peers;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/core/fair_share.h"
+#include "gpl/core/links.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -99,6 +100,9 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
     Explanation explanation = explain_new(state, job.requirement, all_reported, now,
                                           least_peers(job.shape), job.spec.time_limit);
     if (explanation.verdict == Verdict::never) return never(std::move(explanation));
+    if (const std::string links = format_gang_obstacle(state, job, now);
+        !links.empty() && all_reported && state.pools().empty())
+      return wire::Refused{exit_failed, links + ", or pass --allow-pending to wait", std::nullopt};
     if (needs_nominal_size(state, job, now))
       return wire::Refused{exit_failed,
                            "the GPUs have slightly less than " +

@@ -91,7 +91,7 @@ class ForgetJobAnswer : public AnsweringWith<ForgetContext> {
     std::vector<PeerId> others = state->peers();
     std::erase(others, context().local.identity.peer);
     const Mesh& mesh = context().mesh;
-    std::vector<PeerId> reachable = mesh.up();
+    std::vector<PeerId> reachable = mesh.up_among(others);
     std::erase_if(reachable, [&](PeerId peer) { return mesh.is_ephemeral(peer); });
     for (const PeerId peer : others)
       if (mesh.roster().is_ephemeral(peer) && mesh.is_up(peer) && may_keep_some(peer))

@@ -59,8 +59,10 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
     const auto is_here = [&](const ContentId& tree) { return context().trees.is_pinned(tree); };
     const auto lacking = std::ranges::find_if_not(trees, is_here);
     if (has_tree_ != context().local.identity.peer || lacking == trees.end()) return submit();
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
     context().far.ask_in_turn<wire::TreeKept>(
-        context().mesh.trusted({}), wire::AskTree{*lacking},
+        context().mesh.trusted({}, state->peers()), wire::AskTree{*lacking},
         guarded([this](PeerId peer, const Result<wire::TreeKept>& kept) {
           if (kept.ok()) has_tree_ = peer;
           submit();

@@ -113,7 +113,10 @@ class FileAnswer : public AnsweringWith<DownloadContext> {
   void ask_others(const Error& why_not_here) {
     // A worker could forge the file of a job that it never ran.
     const JobRecord* job = context().replicated.known_job(asked_.job);
-    std::vector<PeerId> peers = context().mesh.up();
+    std::vector<PeerId> workers;
+    if (job != nullptr)
+      for (const JobWorker& worker : *job->attempt_peers) workers.push_back(worker.id);
+    std::vector<PeerId> peers = context().mesh.up_among(workers);
     std::erase_if(peers, [&](PeerId peer) {
       return context().mesh.is_worker(peer) &&
              (job == nullptr || std::ranges::count(*job->attempt_peers, peer, &JobWorker::id) == 0);

@@ -235,7 +235,7 @@ void FollowAnswer::route_without_rows(const ClusterState& state, const JobRecord
     return;
   if (!notes_) {
     awaits_notes_ = true;
-    return ask_notes(job.id, context().mesh.up(), [this](const Notes& notes) {
+    return ask_notes(job.id, context().mesh.up_among(state.peers()), [this](const Notes& notes) {
       notes_ = notes;
       awaits_notes_ = false;
       context().local.loop.at_end_of_turn(guarded([this] { route(); }));

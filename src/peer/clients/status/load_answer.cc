@@ -21,6 +21,7 @@ wire::PeerLoad local_load(const LoadContext& context, const wire::AskLoad& reque
   context.gpu_monitor.report(request, load);
   load.idle = context.job_monitor.idle_gpus();
   const net::Traffic traffic = net::total_traffic();
+  load.loop_delay = std::optional(context.loop_delay.longest());
   load.sent_bytes = traffic.sent_bytes;
   load.received_bytes = traffic.received_bytes;
   context.replicated.consensus().report_progress(load);

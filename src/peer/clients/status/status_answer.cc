@@ -23,6 +23,7 @@
 #include "gpl/probe/machine.h"
 #include "gpl/wire/status_fields.h"
 #include "peer/clients/answers.h"
+#include "peer/clients/status/link_health.h"
 #include "peer/clients/status/listing.h"
 #include "peer/execution/output/job_end.h"
 
@@ -343,6 +344,7 @@ class ClusterAnswer : public NotesAnswer {
     status.voters = static_cast<std::uint32_t>(consensus.voters.size());
     status.can_lose = consensus.can_lose;
     status.single_copies = context().replicator.single_copies();
+    status.cannot_recover = !session().has_every_right();
     status.unprotected = consensus.unprotected;
     for (wire::PeerSummary& peer : status.peers) {
       peer.part = part_of(consensus, peer.id);
@@ -454,6 +456,10 @@ void tell_health(const StatusContext& context, ClientSession& session,
                  log_row(context.local.state_folder + "/peer/log", fault ? fault->message : ""),
                  config::check_disk(context.local.state_folder),
                  memory_row(probed, context.lender.lending())};
+  if (const ClusterState* state = context.replicated.known_state())
+    for (wire::HealthRow& row :
+         link_rows(*state, context.mesh, context.names, context.replicated.consensus().facts()))
+      health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : config::check_process(probe::current_user(), posix::wall_clock()))
     health.rows.push_back(std::move(row));

@@ -72,7 +72,7 @@ int rank(const ifaddrs& entry, AddressReach reach) {
 
 constexpr std::int64_t book_form = 1;  ///< of the file
 constexpr std::size_t most_book_name_bytes = 255;
-constexpr std::size_t most_file_bytes = std::size_t{2} << 20;
+constexpr std::size_t most_file_bytes = std::size_t{8} << 20;
 
 std::string book_file(const std::string& state) { return state + "/peer/peers"; }
 
@@ -168,7 +168,14 @@ Status AddressBook::load() {
 }
 
 Status AddressBook::save() {
-  if (!changed_ || is_unread_ || state_.empty()) return success();
+  const std::function<Status()> write = take_save();
+  Status written = write ? write() : success();
+  if (!written.ok()) mark_unsaved();
+  return written;
+}
+
+std::function<Status()> AddressBook::take_save() {
+  if (is_unread_ || state_.empty() || !std::exchange(changed_, false)) return {};
   posix::Record record;
   record.add("form", book_form);
   for (const auto& [peer, entry] : entries_) {
@@ -178,11 +185,11 @@ Status AddressBook::save() {
     for (const Known& known : entry.known)
       if (known.own) record.add("address", net::to_text(known.address));
   }
-  const Result<posix::Fd> folder = posix::open_folder(state_ + "/peer");
-  if (!folder.ok()) return folder.error();
-  Status written = posix::replace_file_at(folder.value().get(), "peers", record.encode());
-  changed_ = !written.ok();
-  return written;
+  return [directory = state_ + "/peer", bytes = record.encode()]() -> Status {
+    const Result<posix::Fd> folder = posix::open_folder(directory);
+    return folder.ok() ? posix::replace_file_at(folder.value().get(), "peers", bytes)
+                       : folder.error();
+  };
 }
 
 void AddressBook::worked(PeerId peer, const std::string& name, const net::PeerAddress& address) {

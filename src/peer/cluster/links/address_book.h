@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -35,7 +36,7 @@ AddressReach reach_of(const std::string& host);
 /// synced. Bounded, whatever others tell.
 class AddressBook {
  public:
-  static constexpr std::size_t most_peers = 1000;
+  static constexpr std::size_t most_peers = 4096;
   static constexpr std::size_t most_addresses = 8;  ///< of a peer
 
   /// `state` "": nothing is kept.
@@ -45,6 +46,10 @@ class AddressBook {
   Status load();
   /// Fine when nothing has changed since.
   Status save();
+  /// Returns a function that saves the current contents, on any thread, or an empty one if nothing
+  /// has changed. Call `mark_unsaved` unless it succeeds.
+  std::function<Status()> take_save();
+  void mark_unsaved() { changed_ = true; }
 
   /// It is here itself: no longer forgotten.
   void remember(PeerId peer) { forgotten_.erase(peer); }

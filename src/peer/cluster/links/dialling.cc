@@ -12,7 +12,6 @@
 namespace gpl::peer {
 namespace {
 
-constexpr Duration try_within = seconds(5);
 constexpr Duration next_after = milliseconds(250);
 
 }  // namespace
@@ -66,11 +65,12 @@ void NameLookup::take() {
 }
 
 FirstDialer::FirstDialer(posix::Loop& loop, std::vector<net::PeerAddress> addresses,
-                         auth::Call call, Done done)
+                         auth::Call call, Done done, Duration timeout)
     : loop_(loop),
       addresses_(std::move(addresses)),
       call_(std::move(call)),
-      done_(std::move(done)) {
+      done_(std::move(done)),
+      timeout_(timeout) {
   assert(!addresses_.empty());
   const std::string& host = addresses_.front().host;
   if (reach_of(host) != AddressReach::nowhere) {
@@ -94,7 +94,7 @@ void FirstDialer::dial_next() {
   const std::size_t which = dialers_.size();
   if (which == addresses_.size()) return;
   dialers_.emplace_back(
-      loop_, addresses_[which], call_, try_within,
+      loop_, addresses_[which], call_, timeout_,
       [this, which](Result<net::SecureSocket> result) { ended(which, std::move(result)); });
   next_ = loop_.after(next_after, [this] { dial_next(); });
 }

@@ -51,7 +51,7 @@ class FirstDialer {
   using Done = std::function<void(Result<Reached>)>;
   /// `addresses`: numeric, the best first; or a name alone.
   FirstDialer(posix::Loop& loop, std::vector<net::PeerAddress> addresses, auth::Call call,
-              Done done);
+              Done done, Duration timeout = seconds(5));
   FirstDialer(const FirstDialer&) = delete;
   FirstDialer& operator=(const FirstDialer&) = delete;
 
@@ -65,6 +65,7 @@ class FirstDialer {
   std::vector<net::PeerAddress> addresses_;
   auth::Call call_;
   Done done_;
+  Duration timeout_;  ///< for each address
   std::unique_ptr<NameLookup> lookup_;
   std::vector<net::SecureDialer> dialers_;
   std::size_t failures_ = 0;

@@ -29,7 +29,8 @@ struct MeshPace {
   Duration pong_within = seconds(2);         ///< when somebody else says that it is this peer
   Duration least_pause = milliseconds(200);  ///< between tries to dial: doubled up to the longest
   Duration longest_pause = seconds(10);
-  Duration connects_within = seconds(5);  ///< once more, beside the link
+  Duration relay_after = milliseconds(900);  ///< without a direct link
+  Duration connects_within = seconds(5);     ///< once more, beside the link
 };
 
 /// How this peer reaches others, and they it.
@@ -46,6 +47,7 @@ struct MeshOptions {
   std::uint64_t epoch = 0;  ///< of the cluster
   Roster roster = {};       ///< at the start
   bool is_ephemeral = false;
+  bool never_votes = false;
 
   /// It has no cluster yet, and looks for one.
   bool looks_for_cluster() const { return identity.cluster == 0; }
@@ -58,7 +60,8 @@ struct MeshOptions {
 /// stays. Addresses come from sockets: a peer is known at the address that its connection came
 /// from, with the port that it says it listens on.
 ///
-/// An ephemeral worker is the exception: it has a few standing links, and others on demand.
+/// An ephemeral worker, and most peers of a large cluster, have a few standing links, and others on
+/// demand. Two peers that cannot connect to each other link through a third.
 ///
 /// One whose identity has no cluster looks for one: it dials, but neither listens nor says where it
 /// is, and keeps nothing on disk.
@@ -84,6 +87,12 @@ class Mesh {
     std::function<void(FoundCluster)> cluster;
     /// Returns the linked peer that can arrange a link to `peer` on demand, or PeerId{}.
     std::function<PeerId(PeerId peer)> broker_for;
+    /// To a mesh without a cluster: multicast DNS shows a peer with its key there.
+    std::function<void(const net::PeerAddress&)> sighted;
+    /// Runs `write` on another thread, and then `done` on the loop. If empty, the mesh writes its
+    /// file itself.
+    std::function<void(std::function<Status()> write, std::function<void(const Status&)> done)>
+        write_later;
   };
 
   /// Listens, announces and begins to dial. Code::busy when the port that was asked for is taken.
@@ -97,10 +106,17 @@ class Mesh {
   bool is_linked(PeerId peer) const;
   /// The peers that have a link, ascending.
   std::vector<PeerId> up() const;
-  /// The same peers, with `first` at the front if it `is_up`.
+  /// Adds the permanent peers among `members` that are up without a link.
+  std::vector<PeerId> up_among(const std::vector<PeerId>& members) const;
+  /// The linked peers, with `first` at the front if it `is_up`.
   std::vector<PeerId> linked(PeerId first) const;
-  /// The same without the workers, which must not store the files and secrets of other jobs.
-  std::vector<PeerId> trusted(PeerId first) const;
+  /// The same without the workers, which must not store the files and secrets of other jobs. Those
+  /// of `others` that are up without a link come last.
+  std::vector<PeerId> trusted(PeerId first, const std::vector<PeerId>& others = {}) const;
+  /// The peer that copies the bytes of the link, or PeerId{}.
+  PeerId relay_of(PeerId peer) const;
+  /// Whether a linked peer can connect to this one. Returns nothing until that is known.
+  std::optional<bool> is_reachable_from(PeerId peer) const;
   /// Whether the peer is connected and has the role worker.
   bool is_worker(PeerId peer) const;
   /// Whether the peer is connected and is an ephemeral worker.
@@ -121,9 +137,11 @@ class Mesh {
   void request_link(PeerId peer) const;
   /// An on-demand link to the peer stays open for as long as the result exists.
   std::shared_ptr<void> hold_link(PeerId peer);
-  /// Sets the peers to which an ephemeral worker stays linked. Initially and with nullopt, these
-  /// are all peers except workers.
+  /// Sets the peers to which this one stays linked. Initially and with nullopt, these are all
+  /// permanent peers, except that an ephemeral worker leaves out workers.
   void set_standing_links(std::optional<std::set<PeerId>> peers);
+  /// Sets the peers that link to everyone. Only their addresses are announced to the others.
+  void set_hubs(std::optional<std::set<PeerId>> hubs);
 
   const MeshOptions& options() const;
   std::uint16_t port() const;

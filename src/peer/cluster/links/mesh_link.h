@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -29,8 +30,9 @@ struct MeshLink {
   };
   std::uint64_t number = 0;
   bool dialled = false;
+  PeerId relay;                          ///< that copies its bytes; PeerId{} for a direct link
   std::optional<PeerDialer::Goal> goal;  ///< dialled: for whom, as long as it may be who is there
-  net::PeerAddress address;              ///< of the peer's listener; port 0: it has none
+  net::PeerAddress address;  ///< of the peer's listener; port 0: it has none, or is relayed
   net::PeerAddress remote;
   net::PeerAddress local;
   auth::KeyBytes static_key{};
@@ -45,8 +47,13 @@ struct MeshLink {
   std::uint64_t asked = 0;  ///< asking: the number of the link
   std::uint64_t ping = 0;   ///< and of the question
   // up:
+  Moment up_since;
   Duration silence;
+  bool is_port_closed = false;  ///< this peer cannot connect to `address`
 
+  bool is_relayed() const { return relay != PeerId{}; }
+  /// Whether the other end knows relays and port tests.
+  bool supports_relays() const { return hello->level() >= wire::RelayStep::added_in; }
   const PeerId* wanted() const { return goal ? std::get_if<PeerId>(&*goal) : nullptr; }
   /// Where it is known, for people.
   std::string place() const { return net::to_text(address.port != 0 ? address : remote); }
@@ -63,5 +70,13 @@ struct MeshLink {
     return true;
   }
 };
+
+/// The links that are up.
+using LinksByPeer = std::map<PeerId, MeshLink*>;
+
+inline MeshLink* link_to(const LinksByPeer& links, PeerId peer) {
+  const auto found = links.find(peer);
+  return found != links.end() ? found->second : nullptr;
+}
 
 }  // namespace gpl::peer

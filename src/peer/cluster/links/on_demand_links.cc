@@ -27,8 +27,16 @@ void OnDemandLinks::set_standing(std::optional<std::set<PeerId>> peers) {
 }
 
 bool OnDemandLinks::is_standing(PeerId peer) const {
-  if (!mesh_.options.is_ephemeral) return !mesh_.roster.is_ephemeral(peer);
-  return standing_ ? standing_->contains(peer) : !mesh_.roster.is_worker(peer);
+  if (standing_) return standing_->contains(peer);
+  return mesh_.options.is_ephemeral ? !mesh_.roster.is_worker(peer)
+                                    : !mesh_.roster.is_ephemeral(peer);
+}
+
+std::vector<PeerId> OnDemandLinks::demanded() const {
+  std::vector<PeerId> peers;
+  peers.reserve(demands_.size());
+  for (const auto& [peer, demand] : demands_) peers.push_back(peer);
+  return peers;
 }
 
 bool OnDemandLinks::should_dial(PeerId peer) const {
@@ -73,7 +81,7 @@ void OnDemandLinks::link_up(PeerId peer) {
 
 bool OnDemandLinks::take(MeshLink& link, const wire::LinkMessage& message) {
   if (std::holds_alternative<wire::LinkUnused>(message)) {
-    if (link.is_ephemeral && !is_needed(link.hello->peer)) callbacks_.drop(link.number);
+    if (!is_needed(link.hello->peer)) callbacks_.drop(link.number);
     return true;
   }
   const auto* rendezvous = std::get_if<wire::Rendezvous>(&message);
@@ -86,7 +94,8 @@ bool OnDemandLinks::take(MeshLink& link, const wire::LinkMessage& message) {
 }
 
 void OnDemandLinks::release_if_unused(MeshLink& link) {
-  if (mesh_.options.is_ephemeral && !is_needed(link.hello->peer)) link.send(wire::LinkUnused{});
+  if ((mesh_.options.is_ephemeral || standing_) && !is_needed(link.hello->peer))
+    link.send(wire::LinkUnused{});
 }
 
 void OnDemandLinks::send_request(PeerId peer) {
@@ -102,7 +111,7 @@ void OnDemandLinks::forward(const MeshLink& origin, wire::Rendezvous message) {
   if (target == nullptr || message.from != origin.hello->peer) return;
   std::vector<std::string>& addresses = message.addresses;
   addresses.resize(std::min(addresses.size(), AddressBook::most_addresses - 1));
-  addresses.push_back(net::to_text(origin.address));
+  if (!origin.is_relayed()) addresses.push_back(net::to_text(origin.address));
   target->send(std::move(message));
 }
 

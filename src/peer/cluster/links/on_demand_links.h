@@ -16,7 +16,7 @@
 
 namespace gpl::peer {
 
-/// The part of a Mesh that opens and closes links with an ephemeral worker at either end. See
+/// The part of a Mesh that opens and closes the links that neither end keeps permanently. See
 /// docs/internals/networking.md. Used on the loop's thread. The arguments must outlive it.
 class OnDemandLinks {
  public:
@@ -33,6 +33,8 @@ class OnDemandLinks {
   void set_standing(std::optional<std::set<PeerId>> peers);
   bool is_restricted() const { return standing_.has_value(); }
   bool should_dial(PeerId peer) const;
+  /// Returns the peers that are dialled on demand.
+  std::vector<PeerId> demanded() const;
   /// False if there is no broker, or if the latest attempt has timed out.
   bool can_open(PeerId peer) const;
   /// Requires `can_open` and no link. `done` may be empty. It is called from the loop when the link
@@ -44,7 +46,7 @@ class OnDemandLinks {
   void link_up(PeerId peer);
   /// Handles Rendezvous and LinkUnused. Returns false for other messages.
   bool take(MeshLink& link, const wire::LinkMessage& message);
-  /// Sends LinkUnused if this is an ephemeral worker that no longer needs the link.
+  /// Sends LinkUnused if this peer has a few standing links, and does not need this one.
   void release_if_unused(MeshLink& link);
   void close() { tick_.cancel(); }
 

@@ -4,11 +4,19 @@
 
 namespace gpl::peer {
 
-SideDialer::SideDialer(MeshBase& mesh, LinkOf link_of,
+SideDialer::SideDialer(MeshBase& mesh, LinkOf link_of, RelayDialer& relays,
                        std::function<void(net::SecureSocket)> client)
-    : mesh_(mesh), link_of_(std::move(link_of)), client_(std::move(client)) {}
+    : mesh_(mesh), link_of_(std::move(link_of)), relays_(relays), client_(std::move(client)) {}
 
 void SideDialer::dial(PeerId peer, Mesh::Dialled done) {
+  if (const MeshLink* const link = link_of_(peer); link != nullptr && link->is_relayed())
+    return relays_.dial(
+        link->relay, peer, auth::Purpose::relay,
+        [key = link->static_key, done = std::move(done)](Result<net::SecureSocket> result) {
+          if (result.ok() && result.value().session.remote_static != key)
+            result = Error{Code::not_found, "the relay has connected a different peer"};
+          done(std::move(result));
+        });
   if (const auto earlier = diallings_.find(peer); earlier != diallings_.end())
     return earlier->second.askers.push_back(std::move(done));
   begin(peer, {std::move(done)});
@@ -19,7 +27,7 @@ void SideDialer::begin(PeerId peer, std::deque<Mesh::Dialled> askers) {
   const Duration within = mesh_.options.pace.connects_within;
   Dialling& dialling = diallings_[peer];
   dialling.askers = std::move(askers);
-  if (link != nullptr && link->dialled) {
+  if (link != nullptr && link->dialled && !link->is_relayed()) {
     dialling.dialer.emplace(
         mesh_.loop, link->address, mesh_.call(auth::Purpose::relay), within,
         mesh_.weakly([this, peer, key = link->static_key](Result<net::SecureSocket> result) {
@@ -29,7 +37,7 @@ void SideDialer::begin(PeerId peer, std::deque<Mesh::Dialled> askers) {
         }));
     return;
   }
-  const bool is_asked = link != nullptr && link->send(wire::CallBack{});
+  const bool is_asked = link != nullptr && !link->is_relayed() && link->send(wire::CallBack{});
   dialling.limit =
       mesh_.loop.after(is_asked ? within : Duration{}, mesh_.weakly([this, peer, is_asked] {
         ended(peer, Error{Code::not_found, is_asked ? "the peer did not connect back in time"
@@ -55,7 +63,7 @@ void SideDialer::called_back(net::SecureSocket socket) {
 }
 
 void SideDialer::call_back(const MeshLink& link) {
-  if (!link.dialled) return;
+  if (!link.dialled || link.is_relayed()) return;
   const PeerId peer = link.hello->peer;
   if (call_backs_.contains(peer)) {
     asked_again_.insert(peer);

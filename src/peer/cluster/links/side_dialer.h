@@ -12,17 +12,20 @@
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/links/mesh_base.h"
 #include "peer/cluster/links/mesh_link.h"
+#include "peer/cluster/links/relay_dialer.h"
 
 namespace gpl::peer {
 
 /// Makes connections beside links, on which one side asks. Whoever has dialled the link dials
-/// these too, for both sides: a firewall may let nobody in at the other end.
+/// these too, for both sides: a firewall may let nobody in at the other end. Beside a relayed link,
+/// either side dials through the same relay.
 class SideDialer {
  public:
   /// The link with a peer that is up, or null.
   using LinkOf = std::function<MeshLink*(PeerId)>;
   /// The mesh must outlive it. `client`: given the connections on which the other side asks.
-  SideDialer(MeshBase& mesh, LinkOf link_of, std::function<void(net::SecureSocket)> client);
+  SideDialer(MeshBase& mesh, LinkOf link_of, RelayDialer& relays,
+             std::function<void(net::SecureSocket)> client);
 
   /// As Mesh::dial says.
   void dial(PeerId peer, Mesh::Dialled done);
@@ -44,6 +47,7 @@ class SideDialer {
 
   MeshBase& mesh_;
   LinkOf link_of_;
+  RelayDialer& relays_;
   std::function<void(net::SecureSocket)> client_;
   std::map<PeerId, Dialling> diallings_;
   std::map<PeerId, net::SecureDialer> call_backs_;

@@ -6,6 +6,7 @@
 #include "gpl/core/upgrade.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/file_system.h"
 #include "gpl/store/wal.h"
 #include "gpl/wire/codec.h"
 
@@ -27,7 +28,8 @@ bool may_come_from_worker(const wire::LinkMessage& message, raft::Term term) {
            (std::holds_alternative<raft::AppendReply>(said->message.body) ||
             std::holds_alternative<raft::InstallSnapshotReply>(said->message.body));
   return std::holds_alternative<Renew>(message) || std::holds_alternative<wire::Propose>(message) ||
-         std::holds_alternative<wire::GiveUp>(message);
+         std::holds_alternative<wire::GiveUp>(message) ||
+         std::holds_alternative<wire::SetPace>(message);
 }
 
 }  // namespace
@@ -69,6 +71,7 @@ void Consensus::shut() {
 }
 
 Status Consensus::start() {
+  std::optional<posix::SyncRule> opening(posix::SyncRule::Syncs::allowed);
   auto disk = store::FolderDisk::open(options_.folder);
   if (!disk.ok()) return std::move(disk).error();
   disk_ = std::move(disk).value();
@@ -78,6 +81,8 @@ Status Consensus::start() {
     shut();
     return opened;
   }
+  opening.reset();
+  replica_->set_lazy(options_.is_ephemeral || pace_.is_lazy());
   leader_ = std::make_unique<Leader>(*replica_, clock_, rule_, options_.coordinator);
   options_.found = options_.join = false;  // from here on there is a log
   opened_at_ = clock_.now();
@@ -91,8 +96,6 @@ Status Consensus::open_replica() {
   ReplicaOptions options;
   options.raft.id = options_.node;
   options.raft.seed = static_cast<std::uint64_t>(posix::wall_clock().since_epoch_ms);
-  // The leader sends an ephemeral worker fewer heartbeats.
-  if (options_.is_ephemeral) options.raft.election_timeout.count_ms *= raft::lazy_timeout_factor;
   options.wal.segment_bytes = options_.segment_bytes;
   options.wal.must_exist = !options_.found && !options_.join;
   options.snapshot_after_entries = options_.snapshot_after_entries;
@@ -143,8 +146,8 @@ void Consensus::after_event() {
   const Moment now = clock_.now();
   leader_->after_event();
   if (leads())
-    for (const PeerId worker : worker_feed_.take_due(replica_->state(), now))
-      replica_->flush_to(node_of(worker));
+    for (const PeerId worker : worker_feed_.take_due(replica_->state(), now)) flush_to(worker);
+  keep_pace(now);
   look_after_members(now);
   note_ready(now);
   note_leader(now);
@@ -161,6 +164,7 @@ void Consensus::set_timer() {
   due(replica_->wake_at());
   due(leader_->wake_at());
   due(proposals_.wake_at());
+  due(pace_.catches_up_by());
   if (!ready_ && clock_.now() < waits_until()) due(waits_until());
   if (giving_up_) due(std::min(giving_up_->until, clock_.now() + milliseconds(100)));
   if (!wake) return timer_.cancel();
@@ -207,6 +211,7 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
   if (!replica_ || !leader_) return;
   if (reach_.is_worker(from) && !may_come_from_worker(message, replica_->node().term())) return;
   const Moment now = clock_.now();
+  heard_at_[from] = now;
   if (const auto* said = std::get_if<wire::RaftSays>(&message)) {
     // Nobody speaks for another.
     if (peer_of(said->message.from) != from) return;
@@ -215,16 +220,20 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
     note_commit(from, said->message);
   } else if (const auto* question = std::get_if<Renew>(&message)) {
     take_question(from, *question);
-    if (reach_.is_ephemeral(from)) replica_->flush_to(node_of(from));
+    flush_to(from);
   } else if (const auto* answer = std::get_if<Renewed>(&message)) {
     return told_.renewed(*answer);
   } else if (const auto* ask = std::get_if<wire::Propose>(&message)) {
     take_proposal(from, *ask);
-    if (reach_.is_ephemeral(from)) replica_->flush_to(node_of(from));
+    flush_to(from);
   } else if (const auto* proposed = std::get_if<wire::Proposed>(&message)) {
     proposals_.take(now, from, *proposed);
   } else if (const auto* refused = std::get_if<wire::NotProposed>(&message)) {
     proposals_.take(now, from, *refused);
+  } else if (const auto* pace = std::get_if<wire::SetPace>(&message)) {
+    take_pace(from, *pace);
+  } else if (const auto* set = std::get_if<wire::PaceSet>(&message)) {
+    pace_.take(*set);
   } else if (const auto* give_up = std::get_if<wire::GiveUp>(&message)) {
     if (!is_elected()) return;
     membership_.asked_to_let_go(from, give_up->leave);
@@ -237,7 +246,39 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
   after_event();
 }
 
-void Consensus::take_proposal(PeerId from, const wire::Propose& ask) {
+void Consensus::flush_to(PeerId peer) {
+  if (replica_->node().is_lazy(node_of(peer))) replica_->flush_to(node_of(peer));
+}
+
+void Consensus::take_pace(PeerId from, const wire::SetPace& pace) {
+  if (pace.is_lazy) return replica_->make_lazy(node_of(from));
+  replica_->make_eager(node_of(from));
+  reach_.send(from, wire::PaceSet{replica_->node().commit_index()});
+}
+
+void Consensus::set_lazy(bool is_lazy) {
+  if (pace_.is_lazy() == is_lazy) return;
+  pace_.set_lazy(clock_.now(), is_lazy);
+  if (replica_) replica_->set_lazy(is_lazy);
+  after_event();
+}
+
+void Consensus::keep_pace(Moment now) {
+  if (const PeerId leader = peer_of(replica_->node().leader()); reach_.is_up(leader))
+    if (const auto request = pace_.take_request(replica_->node().term()))
+      reach_.send(leader, *request);
+  if (pace_.take_caught_up(now, applied()))
+    loop_.at_end_of_turn(ticket_.guard([this] { told_.caught_up(); }));
+}
+
+/// A lazy peer sends a lease renewal every 2 s. Others respond to ten heartbeats a second.
+bool Consensus::is_silent(PeerId peer) const {
+  const auto heard = heard_at_.find(peer);
+  return is_elected() && heard != heard_at_.end() &&
+         clock_.now() - heard->second > seconds(replica_->node().is_lazy(node_of(peer)) ? 3 : 1);
+}
+
+void Consensus::take_proposal(PeerId from, wire::Propose ask) {
   if (!is_elected())
     return reach_.send(from, wire::NotProposed{ask.number, true, "this peer is not the leader"});
   if (reach_.is_worker(from))
@@ -245,6 +286,11 @@ void Consensus::take_proposal(PeerId from, const wire::Propose& ask) {
       if (const Status own = check_worker_command(replica_->state(), from, command); !own.ok())
         return reach_.send(from, wire::NotProposed{ask.number, own.error().code == Code::busy,
                                                    own.error().message});
+  for (Command& command : ask.commands)
+    if (auto* submit = std::get_if<command::Submit>(&command))
+      std::erase_if(submit->placings, [&](const command::Placing& placing) {
+        return placing.peer != self() && (!reach_.is_up(placing.peer) || is_silent(placing.peer));
+      });
   const auto proposed = replica_->propose(ask.commands);
   if (proposed.ok())
     return reach_.send(from,
@@ -255,10 +301,14 @@ void Consensus::take_proposal(PeerId from, const wire::Propose& ask) {
 
 void Consensus::link_changed(PeerId peer) {
   const Moment now = clock_.now();
+  if (replica_ && peer == peer_of(replica_->node().leader())) pace_.link_changed();
   if (reach_.is_up(peer)) {
     membership_.linked(peer);
+    if (replica_ && !reach_.is_ephemeral(peer)) replica_->make_eager(node_of(peer));
     if (replica_) replica_->reached(node_of(peer));
   } else {
+    heard_at_.erase(peer);
+    if (replica_) replica_->unreachable(node_of(peer));
     membership_.unlinked(peer);
     proposals_.unlinked(now, peer);
   }
@@ -341,7 +391,8 @@ bool Consensus::has_nothing_to_give_up() const {
   if (!members.contains(options_.node)) return true;
   const auto is_other = [&](raft::NodeId node) { return node != options_.node; };
   const auto is_linked_other = [&](raft::NodeId node) {
-    return is_other(node) && reach_.is_up(peer_of(node)) && !reach_.is_worker(peer_of(node));
+    return is_other(node) && reach_.is_up(peer_of(node)) && !reach_.is_worker(peer_of(node)) &&
+           !*reach_.hello_of(peer_of(node))->never_votes;
   };
   const auto any = [&](auto which) {
     return std::any_of(members.voters.begin(), members.voters.end(), which) ||
@@ -501,11 +552,13 @@ bool Consensus::answers(raft::NodeId node) const {
 
 std::uint32_t Consensus::can_lose(const raft::Configuration& members) const {
   if (known_leader_ == PeerId{}) return 0;
-  const auto answering =
-      static_cast<std::size_t>(std::count_if(members.voters.begin(), members.voters.end(),
-                                             [&](raft::NodeId node) { return answers(node); }));
-  return answering <= members.quorum() ? 0
-                                       : static_cast<std::uint32_t>(answering - members.quorum());
+  std::vector<raft::MemberFacts> voters(members.voters.size());
+  for (std::size_t i = 0; i < voters.size(); ++i) {
+    voters[i].id = members.voters[i];
+    voters[i].answers = answers(voters[i].id);
+    voters[i].unlinked = unlinked_members(replica_->state(), voters[i].id);
+  }
+  return static_cast<std::uint32_t>(raft::tolerated_losses(voters));
 }
 
 void Consensus::report_progress(wire::PeerLoad& load) const {
@@ -518,8 +571,9 @@ void Consensus::report_progress(wire::PeerLoad& load) const {
     for (const raft::NodeId member : *members) {
       const PeerRecord* peer = replica_->state().find_peer(peer_of(member));
       const std::uint64_t match = node.match_of(member);
-      // Ephemeral workers lag by design, and a match of 0 is unknown.
-      if (member != node.id() && peer != nullptr && !*peer->offer.ephemeral && match != 0)
+      // Lazy followers lag by design, and a match of 0 is unknown.
+      if (member != node.id() && peer != nullptr && !*peer->offer.ephemeral &&
+          !node.is_lazy(member) && match != 0)
         load.followers.push_back(
             {peer->id, load.commit_index - std::min(match, load.commit_index)});
     }

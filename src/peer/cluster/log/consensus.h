@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +19,7 @@
 #include "peer/cluster/log/commit_pool.h"
 #include "peer/cluster/log/leader.h"
 #include "peer/cluster/log/membership.h"
+#include "peer/cluster/log/pace.h"
 #include "peer/cluster/log/proposals.h"
 #include "peer/cluster/log/replica.h"
 #include "peer/cluster/log/worker_feed.h"
@@ -71,6 +73,8 @@ class Consensus {
     std::function<void(const std::string&)> note;
     /// It is closed, and will be opened anew (`ready` tells).
     std::function<void(const Error&)> closed;
+    /// `is_catching_up` has become false.
+    std::function<void()> caught_up = [] {};
   };
   using Done = std::function<void(Result<Applied>)>;
 
@@ -102,9 +106,15 @@ class Consensus {
   void propose_together(std::vector<Command> commands, Done done);
   /// Whoever leads how far the log is. It may be lost.
   void ask(const Renew& question);
-  /// RaftSays, Renew, Renewed, Propose, Proposed, NotProposed, GiveUp and GivenUp; all others are
-  /// passed over.
+  /// RaftSays, Renew, Renewed, Propose, Proposed, NotProposed, GiveUp, GivenUp, SetPace and
+  /// PaceSet; all others are passed over.
   void take(PeerId from, const wire::LinkMessage& message);
+  /// Requests log entries only when they concern this peer, or all of them at once again.
+  void set_lazy(bool is_lazy);
+  /// Whether `state` may lack entries that were withheld while this peer was lazy.
+  bool is_catching_up() const { return pace_.catches_up_by().has_value(); }
+  /// On the leader: whether a linked peer has missed its usual messages. It should get no new work.
+  bool is_silent(PeerId peer) const;
   /// A link came or went.
   void link_changed(PeerId peer);
   /// This process is about to end, or the peer leaves for good: hands leadership over and gives up
@@ -190,7 +200,10 @@ class Consensus {
 
   // What goes over the links, and to the leader.
   void take_question(PeerId from, const Renew& question);
-  void take_proposal(PeerId from, const wire::Propose& asked);
+  void take_proposal(PeerId from, wire::Propose ask);
+  void take_pace(PeerId from, const wire::SetPace& pace);
+  void keep_pace(Moment now);
+  void flush_to(PeerId peer);
   void run_proposals(Moment now);
   void tell_finished();
 
@@ -214,7 +227,9 @@ class Consensus {
   Proposals proposals_;
   Membership membership_;
   WorkerFeed worker_feed_;
-  Moment members_at_;  ///< looked after then, at the latest
+  Pace pace_;
+  std::map<PeerId, Moment> heard_at_;  ///< of linked peers
+  Moment members_at_;                  ///< looked after then, at the latest
   std::optional<GivingUp> giving_up_;
   PeerId known_leader_;
   std::optional<Moment> led_since_;

@@ -4,7 +4,10 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
+
+#include "gpl/core/links.h"
 
 namespace gpl::peer {
 namespace {
@@ -12,8 +15,18 @@ namespace {
 /// A handing over takes no longer, or was in vain.
 constexpr Duration hand_over_again = seconds(2);
 constexpr Duration drop_again = seconds(5);
+/// A voter keeps its vote through a shorter failure of a link.
+constexpr Duration broken_link_delay = seconds(30);
 
 }  // namespace
+
+std::vector<raft::NodeId> unlinked_members(const ClusterState& state, raft::NodeId id) {
+  std::vector<raft::NodeId> unlinked;
+  if (const PeerRecord* record = state.find_peer(peer_of(id)))
+    for (const PeerId other : record->offer.links->closed_to)
+      if (!can_link(state, record->id, other)) unlinked.push_back(node_of(other));
+  return unlinked;
+}
 
 void Membership::linked(PeerId peer) {
   const auto found = departures_.find(peer);
@@ -93,15 +106,14 @@ bool Membership::remove_leaving(Replica& replica, const Reach& reach, Moment now
 raft::MemberFacts Membership::facts_of(const Replica& replica, const Reach& reach, raft::NodeId id,
                                        Moment now) const {
   const raft::Node& node = replica.node();
-  const Roster& roster = replica.state().roster();
   raft::MemberFacts facts;
   facts.id = id;
   facts.is_voter = node.configuration().is_voter(id);
-  facts.gives_up = gives_up(id) || is_forgotten(replica, id, now) || reach.is_worker(peer_of(id)) ||
-                   roster.is_worker(peer_of(id)) || roster.is_revoked(peer_of(id));
+  facts.gives_up = gives_up(id) || is_forgotten(replica, id, now) || reach.is_worker(peer_of(id));
   facts.process_began = Instant{std::numeric_limits<std::int64_t>::max()};
   if (id == self_) {
     facts.answers = facts.caught_up = true;
+    facts.gives_up = facts.gives_up || own_.never_votes;
     facts.on_battery = own_.on_battery;
     facts.wireless = own_.wireless;
     facts.process_began = own_.process_began;
@@ -115,8 +127,31 @@ raft::MemberFacts Membership::facts_of(const Replica& replica, const Reach& reac
     facts.on_battery = hello->on_battery;
     facts.wireless = hello->wireless;
     facts.process_began = hello->process_began;
+    facts.gives_up = facts.gives_up || *hello->never_votes;
+  } else if (const PeerRecord* record = replica.state().find_peer(peer_of(id))) {
+    facts.on_battery = record->offer.links->has_battery;
+    facts.gives_up = facts.gives_up || record->offer.links->never_votes;
   }
   return facts;
+}
+
+void Membership::add_link_facts(const ClusterState& state, std::vector<raft::MemberFacts>& members,
+                                Moment now) {
+  std::vector<PeerId> voters;
+  for (const raft::MemberFacts& member : members)
+    if (member.is_voter) voters.push_back(peer_of(member.id));
+  std::map<raft::NodeId, Moment> before = std::exchange(cut_off_since_, {});
+  for (raft::MemberFacts& member : members) {
+    member.is_closed = is_closed(state, peer_of(member.id), voters);
+    member.unlinked = unlinked_members(state, member.id);
+    // In a large cluster, the links between two such learners have not been tried.
+    if (member.is_closed && !member.is_voter && members.size() > max_fully_linked_peers)
+      member.gives_up = true;
+    if (!member.is_voter || member.is_closed || member.unlinked.empty()) continue;
+    const Moment since = cut_off_since_[member.id] =
+        before.try_emplace(member.id, now).first->second;
+    if (now - since < broken_link_delay) member.unlinked.clear();
+  }
 }
 
 void Membership::choose_voters(Replica& replica, const Reach& reach, Moment now) {
@@ -124,6 +159,12 @@ void Membership::choose_voters(Replica& replica, const Reach& reach, Moment now)
   std::vector<raft::MemberFacts> members;
   for (const auto* ids : {&configuration.voters, &configuration.learners})
     for (const raft::NodeId id : *ids) members.push_back(facts_of(replica, reach, id, now));
+  std::set<PeerId> excluded;
+  for (const MemberRecord& listed : replica.state().roster().members)
+    if (listed.role == MemberRole::worker || listed.revoked_at) excluded.insert(listed.peer);
+  for (raft::MemberFacts& member : members)
+    member.gives_up = member.gives_up || excluded.contains(peer_of(member.id));
+  add_link_facts(replica.state(), members, now);
   const raft::VoterStep step = raft::next_voter_step(members, self_);
   // What is refused now is asked for again with the next look.
   switch (step.kind) {

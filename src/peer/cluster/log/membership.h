@@ -22,7 +22,12 @@ struct Standing {
   bool on_battery = false;
   bool wireless = false;
   Instant process_began;
+  bool never_votes = false;
 };
+
+/// Returns the members that have no direct link with `id`, because neither can connect to the
+/// other.
+std::vector<raft::NodeId> unlinked_members(const ClusterState& state, raft::NodeId id);
 
 /// What a leader does about who is a member, one change at a time: adds every linked peer as a
 /// learner, chooses voters among them, lets go of those that say that they are about to end or
@@ -61,6 +66,8 @@ class Membership {
   bool add_linked(Replica& replica, const Reach& reach);
   bool remove_leaving(Replica& replica, const Reach& reach, Moment now);
   void choose_voters(Replica& replica, const Reach& reach, Moment now);
+  void add_link_facts(const ClusterState& state, std::vector<raft::MemberFacts>& members,
+                      Moment now);
   void drop_records(Replica& replica, const Clocks& clocks);
   raft::MemberFacts facts_of(const Replica& replica, const Reach& reach, raft::NodeId node,
                              Moment now) const;
@@ -73,6 +80,7 @@ class Membership {
   raft::Term term_ = 0;  ///< that it leads in...
   Moment began_;         ///< ...since
   std::optional<Moment> handed_over_;
+  std::map<raft::NodeId, Moment> cut_off_since_;  ///< of voters that lack a link
 };
 
 }  // namespace gpl::peer

@@ -172,6 +172,14 @@ void Replica::reached(raft::NodeId id) {
   feed([&](Moment now) { node_.reached(now, id); });
 }
 
+void Replica::unreachable(raft::NodeId id) {
+  feed([&](Moment now) { node_.unreachable(now, id); });
+}
+
+void Replica::make_eager(raft::NodeId id) {
+  feed([&](Moment) { node_.make_eager(id); });
+}
+
 void Replica::flush_to(raft::NodeId id) {
   feed([&](Moment) { node_.flush_to(id); });
 }

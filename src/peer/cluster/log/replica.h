@@ -100,6 +100,9 @@ class Replica {
   void reached(raft::NodeId id);
   /// Both as in `raft::Node`.
   void make_lazy(raft::NodeId id) { node_.make_lazy(id); }
+  void unreachable(raft::NodeId id);
+  void make_eager(raft::NodeId id);
+  void set_lazy(bool is_lazy) { node_.set_lazy(is_lazy); }
   void flush_to(raft::NodeId id);
 
   /// When `tick` is due at the latest. Nothing: it has stopped.

@@ -33,7 +33,8 @@ void WorkerFeed::applied(const ClusterState& state, const AppliedEntry& entry) {
   for (std::size_t i = 0; i < entry.commands.size(); ++i) {
     for (const AttemptId id : entry.results[i].placed) {
       const PlacedTasks* placed = state.find_placed(id);
-      if (placed == nullptr || !*state.find_peer(placed->peer)->offer.ephemeral) continue;
+      if (placed == nullptr) continue;
+      due_.insert(state.find_job(placed->job)->submitter.peer);
       busy_.insert(placed->peer);
       due_.insert(placed->peer);
     }
@@ -47,8 +48,7 @@ std::set<PeerId> WorkerFeed::take_due(const ClusterState& state, Moment now) {
     next_sweep_ = now + busy_sweep_interval;
     busy_.clear();
     for (const PeerId peer : state.peers())
-      if (*state.find_peer(peer)->offer.ephemeral && !state.placed_on(peer).empty())
-        busy_.insert(peer);
+      if (!state.placed_on(peer).empty()) busy_.insert(peer);
     due_.insert(busy_.begin(), busy_.end());
   }
   return std::exchange(due_, {});

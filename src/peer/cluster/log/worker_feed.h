@@ -6,7 +6,7 @@
 
 namespace gpl::peer {
 
-/// Decides which ephemeral workers need the leader's latest entries before their next lease
+/// Decides which lazy followers need the leader's latest entries before their next lease
 /// renewal. An omission only delays a worker. See docs/internals/raft.md.
 class WorkerFeed {
  public:

@@ -182,6 +182,7 @@ bool Follower::send_attempt(const Fence& fence, OpenAttempt& open) {
     if (scope_ != Scope::spread_job) refuse(read_error_);
     return true;
   }
+  if (open.stream.awaits_disk()) return false;
   if (!open.stream.drained()) return window_.room() > 0 && !awaits_more(*attempt, open);
   if (attempt->missing != Missing::nothing || attempt->out_bytes + attempt->err_bytes == 0)
     return true;

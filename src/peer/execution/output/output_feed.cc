@@ -11,6 +11,7 @@
 #include "gpl/attempt/kept_output.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/file_system.h"
 
 namespace gpl::peer {
 namespace {
@@ -167,6 +168,23 @@ Result<std::optional<wire::Output>> OutputFeed::next(std::size_t max_bytes) {
   return std::optional(cut(streams_[streams_[0].ahead ? 0 : 1], max_bytes));
 }
 
+std::function<void()> OutputFeed::cold_read() {
+  for (const OutputStream which : attempt::KeptOutput::streams) {
+    const Stream& stream = streams_[stream_index(which)];
+    if (stream.ahead || stream.position >= stream.size || !open(which).ok()) continue;
+    const std::uint64_t end = std::min<std::uint64_t>(stream.size, stream.position + piece_bytes);
+    if (posix::is_cached(stream.file.get(), stream.position) &&
+        posix::is_cached(stream.file.get(), end - 1))
+      continue;
+    return [path = path_ + "/" + stream_file(which), from = stream.position] {
+      const posix::Fd file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+      if (::lseek(file.get(), static_cast<off_t>(from), SEEK_SET) >= 0)
+        (void)posix::read_bytes(file.get(), wire::follow_window_bytes);
+    };
+  }
+  return {};
+}
+
 std::uint64_t OutputFeed::given(OutputStream which) const {
   const Stream& stream = streams_[stream_index(which)];
   return stream.ahead ? stream.ahead->at.offset + stream.given : stream.position;
@@ -295,6 +313,7 @@ AttemptStream::AttemptStream(const OutputSources& sources, OutputWindow& window,
     : sources_(sources),
       window_(window),
       attempt_(asked.attempt),
+      job_(asked.job),
       given_{asked.out_bytes, asked.err_bytes},
       feed_(sources.attempt_folder(asked.attempt), asked),
       watching_(sources.watch.begin(asked.attempt, asked.attached, given_)) {}
@@ -305,7 +324,18 @@ Status AttemptStream::give(const std::function<void(wire::Answer)>& answer) {
   if (const LocalAttempt* attempt = sources_.attempts.find(attempt_))
     feed_.grew(attempt->out_bytes, attempt->err_bytes,
                attempt->output_complete && attempt->outcome.has_value());
-  while (window_.room() > 0) {
+  while (window_.room() > 0 && !awaits_disk_) {
+    // Some file systems never report cached data, so one read always follows the wait.
+    if (std::function<void()> read =
+            std::exchange(was_read_ahead_, false) ? nullptr : feed_.cold_read()) {
+      awaits_disk_ = true;
+      sources_.pool.submit(ticket_, std::move(read), [this] {
+        awaits_disk_ = false;
+        was_read_ahead_ = true;
+        sources_.news.changed(job_);
+      });
+      break;
+    }
     auto piece = feed_.next(window_.room());
     if (!piece.ok()) return std::move(piece).error();
     if (!piece.value()) break;

@@ -108,7 +108,7 @@ class OutputWindow {
 };
 
 /// One attempt's output for one follower, from its folder's files `stdout` and `stderr`. Reads on
-/// the loop, a little at a time: what was just written is in memory.
+/// the loop, a little at a time, so the caller first runs `cold_read` on another thread.
 ///
 /// What nobody follows may be given up by the keeper, also while this reads: see
 /// attempt::SkippedOutput. It is passed over, and counted in `skipped_bytes`.
@@ -126,6 +126,9 @@ class OutputFeed {
   /// Code::not_found: the folder has gone; io: less is there than the keeper said, or it cannot be
   /// read.
   Result<std::optional<wire::Output>> next(std::size_t max_bytes);
+
+  /// If `next` would wait for the disk, returns a function that brings those bytes into memory.
+  std::function<void()> cold_read();
 
   /// It has ended, and all has been given.
   bool drained() const;
@@ -181,14 +184,20 @@ class AttemptStream {
   void was_given(wire::OutputStream stream, std::uint64_t end);
   /// It has ended, and all has been given.
   bool drained() const { return feed_.drained(); }
+  /// `give` has more once the disk has responded. JobNews reports that.
+  bool awaits_disk() const { return awaits_disk_; }
 
  private:
   const OutputSources& sources_;
   OutputWindow& window_;
   Fence attempt_;
+  JobId job_;
   OutputWatch::Given given_;
   OutputFeed feed_;
   OutputWatch::Number watching_;
+  bool awaits_disk_ = false;
+  bool was_read_ahead_ = false;
+  Ticket ticket_;
 };
 
 }  // namespace gpl::peer

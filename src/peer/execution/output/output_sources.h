@@ -7,6 +7,7 @@
 #include "gpl/core/attempt.h"
 #include "peer/base/job_news.h"
 #include "peer/base/local_peer.h"
+#include "peer/base/pool.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/storage/local_attempts.h"
@@ -25,6 +26,7 @@ struct OutputSources {
   OutputWatch& watch;
   std::size_t& far_followers;                               ///< see Execution::far_followers
   std::function<std::string(const Fence&)> attempt_folder;  ///< see Execution::attempt_folder
+  Pool& pool;
 };
 
 }  // namespace gpl::peer

@@ -75,10 +75,17 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
   if (!deps_.starts.isolates_jobs() || starting.isolation) return find_inputs(attempt, starting);
   const JobRecord* job = deps_.replicated.known_job(starting.order.job);
   if (job == nullptr) return retries_.add(attempt);
-  Result<JobAccount> account = config::account_for(job->submitter, deps_.local.identity.peer);
-  if (!account.ok()) return fail_to_start(attempt, starting, "account", account.error());
-  starting.isolation = Isolation{std::move(account).value()};
-  find_inputs(attempt, starting);
+  accounts_.ask(
+      [owner = job->submitter, self = deps_.local.identity.peer] {
+        return config::account_for(owner, self);
+      },
+      then(starting_, attempt, [this, attempt](Starting& asked, Result<JobAccount> account) {
+        // An attempt that was stopped and assigned again may wait twice.
+        if (asked.isolation) return;
+        if (!account.ok()) return fail_to_start(attempt, asked, "account", account.error());
+        asked.isolation = Isolation{std::move(account).value()};
+        find_inputs(attempt, asked);
+      }));
 }
 
 /// The keeper sees only the composed tree, so it reuses a private copy only for the same inputs.
@@ -231,7 +238,7 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
   if (job == nullptr) return retries_.add(attempt);
   Result<std::vector<wire::Secret>> here = deps_.secrets.find(job->request);
   const bool is_home = job->submitter.peer == deps_.local.identity.peer;
-  std::vector<PeerId> from = deps_.mesh.trusted(job->submitter.peer);
+  std::vector<PeerId> from = deps_.mesh.trusted(job->submitter.peer, *job->input_copies);
   if (here.ok()) return start(attempt, std::move(here).value());
   const auto give_up = [this, attempt](const Error& why) {
     fail(attempt,

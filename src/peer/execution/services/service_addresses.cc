@@ -35,8 +35,8 @@ PeerId next_hop(Cluster& cluster, PeerId peer) {
 
 }  // namespace
 
-ServiceAddresses::ServiceAddresses(const LocalPeer& local, Cluster& cluster)
-    : local_(local), cluster_(cluster) {
+ServiceAddresses::ServiceAddresses(const LocalPeer& local, Cluster& cluster, KeeperLink& keeper)
+    : local_(local), cluster_(cluster), keeper_(keeper) {
   const std::string path = local.state_folder + "/peer/" + service_ports_file;
   const posix::Record saved =
       posix::Record::decode(posix::read_file_at(AT_FDCWD, path, 1U << 20).value_or(""))
@@ -67,11 +67,14 @@ Result<std::vector<EnvironmentVariable>> ServiceAddresses::variables_for(
 
 Status ServiceAddresses::open(const ServiceUse& service) {
   const std::string key = forward_key(service);
-  if (forwards_.contains(key)) return success();
-  Forward& forward = forwards_[key];
+  const auto [entry, is_new] = forwards_.try_emplace(key);
+  Forward& forward = entry->second;
+  forward.used_at = local_.loop.now();
+  if (!is_new) return success();
   forward.service = service;
   net::ForwardListener& listener =
       forward.forwarder.emplace(local_.loop, callbacks_for(forward)).listener();
+  listener.on_dropped([this, &forward] { warn_of_dropped_data(forward); });
   const auto saved = ports_.find(key);
   // The kernel could give an ephemeral port to a connection while this peer restarts.
   const std::uint16_t port =
@@ -108,6 +111,27 @@ net::Forwarder::Callbacks ServiceAddresses::callbacks_for(Forward& forward) {
           }};
 }
 
+/// The sender is unknown, so every job that uses the address here is warned, once.
+void ServiceAddresses::warn_of_dropped_data(Forward& forward) {
+  const std::string text =
+      "--service " + forward.service.name +
+      ": dropped the data of a connection that was closed before its user could be checked. Make "
+      "the program wait for a response, or for the server to close";
+  if (forward.warned.empty()) local_.note(text);
+  const ClusterState* state = cluster_.replicated().known_state();
+  if (state == nullptr || keeper_.level() < wire::to_keeper::Warn::added_in) return;
+  const std::set<Fence> before = std::exchange(forward.warned, {});
+  for (const AttemptId id : state->placed_on(local_.identity.peer)) {
+    const PlacedTasks& placed = *state->find_placed(id);
+    if (std::ranges::count(*state->find_job(placed.job)->description->services,
+                           forward_key(forward.service), forward_key) == 0)
+      continue;
+    const Fence attempt = placed.begun ? placed.attempt_at(placed.begun->task) : attempt_of(placed);
+    forward.warned.insert(attempt);
+    if (!before.contains(attempt)) keeper_.send(wire::to_keeper::Warn{attempt, text});
+  }
+}
+
 void ServiceAddresses::update_routes() {
   const ClusterState* state = cluster_.replicated().known_state();
   if (state == nullptr) return;
@@ -123,7 +147,10 @@ void ServiceAddresses::update_routes() {
 void ServiceAddresses::admit_assigned_jobs(const ClusterState& state, const std::string& key) {
   for (const AttemptId id : state.placed_on(local_.identity.peer)) {
     const JobRecord& job = *state.find_job(state.find_placed(id)->job);
-    if (std::ranges::count(*job.description->services, key, forward_key) == 0) continue;
+    // Before the start, the account may not exist yet, and `variables_for` admits it.
+    if (!state.find_placed(id)->begun ||
+        std::ranges::count(*job.description->services, key, forward_key) == 0)
+      continue;
     if (!forwards_.at(key).admitted.insert(job.submitter).second) continue;
     if (const auto account = config::account_for(job.submitter, local_.identity.peer); account.ok())
       forwards_.at(key).forwarder->listener().allow(account.value().uid);
@@ -146,8 +173,14 @@ void ServiceAddresses::reconcile() {
   }
   update_routes();
   if (!cluster_.consensus().has_caught_up()) return;
-  std::erase_if(forwards_, [&](const auto& each) { return !used.contains(each.first); });
-  if (std::erase_if(ports_, [&](const auto& each) { return !used.contains(each.first); }) > 0)
+  // A job may exit right after its last write, which is still on its way.
+  constexpr Duration linger = seconds(3);
+  std::erase_if(forwards_, [&](const auto& each) {
+    return !used.contains(each.first) && local_.loop.now() - each.second.used_at >= linger;
+  });
+  if (std::erase_if(ports_, [&](const auto& each) {
+        return !used.contains(each.first) && !forwards_.contains(each.first);
+      }) > 0)
     save();
 }
 

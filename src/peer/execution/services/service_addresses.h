@@ -13,6 +13,7 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster.h"
+#include "peer/execution/keeper_link.h"
 
 namespace gpl::peer {
 
@@ -21,7 +22,7 @@ namespace gpl::peer {
 /// the addresses of running jobs stay valid when the peer restarts.
 class ServiceAddresses {
  public:
-  ServiceAddresses(const LocalPeer& local, Cluster& cluster);
+  ServiceAddresses(const LocalPeer& local, Cluster& cluster, KeeperLink& keeper);
 
   /// Returns the GPL_SERVICE_* variables of a job that is assigned here. The addresses admit its
   /// account.
@@ -34,12 +35,15 @@ class ServiceAddresses {
     std::optional<net::Dialer> own_peer;
     std::optional<net::Forwarder> forwarder;
     std::set<Submitter> admitted;  ///< by `admit_assigned_jobs`
+    std::set<Fence> warned;
+    Moment used_at;
   };
 
   Status open(const ServiceUse& service);
   net::Forwarder::Callbacks callbacks_for(Forward& forward);
   /// Admits the accounts of the assigned jobs to a forward that was reopened.
   void admit_assigned_jobs(const ClusterState& state, const std::string& key);
+  void warn_of_dropped_data(Forward& forward);
   void update_routes();
   /// Closes the forwards that no assigned job uses, and opens those that were lost in a restart.
   void reconcile();
@@ -47,6 +51,7 @@ class ServiceAddresses {
 
   const LocalPeer& local_;
   Cluster& cluster_;
+  KeeperLink& keeper_;
   // Both are keyed by the name and owner of the service.
   std::map<std::string, std::uint16_t> ports_;
   std::map<std::string, Forward> forwards_;
