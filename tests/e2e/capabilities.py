@@ -68,6 +68,8 @@ _PROBES = {
     "pid_namespace": ("PID namespaces", "unshare -pf --mount-proc true"),
     "network_namespace": ("network namespaces", "unshare -n ip link set lo up"),
     "virtual_network": ("a bridge between network namespaces", _VIRTUAL_NETWORK),
+    "nat": ("NAT in nftables", "unshare -n nft 'add table ip t; add chain ip t c { type nat hook postrouting "
+                               "priority 100; }; add rule ip t c masquerade'"),
     "nftables": ("nftables", "unshare -n nft add table inet probe"),
     "traffic_shaping": ("the tbf queueing discipline",
                         "unshare -n tc qdisc add dev lo root tbf rate 1mbit burst 256kb latency 20ms"),

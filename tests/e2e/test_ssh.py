@@ -353,6 +353,13 @@ def test_adding_can_be_repeated_after_the_worker_failed_to_start(laptop, spare):
     ok(spare, "leave")
 
 
+def test_a_machine_that_is_added_as_an_administrator_may_vote(laptop, spare):
+    ok(laptop, "peers", "add", "--role", "admin", "ssh://spare")
+    assert ("spare", "machine", "admin") in [row[:3] for row in listed(laptop)]
+    assert "already has the role worker" in refused(laptop, "peers", "add", "--role", "admin", "ssh://node")
+    ok(spare, "leave")
+
+
 def test_a_missing_ssh_is_reported(laptop):
     done = laptop.command("env", "PATH=/nonexistent", laptop.gpl, "status")
     assert done.returncode == 125 and b"Install the OpenSSH client" in done.stderr

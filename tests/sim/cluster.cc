@@ -130,7 +130,10 @@ void Cluster::start() {
   raft::Configuration founders;
   for (std::size_t i = 0; i < (setup_.grows_from_one ? 1 : setup_.voters); ++i)
     founders.voters.push_back(raft::NodeId{i + 1});
-  for (std::size_t i = 0; i < founders.voters.size(); ++i) join(i, founders);
+  for (std::size_t i = 0; setup_.spares_are_learners && i < setup_.spares; ++i)
+    founders.learners.push_back(raft::NodeId{setup_.voters + i + 1});
+  for (std::size_t i = 0; i < founders.voters.size() + founders.learners.size(); ++i)
+    join(i, founders);
   for (auto& client : clients_) client->start();
 }
 

@@ -48,7 +48,7 @@ void Faults::inject(Fault fault) {
     case Fault::split:
       return split();
     case Fault::one_way:
-      return one_way();
+      return dice_.one_in(2) ? one_way() : break_links();
     case Fault::isolate:
       return isolate();
     case Fault::slow_network:
@@ -163,6 +163,39 @@ void Faults::split() {
   for (Endpoint i = 0; i < side.size(); ++i)
     for (Endpoint j = 0; j < i; ++j)
       if (side[i] != side[j]) network.block_both(i, j);
+  heal_later();
+}
+
+/// The news may be late, so the other end can be running and linked again by then.
+void Faults::close_link(std::size_t at, std::size_t to) {
+  if (at == to || !cluster_.machine(to).is_member()) return;
+  world_.after(draw_time(50, dice_.one_in(8) ? secs(2) : millis(5)),
+               [this, at, id = cluster_.machine(to).id()] {
+                 if (!cluster_.machine(at).is_member()) return;
+                 SimReplica& replica = cluster_.machine(at).replica();
+                 replica.sees([&replica, id] {
+                   replica.event([id](peer::Replica& running) {
+                     running.unreachable(id);
+                     return true;
+                   });
+                 });
+               });
+}
+
+/// Breaks single links, so that machines differ in whom they reach.
+void Faults::break_links() {
+  world_.count(Figure::broken_links);
+  for (std::size_t one = 0; one < cluster_.size(); ++one)
+    for (std::size_t other = 0; other < one; ++other) {
+      if (!dice_.one_in(3)) continue;
+      world_.tell("--", [&] {
+        return cluster_.machine(one).name() + " loses its link to " +
+               cluster_.machine(other).name();
+      });
+      cluster_.network().block_both(one, other);
+      close_link(one, other);
+      close_link(other, one);
+    }
   heal_later();
 }
 

@@ -30,6 +30,8 @@ class Faults {
   // Networks.
   void split();
   void one_way();
+  void break_links();
+  void close_link(std::size_t at, std::size_t to);
   void isolate();
   void slow_network();
   void heal_later();

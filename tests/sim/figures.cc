@@ -29,6 +29,8 @@ std::string_view name_of(Figure figure) {
       return "blocked";
     case Figure::partitions:
       return "partitions";
+    case Figure::broken_links:
+      return "broken links";
     case Figure::one_way_partitions:
       return "one-way partitions";
     case Figure::isolations:

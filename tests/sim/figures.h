@@ -25,6 +25,7 @@ enum class Figure : std::size_t {
   // Faults.
   partitions,
   one_way_partitions,
+  broken_links,
   isolations,
   process_crashes,
   power_losses,

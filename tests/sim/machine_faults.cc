@@ -42,6 +42,8 @@ void Faults::die(std::size_t number, Fault kind) {
   const bool killed = kind == Fault::kill;
   world_.count(killed ? Figure::process_crashes : Figure::power_losses);
   machine.die(killed ? Death::killed : Death::power_lost);
+  if (killed)
+    for (std::size_t other = 0; other < cluster_.size(); ++other) close_link(other, number);
   if (kind == Fault::power_loss_in_recovery) machine.disk().lose_power_after(dice_.between(1, 8));
   machine.start_after(dice_.one_in(3) ? draw_time(100, millis(20))
                                       : draw_time(millis(20), secs(3)));

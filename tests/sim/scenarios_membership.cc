@@ -1,8 +1,10 @@
 // Scenarios of changing members: a leader that removes itself, a learner that never catches up.
+// Scenarios of links: a socket that closes, a cluster of a thousand peers.
 
 #include <algorithm>
 #include <vector>
 
+#include "gpl/core/links.h"
 #include "sim/scenarios.h"
 #include "sim/stage.h"
 
@@ -75,10 +77,94 @@ Played slow_learner(Trace::Mode trace) {
                                "; its promotion is refused 200 times; it is removed"};
 }
 
+void lose_link(Stage& stage, std::size_t at, std::uint64_t to) {
+  stage.machine(at).replica().event([&](peer::Replica& replica) {
+    replica.unreachable(raft::NodeId{to});
+    return true;
+  });
+}
+
+Played closed_socket(Trace::Mode trace) {
+  Stage stage(3, 1, trace);
+  stage.elect(1);
+  stage.agree();
+  stage.candidates({});
+  const raft::Term term = stage.node(1).term();
+  stage.network().block_both(0, 1);
+  lose_link(stage, 2, 1);
+  stage.run(secs(30));
+  stage.expect(stage.machine(1).leads() && stage.node(3).term() == term,
+               "one broken link deposes nobody");
+  stage.network().heal();
+  stage.run(secs(1));
+  stage.machine(1).die(Death::killed);
+  const Micros died_at = stage.now();
+  lose_link(stage, 2, 1);
+  lose_link(stage, 3, 1);
+  stage.wait("another leads", millis(200),
+             [&] { return stage.machine(2).leads() || stage.machine(3).leads(); });
+  return {stage.failure(),
+          "another led " + in_ms(stage.now() - died_at) + " after the leader's death"};
+}
+
+std::set<PeerId> hubs_among(std::size_t peers, const std::vector<PeerId>& voters) {
+  ClusterState state;
+  state.apply(command::SetFeatureLevel{newest_feature_level, {}});
+  for (std::uint64_t id = 1; id <= peers; ++id) {
+    PeerOffer offer;
+    offer.name = "m" + std::to_string(id);
+    state.apply(command::PeerUp{PeerId{id}, "life", "", offer, {}});
+  }
+  return choose_hubs(state, voters).value_or(std::set<PeerId>());
+}
+
+Played thousand_peers(Trace::Mode trace) {
+  constexpr std::size_t peers = 1000;
+  Stage stage(5, 1, trace, peers - 5, [](Setup& setup) {
+    setup.spares_are_learners = true;
+    setup.segment_bytes = std::uint64_t{64} * 1024;
+  });
+  stage.elect(1);
+  const std::set<PeerId> hubs = hubs_among(peers, {{1}, {2}, {3}, {4}, {5}});
+  std::size_t links = 0;
+  for (std::uint64_t one = 1; one <= peers; ++one) {
+    for (std::uint64_t other = 1; other < one; ++other)
+      if (hubs.contains(PeerId{one}) || hubs.contains(PeerId{other})) ++links;
+    if (hubs.contains(PeerId{one})) continue;
+    stage.replica(1).make_lazy(raft::NodeId{one});
+    stage.replica(one).set_lazy(true);
+  }
+  stage.expect(hubs.size() == 7 && links < 7 * peers, "each peer adds at most seven links");
+  stage.run(secs(3));
+  std::size_t messages = 0;
+  stage.loses = [&](const raft::Message&) { return ++messages == 0; };
+  stage.run(secs(5));
+  const std::size_t idle = std::exchange(messages, 0) / 5;
+  stage.expect(idle < peers, "an idle peer causes less than one message a second");
+  constexpr std::size_t entries = 500;
+  for (std::size_t i = 0; i < entries; ++i) {
+    stage.propose(1);
+    stage.run(millis(10));
+  }
+  const std::size_t each = (messages - std::min(messages, 5 * idle)) / entries;
+  stage.expect(each < 50, "an entry causes fewer than 50 messages, not two for each peer");
+  stage.loses = nullptr;
+  stage.run(secs(6));
+  for (std::size_t number = 2; number <= peers; ++number)
+    stage.expect(stage.node(number).commit_index() == stage.node(1).commit_index(),
+                 "every peer has the whole log");
+  return {stage.failure(), std::to_string(links) + " links; " + std::to_string(idle) +
+                               " messages a second when idle, and " + std::to_string(each) +
+                               " for each entry"};
+}
+
 }  // namespace
 
 std::vector<Scenario> membership_scenarios() {
-  return {{"leader-removal", leader_removal}, {"slow-learner", slow_learner}};
+  return {{"leader-removal", leader_removal},
+          {"slow-learner", slow_learner},
+          {"closed-socket", closed_socket},
+          {"thousand-peers", thousand_peers}};
 }
 
 }  // namespace gpl::sim

@@ -57,7 +57,7 @@ std::optional<PlantedBug> planted_bug_named(std::string_view name);
 
 enum class Fault : std::size_t {
   split,         ///< into two parts that do not hear each other
-  one_way,       ///< one machine is not heard by some others
+  one_way,       ///< one machine is not heard by some others, or single links break
   isolate,       ///< one machine is cut off
   slow_network,  ///< late, lossy, doubling
   kill,          ///< a process is killed, and started again after a while
@@ -104,8 +104,9 @@ struct Setup {
   Campaign campaign = Campaign::mixed;
   PlantedBug planted_bug = PlantedBug::none;
   std::size_t voters = 3;
-  std::size_t spares = 1;       ///< machines that can become voters
-  bool grows_from_one = false;  ///< the others are added one by one
+  std::size_t spares = 1;            ///< machines that can become voters
+  bool spares_are_learners = false;  ///< from the start
+  bool grows_from_one = false;       ///< the others are added one by one
   bool hasty_operator = false;  ///< asks for changes at once, and for more before they are done
   std::size_t readers = 0;      ///< machines that never vote
   std::size_t workers = 0;      ///< machines that run attempts: the last, or the first voters
