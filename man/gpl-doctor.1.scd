@@ -14,8 +14,19 @@ gpl-doctor - check this machine's setup and suggest fixes
 limits, devices and drivers. If a peer runs on this machine, it also checks that peer's
 keeper and write-ahead log. It warns if the peer runs a different version than
 this command, if the cluster mixes versions, or if a pool cannot start workers. It changes
-nothing and does not check
-other machines; *gpl peers* lists those.
+nothing. These findings concern other machines:
+
+*network*
+	A warning for each machine to which other peers cannot connect, with the port to open,
+	and for each link of this peer that is relayed. The list ends after about 32 lines.
+
+*voters*
+	A warning if some voters have a battery and others do not. See *vote* in *gpl.toml*(5).
+
+*cluster*
+	Whether the cluster responds, if this machine has no peer or *GPL_PEERS* is set. The check
+	fails if the named peers are unreachable or this device is refused, for example after a
+	revocation. It is skipped for ssh:// addresses.
 
 Without a peer, *gpl doctor* runs *nvidia-smi* itself, and gives each run 10 seconds. It
 warns if the driver needs more than 5 seconds, which is common without

@@ -85,9 +85,11 @@ encryption.
   affect them.
 - Each forward counts only its own connections when it chooses a replica. All requests on
   one connection go to the same replica, and two connections of one client may not.
-- On a loopback address, a program that connects, writes and closes at once loses its data,
-  because the kernel no longer reports its user. The forward prints a warning. A program
-  that waits for a response, or only half-closes, is not affected.
+- On a loopback address, a program that connects, writes and closes at once loses its data
+  unless the kernel still reports its user. Linux does so from 6.17, for about 40 ms.
+  Otherwise the forward prints a warning, and so does each job on the machine that uses the
+  address through *--service*. A program that waits for a response, or only half-closes, is
+  not affected.
 - A job that runs under the keeper of *gpl* 0.1.0 cannot be reached.
 
 For the number of connections, see LIMITS in *gpl*(1).

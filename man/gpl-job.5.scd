@@ -192,8 +192,8 @@ variables of *--env* and *--env-file*.
 # SERVICES
 
 A file for *gpl serve* has *command* and the options of *gpl-serve*(1) as its keys, except
-those under General. This adds the numbers *replicas* and *port*, and the strings *ready*
-and *idle*.
+those under General. This adds the numbers *replicas* and *port*, and the strings *ready*,
+*idle*, *min_ready* and *update_timeout*.
 
 # EXAMPLE
 

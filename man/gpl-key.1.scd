@@ -53,6 +53,9 @@ Everyone shares this key, so it cannot be revoked for one holder. For individual
 	voters must be reachable. Leave the key file on the peers: they still derive the
 	cluster's identity from it.
 
+	The queried peer needs a link to every peer that is up. With more than 16 permanent peers,
+	run the command on a voter or a standby; see *gpl-worker*(1).
+
 # DERIVED KEYS
 
 Derived keys are for users whose machines are not cluster members. The user installs one

@@ -121,12 +121,16 @@ All have the label *peer*.
 	The peer's TCP traffic: files, logs, forwarded ports and Raft. Local and ssh clients
 	are not included.
 
+*gpl_loop_delay_seconds*
+	The longest delay of the peer's event loop in the last one to two minutes, sampled twice
+	a second.
+
 *gpl_raft_term*, *gpl_raft_commit_index*
 	As the peer knows them.
 
 *gpl_raft_follower_lag_entries*
-	Committed entries that the peer has not acknowledged to the leader. Ephemeral workers
-	have no sample.
+	Committed entries that the peer has not acknowledged to the leader. Peers that lag by
+	design have no sample: ephemeral workers, and most peers of a cluster of more than 16.
 
 ## Cluster
 

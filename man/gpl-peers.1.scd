@@ -47,9 +47,10 @@ _PEER_ has no default.
 	The copy is checked with *sha256sum*(1) and then renamed. An existing file is not
 	replaced.
 
-	The machine joins under its host name with the role worker, so it never votes and does
-	not get the cluster key; see *gpl-invite*(1). It stores no second copies, and its jobs
-	cannot submit jobs or make remote Python calls. Its ticket is valid for 10 minutes and is
+	The machine joins under its host name and does not get the cluster key; see
+	*gpl-invite*(1). With the default role, worker, it never votes and stores no second copies,
+	and its jobs cannot submit jobs or make remote Python calls. The command warns if the
+	queue then still depends on one machine. Its ticket is valid for 10 minutes and is
 	passed on standard input. The command then runs *gpl worker --detach* there, and waits
 	up to 30 seconds for the peer to be up. A machine that is already a peer keeps its
 	role, and its worker is started if it is down.
@@ -115,6 +116,10 @@ only second copy of the latest changes to the queue. Recovery then loses those c
 Three admin machines avoid this.
 
 # OPTIONS
+
+*--role* *worker*|*admin*
+	With *add*, the machine's role. An admin machine is fully trusted: it may vote and store
+	second copies. To change a worker to admin, first run *gpl leave* on it. Default: worker.
 
 *--no-wait*
 	With *drain*, return without waiting for running jobs.

@@ -234,7 +234,8 @@ template together 32 KiB. Pools consider the first 4,096 jobs of the queue.
   as soon as they start.
 - A pool starts no worker for a *--notify* command. It runs on the next worker that is up.
 - Time limits assume that the clocks of the permanent peers agree.
-- Workers must be able to connect to every peer that can become the leader.
+- Workers must reach every peer that can become the leader, directly or through a relay;
+  see *gpl-worker*(1).
 - Jobs that were queued below feature level 3 do not run in pools.
 
 # EXIT STATUS

@@ -128,8 +128,9 @@ submitted.
 Level 4 adds faulty, busy and drained GPUs and their topology, waiting for a GPU driver,
 unified memory in reservations, the places where a job fails, *--exclude*, the repair of
 copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume*, *--out*
-files in checkpoints, editable installs on the submitting machine, *gpl data prune* and
-disk usage.
+files in checkpoints, editable installs on the submitting machine, *gpl data prune*,
+disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *--min-ready*,
+*--update-timeout*, overlapping moves of replicas, warnings to jobs and the loop's delay.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -226,7 +227,8 @@ _purpose_
 	(relay) starts the client protocol between two peers. 4 (call back) is like 3, but
 	the responder sends the requests; see the message *call back*. Purposes 2, 3 and 4
 	require the peer or member role. 5 (join) starts the client protocol for *redeem
-	ticket*, and requires the member role.
+	ticket*, and requires the member role. 6 (passage) is for a port test or a relay, and
+	requires the peer or member role; see *Relayed links*.
 
 The initiator checks that the hello in message 2 equals the plain-text hello, and that the
 cluster has signed the responder's static key. A client or observer key therefore cannot
@@ -728,13 +730,14 @@ Final response
 
 *10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active,
 ended..., unprotected, submitted lately, ended lately, more ended, feature level@3,
-single copies@4) _(+)_
+single copies@4, cannot recover@4) _(+)_
 	_Cluster_ is the short cluster ID. _Leader_ is the leader's name, or "". _Voters_
 	is the number of voters, and _can lose_ the number of machines that can fail
 	without data loss. _Peers_ are peer summaries. _Active_ are job summaries, running
 	jobs before queued ones, and _more active_ counts those omitted. _Ended_ are
 	summaries of the most recently ended jobs. _Unprotected_ means that there are two
-	peers and the second is not keeping up with the log.
+	peers and the second is not keeping up with the log. _Cannot recover_ means that the
+	client may not run *gpl peers recover* on this peer.
 
 *11 explained* (explanation)
 	The object that *gpl-explain*(1) shows.
@@ -1023,6 +1026,9 @@ as lost otherwise.
 	Level 3. Requests the socket on which a process of the attempt listens. _Port_ is as in
 	open tunnel. Response: listener found.
 
+*19 warn* (attempt, text)
+	Level 4. Adds a line of gpl's own to the standard error of a running attempt.
+
 # MESSAGES FROM THE KEEPER
 
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
@@ -1077,7 +1083,9 @@ as lost otherwise.
 
 # LINK PROTOCOL
 
-Each permanent peer has one link to every other one in its cluster. Each message is a variant,
+Two peers have at most one link. Up to 16 permanent peers all link to each other. In a larger
+cluster at level 4, only the _hubs_ link to every peer: the voters and two standbys. Other
+links are opened with rendezvous. Each message is a variant,
 without a request number. Messages may be lost with the link and are not retransmitted
 automatically. Requests between peers use a separate connection; see *Relays*.
 
@@ -1092,7 +1100,8 @@ initiator checks the reply in the same way:
 . If _process_ is the responder's own, it has connected to itself. If only _peer_ is its
   own, a copy of its state directory is in use, and the process that started later exits.
   In both cases the responder sends link hello and closes the connection.
-. If a link to this _peer_ and _process_ exists, the link initiated by the lower peer ID
+. If a link to this _peer_ and _process_ exists, a direct link is preferred to a relayed
+  one. Otherwise the link initiated by the lower peer ID
   is kept and the other is closed. A peer that must decide and does not know whether the
   old link is alive pings it while the new connection waits. A pong rejects the new
   connection. After 2 s without a pong, the old link is closed.
@@ -1101,8 +1110,20 @@ initiator checks the reply in the same way:
 
 Any other first message, or none within 5 s, closes the connection.
 
-When a link comes up, the new peer receives known peers with the addresses at which all
-other peers were reached. All other peers are notified of the new peer.
+When a direct link comes up, the new peer receives known peers with the addresses at which
+the others were reached. They are notified of the new peer in batches. In a cluster with
+hubs, a peer that is not one receives only the addresses of the hubs.
+
+## Relayed links
+
+A peer that cannot connect to another finds a relay with relay step. It connects to the relay
+with purpose 6, and sends a header of 9 bytes without encryption: the other peer's ID (8 bytes,
+little-endian), and 1 to call it. The relay sends that peer a relay step of kind call. The peer
+connects in the same way, and sends the caller's ID and 0.
+
+The relay then copies the bytes of the two connections unchanged. The caller starts a new
+handshake with the other end, of purpose 2 or 3. The relay closes a connection that is not
+joined within 5 s, or whose sender has no direct link to it.
 
 ## Keepalive
 
@@ -1121,14 +1142,15 @@ passed on only after a connection to it has succeeded.
 # LINK MESSAGES
 
 *0 link hello* (peer, cluster, name, version, process, process began, port, on battery,
-wireless, epoch, said at, newest level@3, cluster level@3) _(+)_
+wireless, epoch, said at, newest level@3, cluster level@3, never votes@4) _(+)_
 	_Name_ is the machine's name and _version_ the version of *gpl*, both for display.
 	_Process_ is a random number chosen when the process started, at the instant
 	_process began_. _Said at_ is the current time on the same clock. _Port_ is the
 	sender's listening port. _On battery_ and _wireless_ make the sender less suitable
 	as a voter. Peers with different epochs do not form a link; the one with the older
 	epoch joins again. _Newest level_ is the highest feature level that the sender
-	supports, or 1 if absent. A peer below _cluster level_ is refused.
+	supports, or 1 if absent. A peer below _cluster level_ is refused. _Never votes_ reflects
+	*vote = false*.
 
 *1 link refused* (why, roster@3)
 	_Roster_ is set if that version excludes the receiver, which exits if its own is older.
@@ -1142,7 +1164,7 @@ wireless, epoch, said at, newest level@3, cluster level@3) _(+)_
 	_Number_ is that of the ping.
 
 *4 known peers* (peers...)
-	Address hints, each a known peer. At most 1,000 are accepted.
+	Address hints, each a known peer. At most 4,096 are accepted.
 
 *5 raft says* (message)
 	A Raft message. It is ignored unless its field _from_ is the sender.
@@ -1191,15 +1213,30 @@ wireless, epoch, said at, newest level@3, cluster level@3) _(+)_
 	Level 3. Ignored if the sender has the role worker.
 
 *16 rendezvous* (from, to, addresses..., is reply)
-	Level 3. Requests a link between two peers, of which at least one is an ephemeral
-	worker. The peer _from_ sends its addresses to the leader, which adds the address
+	Level 3. Requests a link between two peers that do not keep one.
+	The peer _from_ sends its addresses to the leader, which adds the address
 	that it observes and forwards the message. The peer _to_ replies in the same way,
 	and each dials the other. The request is repeated every second until the link is
 	up, for at most 60 s. Ignored if a machine with the role worker forwards it.
 
 *17 link unused* ()
-	Level 3. An ephemeral worker sends it every second on a link that it does not
-	need. The receiver closes the link unless it needs the link itself.
+	Level 3. An ephemeral worker, or a peer that is not a hub, sends it every second on a
+	link that it does not need. The receiver closes the link unless it needs the link itself.
+
+*18 relay step* (kind, peer)
+	Level 4. Kind: ask, offer, call. _Ask_ inquires whether the receiver has a direct link to
+	_peer_, and _offer_ is the response if it has. _Call_ comes from the relay: _peer_ has
+	connected to it and waits for the receiver.
+
+*19 port tested* (is open)
+	Level 4. The result of a handshake of purpose 6 with the receiver's port.
+
+*20 set pace* (is lazy)
+	Level 4. Tells the leader whether the sender wants log entries only when they concern
+	it. It holds for the term and the link. Unless _is lazy_, the response is pace set.
+
+*21 pace set* (commit)
+	Level 4. _Commit_ is the leader's commit index.
 
 # COMMANDS
 
@@ -1218,9 +1255,10 @@ encoded like a message. The field _at_ is the time at which the command was crea
 *3 start* (attempt, at)
 	The attempt is running.
 
-*4 report* (placing, ends..., began at?, took, at)
+*4 report* (placing, ends..., began at?, took, at, delay@4)
 	Tasks of an assignment have ended. _Began at_ is the start of the first, and
-	_took_ their total duration on the peer's clock.
+	_took_ their total duration on the peer's clock. _Delay_ is the time from the end of the
+	last one to _at_, if the peer was down or cut off meanwhile. That time is not charged.
 
 *5 cancel* (job, tasks?, at)
 	As cancel job.
@@ -1285,16 +1323,20 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	From level 4, up to four copies are recorded, and the worker reports whether it still
 	has the originals. With _is declined_, the holder has no room for the job's data.
 
-*20 set readiness* (attempt, readiness, at)
+*20 set readiness* (attempt, readiness, at, is on trial@4)
 	Level 3. Readiness: unready, ready, unused. Unused means ready, and without a connection
-	for the service's idle time. The command has no effect if the attempt has ended.
+	for the service's idle time. The command has no effect if the attempt has ended. A replica
+	of an update _is on trial_ until it has been ready for _min ready_.
 
-*21 replace replicas* (job, placing, replaced..., at)
+*21 replace replicas* (job, placing, replaced..., at, overlaps@4, abandons update@4)
 	Level 3. Drains the assignments in _replaced_, and reserves _placing_ for one replica of
 	_job_. _Replaced_ is either that replica's own assignment, which moves, or replicas of
 	the previous version. Those get their resources back if the update fails. The command is
 	refused if one of them has ended or is already stopping. A _placing_ with peer 0 reserves
 	nothing.
+
+	With _overlaps_, a replica that moves is drained only when its replacement is ready. With
+	_abandons update_, nothing is replaced, and the update _job_ is rolled back.
 
 *22 wake* (job, at)
 	Level 3. Starts an idle service. It has no effect on any other job.
@@ -1610,11 +1652,12 @@ launcher@3, detects newer launchers@3)
 	Level 3. One version of the service that the job spec names. _Options_ is required.
 	_Peak replicas_ is the highest value from which _replicas_ was reduced.
 
-*service options* (ready path, start timeout, idle?, has loss policy, owner, updates any owner)
+*service options* (ready path, start timeout, idle?, has loss policy, owner, updates any owner,
+min ready?@4, update timeout?@4)
 	_Ready path_ is "" for a TCP probe. Without _has loss policy_, a replica on an
 	unreachable peer is replaced. The peer that admits the job sets _owner_ to the submitter
 	of the first version. It updates another user's service only with _updates any owner_,
-	which it then clears.
+	which it then clears. Without _min ready_, 5 s applies.
 
 *service use* (name, owner)
 	An element of _services_. The peer that admits the job sets _owner_, and the job never
@@ -1822,9 +1865,13 @@ data..., awaits gpus@4)
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
 feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3,
-awaits gpus@4, is leaving@4)
+awaits gpus@4, is leaving@4, links@4)
 	_Feature level_ is the highest level that this peer allows the cluster to reach. With
 	_awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
+
+*peer links* (closed to..., port, has battery, never votes)
+	The _links_ of an offer. _Closed to_ has up to 256 peers that cannot connect to this one,
+	in ascending order. _Port_ is its listening port, or 0 if that list is empty.
 
 *ephemeral offer* (ends at?, lifetime?)
 	The worker hands back its jobs at _ends at_, by the clock of the peer that admitted it.
@@ -1863,8 +1910,9 @@ is paused, is removed, failures, round start, last event, last error, engine pro
 *follower lag* (peer, entries)
 	Committed entries that the peer has not acknowledged.
 
-*peer load* (peer, gpus..., idle..., problem, sent bytes, received bytes, term, commit index, followers...)
+*peer load* (peer, gpus..., idle..., problem, sent bytes, received bytes, term, commit index, followers..., loop delay?@4)
 	_Problem_ is the reason for missing readings. Only the leader reports _followers_.
+	_Loop delay_ is the longest delay of the event loop in the last one to two minutes.
 
 *resource sample* (cpu percent?, memory bytes?, gpu percent?, gpu memory bytes?)
 	Of a job's running tasks on one machine.

@@ -215,7 +215,9 @@ These options need a cluster. See *gpl-launcher*(5).
 
 *--nodes* _N_[-_M_]
 	Run on _N_ machines at once, or on up to _M_ if they are free. Resource options apply
-	to each machine.
+	to each machine. The machines must be able to connect to each other in both directions. If
+	too few suitable ones can, the job is refused, unless you pass *--allow-pending* or the
+	cluster has a pool.
 
 *--ranks-per-node* _N_
 	Start _N_ processes on each machine. The default depends on the launcher.

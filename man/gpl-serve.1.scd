@@ -50,6 +50,14 @@ restart one replica.
 	Restart a replica that is not ready within _DUR_ of the start of its command. At least
 	1s. Default: 20m.
 
+*--min-ready* _DUR_
+	Complete an update only when its replicas have been ready for _DUR_, and roll it back if
+	one ends sooner. At most 1h; 0 turns this off. Default: 5s.
+
+*--update-timeout* _DUR_
+	Roll an update back unless it is complete _DUR_ after its submission. At least 1s, and
+	longer than *--min-ready*. Default: no limit.
+
 *--port* _N_
 	Give the fixed port of a server that cannot use *{port}* or *PORT*. A machine then runs
 	at most one replica with that port. If another program has the port, the replica waits
@@ -145,18 +153,19 @@ makes an update that keeps the options; see *gpl-rerun*(1).
   is ready.
 
 Ready replicas of both versions get connections. The update is complete when all new
-replicas are ready, or all those for which the cluster has room. The old version
-is then drained. It ends as cancelled, which *gpl wait* and *--after* also see, and is
+replicas, or all those for which the cluster has room, have been ready for *--min-ready*.
+The old version is then drained. It ends as cancelled, which *gpl wait* and *--after* also see, and is
 listed as *replaced*.
 
 A _draining_ replica gets no new connections. It is terminated when its last connection
 closes, or after 30 seconds.
 
 The update is rolled back if a new replica exits or exceeds *--start-timeout* before it
-has been ready, or if you cancel the new job by its number. The new version ends, and the
-old replicas that made room start again. A complete update is never rolled back. An update
-that waits for a machine has no time limit, and the old replicas that made room for it
-stay stopped. An update cannot name the previous version in *--after* or *--data*.
+has been ready for *--min-ready*, at *--update-timeout*, or if you cancel the new job by its
+number. The new version ends, and the
+old replicas that made room start again. A complete update is never rolled back. While an
+update waits for a machine, the old replicas that made room for it stay
+stopped. An update cannot name the previous version in *--after* or *--data*.
 
 A version that was never ready is replaced immediately by the next *gpl serve*. During an
 unfinished update, so is the version with fewer ready replicas, or the newer one in a tie.
@@ -189,8 +198,9 @@ old replica keeps running there until it reconnects. *--on-loss* changes this:
 *fail*
 	The whole service ends.
 
-*gpl peers drain* moves ready replicas to other machines, one at a time. Each is drained
-before its replacement starts. A replica for which there is no room keeps running, and
+*gpl peers drain* moves ready replicas to other machines, one at a time. Each serves
+until its replacement is ready. It is instead drained first if the service has *--on-loss*
+or *--checkpoint*, or if a quota does not allow both. A replica for which there is no room keeps running, and
 *gpl peers drain* keeps waiting.
 
 # LOGS

@@ -41,8 +41,8 @@ the loss of an acknowledged job or its outcome. This covers the queue only. The
 line *copies* of *gpl status* _JOB_ shows how many machines hold a job's logs and files.
 
 The cluster tolerates no loss if it has one peer, if the second of two peers is down or
-behind, or if only a bare majority of the voters is reachable. Without a leader, running
-jobs continue and no job starts.
+behind, or if only a bare majority of the voters is reachable. Only direct links between
+voters count, not relayed ones. Without a leader, running jobs continue and no job starts.
 
 The cluster's ID is unrelated to the key fingerprint that *gpl-key*(1) prints.
 

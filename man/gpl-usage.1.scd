@@ -18,7 +18,8 @@ can run it too.
 	row *(unnamed)*.
 
 *GPU-HOURS*, *CPU-HOURS*
-	The totals of reserved resources, including running jobs. They do not decay.
+	The totals of reserved resources, including running jobs. They do not decay. If a job ends or
+	is lost while its worker is down, the time that it did not run is refunded.
 
 *RECENT*
 	The person's part of the recent usage, which halves every seven days. A GPU counts

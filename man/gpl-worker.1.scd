@@ -40,16 +40,31 @@ If the state directory already belongs to a cluster, the worker rejoins it. Othe
 	Also contacts the listed peers. Use this where multicast is blocked.
 
 Peers listen on TCP port 7457. If it is taken, they use another port, unless *--listen* or
-the configuration specifies one. Every permanent peer keeps a connection to every other. It uses the
-addresses that their connections come from, and never an address that is valid only on the
+the configuration specifies one. They use the addresses that each other's connections come
+from, and never an address that is valid only on the
 other machine.
 
 Every peer has a full copy of the cluster state. A cluster of one or two peers has one
-voter, a cluster of three to six has three, and a larger cluster has five. Machines
-without a battery, with a wired connection and with the longest uptime are preferred. The
-cluster operates while a majority of the voters is reachable, so three peers tolerate the
-loss of any one. A peer that is asked to stop first transfers leadership and gives up its
-vote.
+voter, a cluster of three to six has three, and a larger cluster has five. The cluster
+operates while a majority of the voters is reachable, so three peers tolerate the loss of
+any one. A peer that is asked to stop first transfers leadership and gives up its vote.
+
+Voters need direct links to each other, so a cluster may have fewer. Machines are preferred
+that have no battery, accept connections, are wired and have the longest uptime, in that
+order. A voter with a battery loses its vote after 3 seconds of silence, unless the leader
+has a battery too or needs it for a majority. See also *vote* in *gpl.toml*(5).
+
+## Links
+
+Two peers have a direct link if either can connect to the other. Otherwise a permanent peer
+that both can connect to relays their encrypted traffic. A relay carries at most 1,024
+connections, 256 of them from one peer, and buffers 64 KiB in each direction of each. The
+nodes of a job with *--nodes* are never relayed.
+
+With up to 16 permanent peers, each keeps a link to every other. In a larger cluster at
+feature level 4, only the voters and two _standbys_ do. The others connect to each other on
+demand, and receive changes of the cluster state late unless they need them. A command on
+such a peer may wait up to 2 seconds for it to catch up.
 
 # GPUS
 

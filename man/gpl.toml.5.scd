@@ -86,6 +86,10 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	this, and does so by default. See ISOLATION in *gpl-worker*(1). A change needs
 	*systemctl restart gpl-worker*.
 
+*vote* = *true*|*false*
+	Whether this peer may be a voter. Set it to false on a machine that sleeps, and restart
+	the worker. The peer still votes while no other can take over. Default: true.
+
 *max_feature_level* = _N_
 	Keeps the cluster's feature level at or below _N_ (1 or more) while this peer is a
 	member, so that an upgrade can be undone and older releases can join. It cannot lower
