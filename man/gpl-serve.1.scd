@@ -199,7 +199,7 @@ old replica keeps running there until it reconnects. *--on-loss* changes this:
 	The whole service ends.
 
 *gpl peers drain* moves ready replicas to other machines, one at a time. Each serves
-until its replacement is ready. It is instead drained first if the service has *--on-loss*
+until its replacement is ready or has failed twice. It is instead drained first if the service has *--on-loss*
 or *--checkpoint*, or if a quota does not allow both. A replica for which there is no room keeps running, and
 *gpl peers drain* keeps waiting.
 

@@ -100,8 +100,8 @@ f.*options*(options)
 *serve*(command, name=NAME, local_port=0, keep=False, options)
 	A context manager that starts or updates a service, waits until it is ready, forwards
 	_local_port_ to it, and yields an *Endpoint*. _command_ is a list. The options are those
-	of *gpl-serve*(1); _idle_ and _start_timeout_ also accept seconds, but _min_ready_ and
-	_update_timeout_ need a unit, as in "10s". It raises *Error* if
+	of *gpl-serve*(1); _idle_, _start_timeout_, _min_ready_ and
+	_update_timeout_ also accept seconds. It raises *Error* if
 	the service does not become ready. Unless _keep_ is true, the end of the block cancels
 	the service, even one that existed before. A killed program leaves it running.
 

@@ -76,8 +76,9 @@ Result<bool> claim_account(std::uint32_t uid, const std::string& key) {
   const Status created = directory.ok()
                              ? posix::create_file_at(directory.value().get(), "owner", key)
                              : directory.error();
-  if (!created.ok()) return created.error();
-  return true;
+  // Another thread may have claimed the ID meanwhile.
+  if (!created.ok() && created.error().code != Code::busy) return created.error();
+  return created.ok() || read_owner_key(uid).value_or("") == key;
 }
 
 JobAccount reserved_account(std::uint32_t uid) {

@@ -1,10 +1,15 @@
 """Network faults that take minutes. `scripts/test networks` runs them."""
+import re
 import time
 
 from conftest import eventually
 from machines import cluster, machines
 from members import ok
 from nat import await_relay, behind_nat, run_every_workload
+
+
+def commit_index(machine):
+    return int(re.search(r"^gpl_raft_commit_index\S* (\d+)", ok(machine, "metrics"), re.MULTILINE)[1])
 
 
 def test_every_workload_runs_behind_nat_after_a_restart_of_each_machine(gpl):
@@ -18,6 +23,19 @@ def test_every_workload_runs_behind_nat_after_a_restart_of_each_machine(gpl):
             await_relay(a, b)
             assert ok(a, "attach", job).split() == ["before", "after"]
             run_every_workload(a, b)
+
+
+def test_the_voters_settle_when_two_machines_share_a_firewall(gpl):
+    with machines(gpl, 4, ipv6=False) as (one, two, *inside):
+        for machine, neighbour in zip(inside, reversed(inside)):
+            machine.host.drop("input", "iifname", "eth0", "ip", "saddr", "!=", neighbour.host.v4, "tcp", "flags", "==",
+                              "syn")
+        cluster(one, two, *inside)
+        eventually(lambda: one("doctor").stdout.count(b"lab1 and lab2 cannot connect") == 2, 40)
+        time.sleep(3)
+        before = commit_index(one)
+        time.sleep(5)
+        assert commit_index(one) - before < 5 and one.told("status")["voters"] == 3
 
 
 def test_one_broken_link_deposes_no_leader(gpl):

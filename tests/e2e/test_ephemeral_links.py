@@ -94,7 +94,7 @@ def test_a_service_is_reachable_by_a_forward_and_from_other_workers(site):
     assert services.forward(learner).get()["version"] == "v1"
     for node in ("n2", "n3"):
         assert ok(voters[0], "run", "--on", node, "--service", "web", "--", *FETCH) == "200"
-    assert "n2" in links(workers[0]) and "n3" not in links(workers[0]), "the leader relays for n3"
+    assert "connected to n2\n" in workers[0].said() and "connected to n3 through" in workers[0].said()
     ok(voters[0], "cancel", job)
 
 

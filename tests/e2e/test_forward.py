@@ -119,6 +119,7 @@ def test_data_sent_before_a_close_is_delivered_or_reported(laptop):
     port.process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, port.process.pid, os.WSTOPPED)
     port.connect("/").close()
+    time.sleep(0.5)  # Once the close is acknowledged, no kernel knows the owner.
     port.process.send_signal(signal.SIGCONT)
     read_until(port.process.stderr, b"closed before its user could be checked")
     time.sleep(0.3)

@@ -33,6 +33,18 @@ def test_doctor_names_the_missing_links_and_a_gang_is_refused_at_once(site):
     assert "reach each other directly" in refused(a, "run", "--nodes", "2", "--", "true", code=125)
 
 
+def test_a_gang_that_cannot_connect_preempts_nothing(site):
+    hub, _, _ = site
+    eventually(lambda: hub("doctor").stdout.count(b"and hub cannot connect") == 2, 30)
+    jobs = [ok(hub, "submit", "--preemptible", "--on", name, "--cpus", "2", "--", "sleep", "600") for name in "ab"]
+    eventually(lambda: all(hub.told("status", job)["jobs"][0]["state"] == "running" for job in jobs))
+    gang = ok(hub, "submit", "--allow-pending", "--nodes", "2", "--", "true")
+    ok(hub, "run", "--on", "hub", "--cpus", "2", "--", "sleep", "1")
+    assert "reach each other directly" in hub("explain", gang).stdout.decode()
+    assert not any(b"preempt" in hub("logs", job).stderr for job in jobs)
+    ok(hub, "cancel", gang, *jobs)
+
+
 def test_a_relay_with_the_role_worker_gains_no_rights_and_a_direct_link_replaces_it(gpl):
     with machines(gpl, 3, ["a", "b", "hub"], ipv6=False) as (a, b, hub):
         cluster(a, b)

@@ -85,7 +85,8 @@ def test_a_job_that_drops_its_pythonpath_still_imports_the_submitted_code(run, p
     ("subprocess.run(CHILD, env={**os.environ, 'PYTHONPATH': '.'})", "submitted"),
     ("subprocess.run(CHILD, env={}, close_fds=False)", "submitted"),
     ("os.environ['PYTHONPATH'] = '.'; os.system('python -c \"import own\"')", "submitted"),
-    ("del os.environ['PYTHONPATH']; os.execv(sys.executable, CHILD)", "submitted"),
+    ("import pickle; pickle.dumps(os.unsetenv); del os.environ['PYTHONPATH']; os.execv(sys.executable, CHILD)",
+     "submitted"),
     ("subprocess.run([sys.executable, '-I', '-c', 'import own'])", "edited later"),
 ], ids=["env", "spawn", "environ", "deleted", "-I"])
 def test_a_module_that_drops_pythonpath_for_a_child_never_runs_later_edits_silently(run, peer, start, expected):

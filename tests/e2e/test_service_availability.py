@@ -2,7 +2,7 @@
 import pytest
 from conftest import eventually
 from members import ok, refused
-from services import forward, lab, receive, send, serve, service, status
+from services import control, forward, lab, receive, send, serve, server, service, status
 
 DIES_AFTER_BIND = "import os, socket, time; s = socket.create_server(('127.0.0.1', int(os.environ['PORT']))); " \
                   "time.sleep(1); raise SystemExit(3)"
@@ -46,6 +46,14 @@ def test_a_drain_starts_the_replacement_first_unless_that_is_forbidden(site, lap
         assert receive(send(held))["env"]["GPL_PEER"] == old
     ok(site[1], "peers", "drain", old)
     assert port.get()["env"]["GPL_PEER"] != old
+
+
+def test_a_drain_ends_although_the_replacement_cannot_run_beside_the_replica(site, laptop):
+    _, *command = server(laptop)
+    ok(laptop, "serve", "--name", "web", "--", "flock", "-n", control(laptop, "lock"), *command)
+    old = service(laptop)["replicas"][0]["peer"]
+    ok(site[1], "peers", "drain", old)
+    assert forward(laptop).get()["env"]["GPL_PEER"] != old
 
 
 @pytest.mark.parametrize("options, cause", [

@@ -156,7 +156,7 @@ def test_an_update_on_one_gpu_drains_holds_connections_and_keeps_the_gpu(laptop)
         old.close()
         assert receive(held)["version"] == "v2"
     assert responses[-1]["version"] == "v2"
-    assert service(laptop, 1)["replaced_by"] == status(laptop)["job"] == 3
+    eventually(lambda: service(laptop, 1)["replaced_by"] == status(laptop)["job"] == 3)
     assert status(laptop, 2)["state"] == "queued"
 
 

@@ -97,6 +97,8 @@ void JobChecker::placed(AttemptId id, const ClusterState& state) {
   }
   for (const auto other_id : state.placed_of(placed->job)) {
     if (other_id == id) continue;
+    if (*state.find_placed(other_id)->replica->is_outgoing || *placed->replica->is_outgoing)
+      continue;
     if (const auto& gang = state.find_job(placed->job)->gang; gang && other_id < gang->name.attempt)
       world_.violate(name_of(other_id) + " is of an earlier try of a gang than " + name_of(id));
     for (const TaskRange& tasks : placed->tasks)

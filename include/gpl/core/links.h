@@ -31,9 +31,9 @@ inline bool can_link(const ClusterState& state, PeerId one, PeerId other) {
 inline bool reach_each_other(const ClusterState& state, PeerId one, PeerId other) {
   return can_connect(state, one, other) && can_connect(state, other, one);
 }
-/// Whether none of the other voters can connect to the peer. For the only voter, all other
-/// permanent peers that are up count instead.
-bool is_closed(const ClusterState& state, PeerId peer, const std::vector<PeerId>& voters);
+/// Whether the leader cannot connect to the peer. The leader itself is closed if no permanent peer
+/// that is up can connect to it. The voters play no part, because they are chosen by this.
+bool is_closed(const ClusterState& state, PeerId peer, PeerId leader);
 
 /// Returns at most `wanted` of the candidates that all reach each other, preferring earlier ones.
 /// The search is greedy, so it may miss a larger set.

@@ -40,6 +40,10 @@ std::string format_start_progress(const wire::JobSummary& job) {
 
 std::optional<ServiceStart> judge_start(const wire::ServiceSummary& service) {
   using Phase = wire::ServicePhase;
+  // The cause of an update's end without a failure is known only from its outcome.
+  if (service.phase == Phase::stopping && service.replaces != JobId{} && !service.last_failure &&
+      service.replaced_by == JobId{})
+    return std::nullopt;
   if (service.phase == Phase::stopping || service.phase == Phase::ended)
     return ServiceStart::failed;
   if (service.replaces != JobId{}) return std::nullopt;
@@ -64,7 +68,9 @@ void report_failed_start(Session& session, std::vector<wire::JobSummary> jobs, c
   voice.complain(service_title(job) + " did not become ready: " + cause);
   for (const std::string& line : service.last_lines) voice.complain("  | " + line);
   if (service.replaced_by != JobId{}) return;
-  if (service.replaces != JobId{} && service.last_failure)
+  if (service.replaces != JobId{} &&
+      (service.last_failure ||
+       (job.outcome && std::holds_alternative<FailedToStart>(*job.outcome))))
     voice.complain("the update was rolled back to " + name_of_job(service.replaces));
   else if (!job.outcome && service.phase != wire::ServicePhase::stopping)
     voice.complain(

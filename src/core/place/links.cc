@@ -21,9 +21,10 @@ std::optional<std::set<PeerId>> choose_hubs(const ClusterState& state,
     const PeerRecord& peer = *state.find_peer(id);
     if (*peer.offer.ephemeral) continue;
     ++permanent;
+    const auto cannot_connect = [&](PeerId voter) { return !can_connect(state, voter, id); };
     if (!peer.down_at && !peer.offer.links->never_votes && !excluded.contains(id))
-      standbys.emplace_back(peer.offer.links->has_battery, is_closed(state, id, voters), peer.up_at,
-                            id);
+      standbys.emplace_back(peer.offer.links->has_battery,
+                            std::ranges::any_of(voters, cannot_connect), peer.up_at, id);
   }
   if (permanent <= max_fully_linked_peers) return std::nullopt;
   const auto chosen =
@@ -40,12 +41,12 @@ bool can_connect(const ClusterState& state, PeerId from, PeerId to) {
   return target == nullptr || std::ranges::count(target->offer.links->closed_to, from) == 0;
 }
 
-bool is_closed(const ClusterState& state, PeerId peer, const std::vector<PeerId>& voters) {
+bool is_closed(const ClusterState& state, PeerId peer, PeerId leader) {
+  if (peer != leader) return !can_connect(state, leader, peer);
   const PeerRecord* record = state.find_peer(peer);
   if (record == nullptr || record->offer.links->closed_to.empty()) return false;
-  const bool is_only_voter = voters == std::vector{peer};
   bool has_witness = false;
-  for (const PeerId id : is_only_voter ? state.peers() : voters) {
+  for (const PeerId id : state.peers()) {
     const PeerRecord* other = state.find_peer(id);
     if (id == peer || other == nullptr || other->down_at || *other->offer.ephemeral) continue;
     if (can_connect(state, id, peer)) return false;

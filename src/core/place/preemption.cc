@@ -1,4 +1,5 @@
 #include "core/place/preemption.h"
+#include "gpl/core/links.h"
 
 #include <algorithm>
 #include <functional>
@@ -32,9 +33,12 @@ bool PreemptionPlanner::make_room(const JobRecord& job) {
   const std::size_t nodes = least_peers(job.description->shape);
   std::vector<Plan> plans;
   bool fits_somewhere = false;
+  std::vector<PeerId> candidates;
+  std::vector<PeerId> group;  // of candidates that reach each other
+  const auto peer_of = [&](const Plan& plan) { return work_.search().rooms()[plan.room].peer(); };
   for (const bool may_stop_more : {false, true})
     for (const std::size_t room : rooms_) {
-      if (plans.size() == nodes) break;
+      if (group.size() == nodes) break;
       if (std::ranges::count(plans, room, &Plan::room) > 0) continue;
       std::optional<Plan> plan;
       if (wish.seen[room].allocation && !wish.fits_nowhere) {
@@ -46,11 +50,14 @@ bool PreemptionPlanner::make_room(const JobRecord& job) {
       }
       if (!plan) continue;
       fits_somewhere = true;
-      if (work_.admits(job, room, plan->allocation)) plans.push_back(std::move(*plan));
+      if (!work_.admits(job, room, plan->allocation)) continue;
+      candidates.push_back(peer_of(plans.emplace_back(std::move(*plan))));
+      if (candidates.size() >= nodes) group = pick_connected(state_, candidates, nodes);
     }
   wish.cannot_preempt = !fits_somewhere;
-  if (plans.size() < nodes) return false;
+  if (group.size() < nodes) return false;
   for (const Plan& plan : plans) {
+    if (std::ranges::count(group, peer_of(plan)) == 0) continue;
     for (const PlacedTasks* victim : plan.victims) stop(*victim);
     work_.take(job.id, plan.room, plan.allocation);
   }

@@ -131,7 +131,13 @@ void Accounts::refund(std::string_view person, const ResourceAmounts& amounts, I
   Account& account = open(person);
   account.gpu_ms -= std::min(account.gpu_ms, accumulated(0, amounts.gpus, time));
   account.cpu_ms -= std::min(account.cpu_ms, accumulated(0, amounts.cpus, time));
-  account.decayed_cost -= std::min(account.decayed_cost, accumulated(0, cost_of(amounts), time));
+  // The charge of each earlier hour has decayed since.
+  constexpr std::uint64_t max_hours = std::uint64_t{24} * 365;
+  std::uint64_t cost = 0;
+  for (std::uint64_t hours = std::min(time / decay_period_ms, max_hours); hours > 0; --hours)
+    cost = decayed_by_an_hour(accumulated(cost, cost_of(amounts), decay_period_ms));
+  account.decayed_cost -=
+      std::min(account.decayed_cost, accumulated(cost, cost_of(amounts), time % decay_period_ms));
 }
 
 /// A person with an assignment gets an account even if the table is full.

@@ -209,6 +209,9 @@ void ServiceChange::replace(const command::ReplaceReplicas& command) {
 void ServiceChange::begin_overlap(const PlacedTasks& placed) {
   state_.placed.write(placed.name.attempt).replica->is_outgoing = true;
   count_attempt(placed.job, placed.tasks.front());
+  if (std::vector<std::uint32_t>& failures = write(placed.job).failures;
+      attempt_of(placed).task.value < failures.size())
+    failures[attempt_of(placed).task.value] = 0;
   ++change_.write_job(placed.job).waiting_count;
   add_run(state_.waiting, WaitingTasks{placed.job, placed.tasks.front(), {}});
   change_.review(placed.job);
@@ -263,7 +266,13 @@ void ServiceChange::review_moves(JobId id) {
     const auto replaces_it = [&](const PlacedTasks& other) {
       return other.tasks == placed.tasks && has_proven_itself(other);
     };
-    if (count_replicas(state_, id, replaces_it) > 0) drain(attempt);
+    // The replacement may fail because the old replica holds a lock or a licence.
+    constexpr std::uint32_t max_failures_beside = 2;
+    const std::vector<std::uint32_t>& failures = job(id).service_state().failures;
+    const std::uint64_t task = attempt_of(placed).task.value;
+    if (count_replicas(state_, id, replaces_it) > 0 ||
+        (task < failures.size() && failures[task] >= max_failures_beside))
+      drain(attempt);
   }
 }
 

@@ -136,6 +136,14 @@ void ClientSession::resume() {
         context_.local.loop.after(client_hello_within, [closed = closed_] { closed(); });
 }
 
+bool ClientSession::ensure_caught_up(const OpenQuestion& question) {
+  context_.replicated.note_client();
+  if (!context_.replicated.is_open() || !context_.replicated.consensus().is_catching_up())
+    return true;
+  answer(question, wire::Again{});
+  return false;
+}
+
 void ClientSession::update_caller(Caller caller) {
   if (greeted_ && caller_.rights == Caller::Rights::none) return;
   const bool is_other_person =

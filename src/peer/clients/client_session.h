@@ -40,6 +40,9 @@ class ClientSession {
   /// Questions are left where they are for now: the peer does not know the cluster's state yet.
   void pause() { connection_->pause(); }
   void resume();
+  /// For a request that deletes data which a new job may need. If this peer follows the log lazily,
+  /// it starts to catch up, has the request repeated, and returns false.
+  bool ensure_caught_up(const OpenQuestion& question);
   /// Applies a change of the roster. If the rights differ, all requests end and the session closes.
   void update_caller(Caller caller);
 

@@ -86,6 +86,22 @@ def _warn_if_bypassed(arguments: Any) -> None:
               file=sys.stderr)
 
 
+class _Replacement:
+    """Stands in for a built-in function. Like that, it does not bind as a method, and is pickled by its name."""
+
+    def __init__(self, module: Any, name: str, call: Callable[..., Any]) -> None:
+        self.__module__, self.__name__, self._call = module.__name__, name, call
+        if getattr(module, name) in os.supports_fd:
+            os.supports_fd.add(self)
+        setattr(module, name, self)
+
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        return self._call(*arguments, **options)
+
+    def __reduce__(self) -> str:
+        return self.__name__
+
+
 def _keep_hook_in_children() -> None:
     """Put the hook back wherever this process replaces PYTHONPATH for a child. os.environ shows the program's value."""
     def intercept(module: Any, name: str, adjust: Callable[[list[Any]], None]) -> None:
@@ -99,10 +115,7 @@ def _keep_hook_in_children() -> None:
                 pass  # The original function reports wrong arguments.
             return original(*arguments, **options)
         if original:
-            # With these, pickle refers to the function by its usual name.
-            call.__name__ = call.__qualname__ = name
-            call.__module__ = module.__name__
-            setattr(module, name, call)
+            _Replacement(module, name, call)
 
     def set_variable(arguments: list[Any]) -> None:
         if os.fsdecode(arguments[0]) == "PYTHONPATH":
@@ -125,7 +138,7 @@ def _keep_hook_in_children() -> None:
         os.putenv(name, "") if os.fsdecode(name) == "PYTHONPATH" else unset(name)
 
     intercept(os, "putenv", set_variable)
-    setattr(os, "unsetenv", unset_variable)
+    _Replacement(os, "unsetenv", unset_variable)
     if hasattr(os.environ, "putenv"):  # Python 3.8
         vars(os.environ).update(putenv=os.putenv, unsetenv=os.unsetenv)
     intercept(os, "system", lambda arguments: _warn_if_bypassed(arguments[0]))

@@ -78,7 +78,7 @@ def serve(command: Sequence[Any], *, name: str, local_port: int | str = 0, keep:
     """
     if isinstance(command, (str, bytes)):
         raise TypeError("command must be a list of arguments. To use a shell, pass ['sh', '-c', ...]")
-    for key in ("idle", "start_timeout"):
+    for key in ("idle", "start_timeout", "min_ready", "update_timeout"):
         if isinstance(options.get(key), (int, float)):
             options[key] = f"{math.ceil(options[key])}s"
     peers = options.get("peers")

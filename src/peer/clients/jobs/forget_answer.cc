@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/links.h"
 #include "peer/clients/answers.h"
 #include "peer/execution/output/job_end.h"
 #include "peer/results/result_merge.h"
@@ -98,6 +99,13 @@ class ForgetJobAnswer : public AnsweringWith<ForgetContext> {
         reachable.push_back(peer);
     // They have handed over what they had, and may leave at any moment.
     std::erase_if(others, [&](PeerId peer) { return mesh.roster().is_ephemeral(peer); });
+    // Asking everyone would link to and wake a whole large cluster.
+    if (const JobRecord* job = state->find_job(asked_.job);
+        job != nullptr && others.size() >= max_fully_linked_peers)
+      for (std::vector<PeerId>* peers : {&others, &reachable})
+        std::erase_if(*peers, [&](PeerId peer) {
+          return peer != job->submitter.peer && !may_keep_some(peer);
+        });
     ask_each(reachable, asked_, forget_timeout, [this, others](const Said& said) {
       for (const PeerId peer : others) {
         const auto its = said.find(peer);
@@ -139,6 +147,7 @@ class ForgetJobAnswer : public AnsweringWith<ForgetContext> {
 
 void forget_job(const ForgetContext& context, ClientSession& session, const OpenQuestion& question,
                 const wire::ForgetJob& asked) {
+  if (!session.ensure_caught_up(question)) return;
   const JobRecord* job = session.job_for(question, asked.job, true);
   if (job == nullptr) return;
   if (job->has_ended()) return session.work_on<ForgetJobAnswer>(question, context, asked);

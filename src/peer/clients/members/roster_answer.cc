@@ -133,7 +133,8 @@ void redeem_ticket(const RosterContext& context, ClientSession& session,
   const Result<const Invitation*> ticket =
       check_ticket(context.mesh.roster(), redeem.hash, redeem.key, posix::wall_clock());
   if (!ticket.ok()) return session.refuse(question, ticket.error());
-  if (!machine_key(context, asked.peer).empty() && !context.mesh.is_worker(asked.peer))
+  if ((asked.peer == context.local.identity.peer || context.mesh.is_up(asked.peer)) &&
+      !context.mesh.is_worker(asked.peer) && !context.mesh.roster().is_worker(asked.peer))
     return session.refuse(
         question, {Code::busy,
                    "this machine is running as a peer that may vote. Run 'gpl worker stop' first"});

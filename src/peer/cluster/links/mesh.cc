@@ -1,5 +1,6 @@
 #include "peer/cluster/links/mesh.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "gpl/posix/clock.h"
@@ -169,10 +170,14 @@ Mesh::State::State(posix::Loop& on, MeshOptions given, Told teller, std::uint64_
            }}),
       side(
           *this, [this](PeerId peer) { return find_up(peer); }, relay_dialer, told.client),
-      on_demand(
-          *this, book, dialer,
-          {[this](PeerId peer) { return find_up(peer); }, told.broker_for,
-           [this] { return own_addresses(); }, [this](std::uint64_t number) { drop(number); }}),
+      on_demand(*this, book, dialer,
+                {[this](PeerId peer) { return find_up(peer); }, told.broker_for,
+                 [this] { return own_addresses(); }, [this](std::uint64_t number) { drop(number); },
+                 [this](PeerId peer) {
+                   return relay_server.serves(peer) ||
+                          std::ranges::any_of(
+                              linked, [&](const auto& each) { return each.second->relay == peer; });
+                 }}),
       relay_server(*this, linked),
       port_tests(*this, book, linked),
       announcements(*this, book, linked),

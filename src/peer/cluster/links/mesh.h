@@ -56,9 +56,9 @@ struct MeshOptions {
 
 /// The links of this peer with all others of its cluster, one with each: it listens, dials those
 /// whose addresses it knows (seeds, mDNS, what others tell, its own file) until it has a link, and
-/// keeps the links alive. Of two links with one peer the one that the peer of lower id dialled
-/// stays. Addresses come from sockets: a peer is known at the address that its connection came
-/// from, with the port that it says it listens on.
+/// keeps the links alive. Of two links with one peer, a direct one stays, and otherwise the one
+/// that the lower ID dialled. Addresses come from sockets: a peer is known at the address that its
+/// connection came from, with the port that it says it listens on.
 ///
 /// An ephemeral worker, and most peers of a large cluster, have a few standing links, and others on
 /// demand. Two peers that cannot connect to each other link through a third.

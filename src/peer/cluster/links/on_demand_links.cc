@@ -45,7 +45,8 @@ bool OnDemandLinks::should_dial(PeerId peer) const {
 
 bool OnDemandLinks::is_needed(PeerId peer) const {
   const auto held = holds_.find(peer);
-  return should_dial(peer) || (held != holds_.end() && !held->second.expired());
+  return should_dial(peer) || (held != holds_.end() && !held->second.expired()) ||
+         callbacks_.carries_relay(peer);
 }
 
 bool OnDemandLinks::can_open(PeerId peer) const {

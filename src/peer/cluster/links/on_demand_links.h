@@ -25,6 +25,8 @@ class OnDemandLinks {
     std::function<PeerId(PeerId)> broker_for;  ///< as in Mesh::Told; may be empty
     std::function<std::vector<std::string>()> own_addresses;
     std::function<void(std::uint64_t link)> drop;
+    /// Whether a relayed connection depends on the link with the peer.
+    std::function<bool(PeerId)> carries_relay;
   };
 
   OnDemandLinks(MeshBase& mesh, AddressBook& book, PeerDialer& dialer, Callbacks callbacks);

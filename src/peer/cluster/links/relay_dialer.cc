@@ -10,7 +10,7 @@ namespace gpl::peer {
 namespace {
 
 constexpr std::size_t max_asked_relays = 4;  // at a time
-constexpr std::size_t max_relay_attempts = 128;
+constexpr std::ptrdiff_t max_attempts_per_relay = 64;
 
 }  // namespace
 
@@ -26,8 +26,7 @@ void RelayDialer::search(const std::vector<PeerId>& missing) {
     if (now < search.next_at || search.is_dialling) continue;
     search.next_at =
         now + std::min(pace.longest_pause, milliseconds((now - search.since).count_ms / 8));
-    search.is_asking = true;
-    ask_relays(peer);
+    search.asked = ask_relays(peer);
   }
 }
 
@@ -39,9 +38,10 @@ void RelayDialer::link_up() {
   }
 }
 
-void RelayDialer::ask_relays(PeerId peer) {
+std::vector<PeerId> RelayDialer::ask_relays(PeerId peer) {
+  std::vector<PeerId> asked;
   auto next = links_.upper_bound(last_asked_);
-  for (std::size_t seen = 0, asked = 0; seen < links_.size() && asked < max_asked_relays;
+  for (std::size_t seen = 0; seen < links_.size() && asked.size() < max_asked_relays;
        ++seen, ++next) {
     if (next == links_.end()) next = links_.begin();
     MeshLink& link = *next->second;
@@ -49,19 +49,22 @@ void RelayDialer::ask_relays(PeerId peer) {
         !link.supports_relays())
       continue;
     link.send(wire::RelayStep{wire::RelayStep::Kind::ask, peer});
-    last_asked_ = next->first;
-    ++asked;
+    last_asked_ = asked.emplace_back(next->first);
   }
+  return asked;
 }
 
 void RelayDialer::take(const MeshLink& relay, const wire::RelayStep& step) {
-  if (relay.is_relayed() || attempts_.size() >= max_relay_attempts) return;
   const PeerId via = relay.hello->peer;
+  const auto is_via = [via](const auto& attempt) { return attempt.second.relay == via; };
+  if (relay.is_relayed() || std::ranges::count_if(attempts_, is_via) >= max_attempts_per_relay)
+    return;
   if (step.kind == wire::RelayStep::Kind::call) return respond(via, step.peer);
   const auto search = searches_.find(step.peer);
-  if (search == searches_.end() || !std::exchange(search->second.is_asking, false) ||
+  if (search == searches_.end() || std::ranges::count(search->second.asked, via) == 0 ||
       links_.contains(step.peer))
     return;
+  search->second.asked.clear();
   search->second.is_dialling = true;
   dial(via, step.peer, auth::Purpose::link,
        [this, via, peer = step.peer](Result<net::SecureSocket> socket) {
@@ -73,6 +76,7 @@ void RelayDialer::take(const MeshLink& relay, const wire::RelayStep& step) {
 
 void RelayDialer::open_passage(PeerId relay, PassageHeader header, Opened opened) {
   const std::uint64_t number = ++last_attempt_;
+  attempts_[number].relay = relay;
   const Error lost{Code::not_found, "the relay is no longer connected"};
   const MeshLink* const link = link_to(links_, relay);
   if (link == nullptr || link->address.port == 0) {

@@ -41,17 +41,18 @@ class RelayDialer {
   struct Search {
     Moment since;
     Moment next_at;
-    bool is_asking = false;  ///< the next offer is accepted
+    std::vector<PeerId> asked = {};  ///< the first offer from one of them is accepted
     bool is_dialling = false;
   };
   struct Attempt {
+    PeerId relay;
     std::optional<net::SecureDialer> to_relay;
     std::optional<net::SecureDialer> to_peer;
     posix::Timer failure;
   };
   using Opened = std::function<void(std::uint64_t attempt, Result<net::SecureSocket>)>;
 
-  void ask_relays(PeerId peer);
+  std::vector<PeerId> ask_relays(PeerId peer);
   void open_passage(PeerId relay, PassageHeader header, Opened opened);
   void respond(PeerId relay, PeerId caller);
 

@@ -78,6 +78,12 @@ void RelayServer::join(std::uint64_t responder, PeerId caller) {
   }
 }
 
+bool RelayServer::serves(PeerId peer) const {
+  return std::ranges::any_of(passages_, [&](const auto& each) {
+    return each.second.from == peer || each.second.to == peer;
+  });
+}
+
 void RelayServer::link_down(PeerId peer) {
   std::erase_if(passages_, [&](const auto& each) {
     return each.second.from == peer || each.second.to == peer;

@@ -25,6 +25,7 @@ class RelayServer {
   void accept(net::SecureSocket socket);
   /// Responds to RelayStep::Kind::ask.
   void offer(MeshLink& asker, PeerId target) const;
+  bool serves(PeerId peer) const;
   /// Closes the peer's passages, so that they never outlast its membership.
   void link_down(PeerId peer);
   void close() { passages_.clear(); }

@@ -137,12 +137,9 @@ raft::MemberFacts Membership::facts_of(const Replica& replica, const Reach& reac
 
 void Membership::add_link_facts(const ClusterState& state, std::vector<raft::MemberFacts>& members,
                                 Moment now) {
-  std::vector<PeerId> voters;
-  for (const raft::MemberFacts& member : members)
-    if (member.is_voter) voters.push_back(peer_of(member.id));
   std::map<raft::NodeId, Moment> before = std::exchange(cut_off_since_, {});
   for (raft::MemberFacts& member : members) {
-    member.is_closed = is_closed(state, peer_of(member.id), voters);
+    member.is_closed = is_closed(state, peer_of(member.id), peer_of(self_));
     member.unlinked = unlinked_members(state, member.id);
     // In a large cluster, the links between two such learners have not been tried.
     if (member.is_closed && !member.is_voter && members.size() > max_fully_linked_peers)

@@ -164,8 +164,12 @@ bool Follower::is_selected(const LocalAttempt& attempt) const {
 
 /// Returns whether an attempt was closed.
 bool Follower::send_output() {
-  return std::erase_if(open_, [this](const auto& entry) {
-           return !finished_ && send_attempt(entry.first, *entry.second);
+  bool awaits_disk = false;  // stored attempts are sent in their order
+  return std::erase_if(open_, [&](const auto& entry) {
+           if (finished_ || awaits_disk) return false;
+           if (send_attempt(entry.first, *entry.second)) return true;
+           awaits_disk = entry.second->stream.awaits_disk();
+           return false;
          }) > 0;
 }
 

@@ -85,7 +85,8 @@ AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting
   if (const AttemptOrder& order = starting.order; is_gang(order.description)) {
     // In a large cluster, this may be the first link between the two peers.
     if (const JobRecord* job = deps_.replicated.known_job(order.job);
-        job != nullptr && job->gang && deps_.mesh.relay_of(job->gang->first_peer) != PeerId{})
+        job != nullptr && job->gang && deps_.mesh.relay_of(job->gang->first_peer) != PeerId{} &&
+        deps_.mesh.is_reachable_from(job->gang->first_peer).has_value())
       return FailedToStart{EBUSY, 125, "no direct connection to " + job->gang->peers.front()};
     const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, gang_keys_, order);
     if (!plan) return Later{true};

@@ -35,8 +35,9 @@ PeerId next_hop(Cluster& cluster, PeerId peer) {
 
 }  // namespace
 
-ServiceAddresses::ServiceAddresses(const LocalPeer& local, Cluster& cluster, KeeperLink& keeper)
-    : local_(local), cluster_(cluster), keeper_(keeper) {
+ServiceAddresses::ServiceAddresses(const LocalPeer& local, Cluster& cluster, Pool& pool,
+                                   KeeperLink& keeper)
+    : local_(local), cluster_(cluster), pool_(pool), keeper_(keeper) {
   const std::string path = local.state_folder + "/peer/" + service_ports_file;
   const posix::Record saved =
       posix::Record::decode(posix::read_file_at(AT_FDCWD, path, 1U << 20).value_or(""))
@@ -147,13 +148,17 @@ void ServiceAddresses::update_routes() {
 void ServiceAddresses::admit_assigned_jobs(const ClusterState& state, const std::string& key) {
   for (const AttemptId id : state.placed_on(local_.identity.peer)) {
     const JobRecord& job = *state.find_job(state.find_placed(id)->job);
-    // Before the start, the account may not exist yet, and `variables_for` admits it.
-    if (!state.find_placed(id)->begun ||
-        std::ranges::count(*job.description->services, key, forward_key) == 0)
-      continue;
+    if (std::ranges::count(*job.description->services, key, forward_key) == 0) continue;
     if (!forwards_.at(key).admitted.insert(job.submitter).second) continue;
-    if (const auto account = config::account_for(job.submitter, local_.identity.peer); account.ok())
-      forwards_.at(key).forwarder->listener().allow(account.value().uid);
+    pool_.ask(
+        ticket_,
+        [owner = job.submitter, self = local_.identity.peer] {
+          return config::account_for(owner, self);
+        },
+        [this, key](const Result<JobAccount>& account) {
+          if (const auto forward = forwards_.find(key); forward != forwards_.end() && account.ok())
+            forward->second.forwarder->listener().allow(account.value().uid);
+        });
   }
 }
 

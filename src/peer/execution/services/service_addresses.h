@@ -22,7 +22,7 @@ namespace gpl::peer {
 /// the addresses of running jobs stay valid when the peer restarts.
 class ServiceAddresses {
  public:
-  ServiceAddresses(const LocalPeer& local, Cluster& cluster, KeeperLink& keeper);
+  ServiceAddresses(const LocalPeer& local, Cluster& cluster, Pool& pool, KeeperLink& keeper);
 
   /// Returns the GPL_SERVICE_* variables of a job that is assigned here. The addresses admit its
   /// account.
@@ -51,6 +51,7 @@ class ServiceAddresses {
 
   const LocalPeer& local_;
   Cluster& cluster_;
+  Pool& pool_;
   KeeperLink& keeper_;
   // Both are keyed by the name and owner of the service.
   std::map<std::string, std::uint16_t> ports_;
