@@ -54,7 +54,7 @@ Everyone shares this key, so it cannot be revoked for one holder. For individual
 	cluster's identity from it.
 
 	The queried peer needs a link to every peer that is up. With more than 16 permanent peers,
-	run the command on a voter or a standby; see *gpl-worker*(1).
+	run the command on the leader or another voter.
 
 # DERIVED KEYS
 

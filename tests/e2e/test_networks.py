@@ -22,6 +22,7 @@ def test_every_workload_runs_between_machines_behind_separate_nats(site):
 def test_only_the_hub_votes_and_status_promises_no_failover(site):
     hub, a, _ = site
     eventually(lambda: a.told("status")["voters"] == 1, 30)
+    assert not a.peers()["b"]["address"] and not site[2].peers()["a"]["address"]
     assert a.told("status")["leader"] == "hub" and "Tolerates" not in ok(hub, "status")
 
 

@@ -5,7 +5,7 @@ from members import ok, refused
 from services import control, forward, lab, receive, send, serve, server, service, status
 
 DIES_AFTER_BIND = "import os, socket, time; s = socket.create_server(('127.0.0.1', int(os.environ['PORT']))); " \
-                  "time.sleep(1); raise SystemExit(3)"
+                  "time.sleep(2); raise SystemExit(3)"
 SINK = """
 import os, socket
 server = socket.create_server(("127.0.0.1", int(os.environ["PORT"])))
@@ -57,7 +57,7 @@ def test_a_drain_ends_although_the_replacement_cannot_run_beside_the_replica(sit
 
 
 @pytest.mark.parametrize("options, cause", [
-    (["--", "/usr/bin/python3", "-c", DIES_AFTER_BIND], "exited with code 3"),
+    (["--", "/usr/bin/python3", "-c", DIES_AFTER_BIND], "did not stay ready: exited with code 3"),
     (["--update-timeout", "2s", "--min-ready", "0s", "--", "sleep", "600"], "--update-timeout")])
 def test_an_update_that_dies_soon_or_never_starts_is_rolled_back(laptop, options, cause):
     job = serve(laptop)

@@ -151,7 +151,8 @@ std::vector<Finding> look(const client::Voice& voice) {
       add({*crash});
   }
   add(config::check_set_up(folders.value(), answers));
-  if (!trouble) add(check_remote_cluster(folders.value(), answers));
+  for (const Finding& row : check_remote_cluster(folders.value(), answers))
+    if (!trouble || (row.level == Level::fail && row.text != trouble->message)) add({row});
   for (Finding& row : found)
     if (!answers && row.subject == "peer" && row.level == Level::ok && uses_ssh(folders.value()))
       row.text = "none runs here, and commands connect through ssh. Test that with 'gpl status'";

@@ -34,6 +34,8 @@ std::string format_start_progress(const wire::JobSummary& job) {
              " is restarting: " + format_replica_failure(*service.last_failure);
     return service_title(job) + " is " + format_replica(replica);
   }
+  if (job.why.empty() && service.replaces != JobId{} && service.ready >= service.wanted)
+    return service_title(job) + " is ready, and must stay so for --min-ready";
   return service_title(job) + ": " +
          (job.why.empty() ? "waiting for the previous replica to stop" : job.why);
 }
@@ -56,7 +58,8 @@ std::optional<ServiceStart> judge_start(const wire::ServiceSummary& service) {
   return std::nullopt;
 }
 
-void report_failed_start(Session& session, std::vector<wire::JobSummary> jobs, const Voice& voice) {
+void report_failed_start(Session& session, std::vector<wire::JobSummary> jobs, bool was_ready,
+                         const Voice& voice) {
   read_last_lines(session, jobs, 10);
   const wire::JobSummary& job = jobs.front();
   const wire::ServiceSummary& service = **job.service;
@@ -65,7 +68,8 @@ void report_failed_start(Session& session, std::vector<wire::JobSummary> jobs, c
                             : service.last_failure ? format_replica_failure(*service.last_failure)
                             : job.outcome          ? outcome_words(*job.outcome)
                                                    : "it was stopped";
-  voice.complain(service_title(job) + " did not become ready: " + cause);
+  voice.complain(service_title(job) +
+                 (was_ready ? " did not stay ready: " : " did not become ready: ") + cause);
   for (const std::string& line : service.last_lines) voice.complain("  | " + line);
   if (service.replaced_by != JobId{}) return;
   if (service.replaces != JobId{} &&
@@ -89,6 +93,7 @@ Result<ServiceStart> await_service(Session& session, JobId job, const Voice& voi
   const Moment began = loop.now();
   ProgressLine line;
   std::set<std::string> reported;
+  bool was_ready = false;
   for (Duration pause;;) {
     std::optional<wire::Answer> response;
     Asked asked;
@@ -106,6 +111,7 @@ Result<ServiceStart> await_service(Session& session, JobId job, const Voice& voi
     if (list->jobs.empty() || !*list->jobs.front().service) continue;
 
     const wire::ServiceSummary& service = **list->jobs.front().service;
+    was_ready = was_ready || service.ready >= service.wanted;
     if (service.replaces != JobId{} && reported.insert("update").second)
       voice.say(service_title(list->jobs.front()) + " is an update of " +
                 name_of_job(service.replaces));
@@ -121,7 +127,7 @@ Result<ServiceStart> await_service(Session& session, JobId job, const Voice& voi
                   counted(service.wanted, "replica") + " could start so far. See 'gpl explain " +
                   list->jobs.front().name + "'");
       if (result == ServiceStart::failed)
-        report_failed_start(session, std::move(list->jobs), voice);
+        report_failed_start(session, std::move(list->jobs), was_ready, voice);
       return *result;
     }
     if (elapsed < seconds(1)) continue;

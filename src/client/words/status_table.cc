@@ -302,7 +302,9 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
     std::vector<std::string> cells = {printable(peer.view.name), peer_state_cell(peer, screen.now)};
     if (with_links) {
       cells.push_back(peer.part.empty() ? "-" : printable(peer.part));
-      cells.push_back(peer.address.empty() ? "not connected" : printable(peer.address));
+      cells.push_back(!peer.address.empty() ? printable(peer.address)
+                      : is_reachable(peer)  ? "no direct link"
+                                            : "not connected");
     }
     cells.push_back(
         answers ? std::to_string(peer.view.cpus_held) + "/" + std::to_string(peer.cpus_lent) : "-");

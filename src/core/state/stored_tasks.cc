@@ -110,6 +110,10 @@ void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
   add_attempt_peer(state, placed.job, holder);
   const JobRecord* job = state.jobs.find(placed.job);
   if (!has_stored_tasks(*job)) return;
+  if (*placed.replica->is_outgoing)
+    if (const StoredTasks* row = run_from(state.stored, job->id, tasks.first);
+        row != nullptr && row->tasks.contains(tasks.first) && placed.name < row->placing)
+      return;  // its replacement has ended first
   // An earlier attempt of a gang may have had nodes that this one lacks.
   const StoredTasks* first = job->gang ? run_from(state.stored, job->id, TaskId{}) : nullptr;
   const bool replaces_gang = first != nullptr && first->placing < job->gang->name;

@@ -42,6 +42,10 @@ std::vector<wire::HealthRow> link_rows(const ClusterState& state, const Mesh& me
                                        const PeerNames& names, const ConsensusFacts& consensus) {
   using Level = wire::HealthRow::Level;
   std::vector<wire::HealthRow> rows;
+  if (consensus.leader == PeerId{} && state.peers().size() > 1)
+    rows.push_back(
+        {Level::warn, "voters",
+         "no leader is reachable, so no job starts. 'gpl peers' shows the missing machines"});
   bool has_mains_voter = false;
   std::vector<std::string> laptops;
   for (const PeerId id : state.peers()) {

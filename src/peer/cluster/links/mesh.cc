@@ -166,6 +166,7 @@ Mesh::State::State(posix::Loop& on, MeshOptions given, Told teller, std::uint64_
              link.dialled = true;
              link.goal = peer;
              link.relay = relay;
+             link.address.port = 0;
              add(std::move(socket), std::move(link));
            }}),
       side(
