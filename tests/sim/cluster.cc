@@ -83,6 +83,9 @@ SimWorker* Cluster::worker_on(std::size_t machine) {
 
 void Cluster::check_leases(const peer::AppliedEntry& entry) {
   for (std::size_t i = 0; i < entry.commands.size(); ++i) {
+    const auto* move = std::get_if<command::ReplaceReplicas>(&entry.commands[i]);
+    if (move != nullptr && *move->overlaps && !entry.results[i].refused)
+      processes_.outgoing(move->replaced.front());
     const auto* over = std::get_if<command::LeasesOver>(&entry.commands[i]);
     if (over == nullptr || entry.results[i].refused) continue;
     for (const PlacingName& placing : over->placings) processes_.lease_over(placing);

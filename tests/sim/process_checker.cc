@@ -59,7 +59,9 @@ void ProcessChecker::signalled(PeerId peer) {
 
 void ProcessChecker::beside(const ProcessKey& key, const Process& process,
                             const ProcessKey& other_key, const Process& other) {
-  const bool is_replacement = other.is_replaceable && (key.peer != other_key.peer || other.ending);
+  const bool is_replacement =
+      other.is_replaceable &&
+      (key.peer != other_key.peer || other.ending || outgoing_.contains(other_key.fence.placing()));
   if (process.job == other.job && process.task == other.task && !is_replacement) {
     if (!other.excused) {
       world_.violate("task " + std::to_string(process.task.value) + " of job " +

@@ -38,6 +38,8 @@ class ProcessChecker {
   void excuse(const ProcessKey& process);
   /// The log says that the lease is over: the tasks may start elsewhere at once.
   void lease_over(const PlacingName& placing);
+  /// The log says that the replica serves until its replacement is ready, which may be beside it.
+  void outgoing(const PlacingName& placing) { outgoing_.insert(placing); }
   /// The peer goes on elsewhere, and what it ran here is nobody's: no overlap of it is reported.
   void left_behind(PeerId peer, PeerId nobody);
   /// Whoever could tell of it is gone: an overlap of this process need not be reported.
@@ -82,6 +84,7 @@ class ProcessChecker {
               const Process& other);
 
   World& world_;
+  std::set<PlacingName> outgoing_;
   std::map<ProcessKey, Process> running_;
   std::set<Fence> begun_;       ///< ever
   std::map<Fence, int> exits_;  ///< codes

@@ -1,68 +1,58 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "peer/cluster/links/address_book.h"
-#include "peer/cluster/links/announcements.h"
-#include "peer/cluster/links/discovery.h"
-#include "peer/cluster/links/entrance.h"
-#include "peer/cluster/links/mesh.h"
 #include "peer/cluster/links/mesh_base.h"
 #include "peer/cluster/links/mesh_link.h"
-#include "peer/cluster/links/on_demand_links.h"
 #include "peer/cluster/links/peer_dialer.h"
-#include "peer/cluster/links/port_tests.h"
-#include "peer/cluster/links/relay_dialer.h"
-#include "peer/cluster/links/relay_server.h"
-#include "peer/cluster/links/side_dialer.h"
 
 namespace gpl::peer {
 
-/// The parts of a Mesh, and its table of connections. mesh_greeting.cc decides whether a connection
-/// becomes a link, and mesh_links.cc runs the links.
-struct Mesh::State : MeshBase {
-  State(posix::Loop& loop, MeshOptions options, Told told, std::uint64_t process);
-
-  Status start();
-  void close();
+/// The connections of a Mesh. It exchanges their hellos, and decides which one becomes the link
+/// with a peer. Used on the loop's thread. The arguments must outlive it.
+class LinkTable {
+ public:
   using Link = MeshLink;
+  struct Callbacks {
+    std::function<void()> added;  ///< a connection, which has yet to identify itself
+    std::function<void(Link&)> linked;
+    /// Precedes Mesh::Told::down, and must not call the table.
+    std::function<void(PeerId)> unlinked;
+    std::function<void(Link&, wire::LinkMessage)> message;  ///< that the table does not handle
+  };
+
+  /// `process` is random, and tells this process from one with a copy of its state directory.
+  LinkTable(MeshBase& mesh, Mesh::Told& told, AddressBook& book, PeerDialer& dialer,
+            std::uint64_t process, Callbacks callbacks);
+
+  const LinksByPeer& linked() const { return linked_; }
+  /// For callers that may drop links as they go.
+  std::vector<std::uint64_t> numbers_of_linked() const;
+  Link* find(std::uint64_t number);
+  bool is_empty() const { return links_.empty(); }
+  bool is_greeting(const PeerDialer::Goal& goal) const;
+  std::uint16_t port() const { return own_.port; }
+
+  /// Returns null if the socket cannot be used.
+  Link* add(net::SecureSocket socket, Link made);
+  void drop(std::uint64_t number);
+  void stop_dialling(PeerId peer);
+  void set_port(std::uint16_t port) { own_.port = port; }
+  /// See Mesh for these three.
   void set_epoch(std::uint64_t epoch);
   void set_feature_level(FeatureLevel level);
-  void drop_stuck_links();
   void enforce_roster();
-  Link* find(std::uint64_t number);
-  Link* find_up(PeerId peer);
-  bool is_greeting(const PeerDialer::Goal& goal) const;
-  bool should_dial(const PeerDialer::Goal& goal) const;
-  void stop_dialling(PeerId peer);
-  std::vector<std::string> own_addresses();
-  void save();
-
-  Told told;
-  wire::LinkHello own;
-  LinksByPeer linked;  ///< only set_stage changes it
-  AddressBook book;
-  Entrance entrance;
-  PeerDialer dialer;
-  RelayDialer relay_dialer;
-  SideDialer side;
-  OnDemandLinks on_demand;
-  RelayServer relay_server;
-  PortTests port_tests;
-  Announcements announcements;
+  void close();
 
  private:
   std::string where(const net::PeerAddress& address) const;
-
-  // From a connection to a link.
-  void entered(net::SecureSocket socket, PeerId relay);
-  Link* add(net::SecureSocket socket, Link link);
   void received(std::uint64_t number, std::string_view payload);
   void set_stage(Link& link, Link::Stage stage);
   void greet(Link& link);
@@ -90,30 +80,22 @@ struct Mesh::State : MeshBase {
   void refuse_foreign(Link& link);
   void refuse_copy(Link& link, Link& old);
   void leave(Link& link);
-
-  // Links that are up.
   void take(Link& link);
-  void link_down(PeerId peer);
-  std::vector<std::uint64_t> numbers_of_linked() const;
   void heard(Link& link, wire::LinkMessage message);
-  void take_known(const Link& link, const wire::KnownPeers& known);
-  void arm_tick();
-  void tick();
-  std::set<PeerId> far_peers() const;
-  std::vector<PeerId> missing_peers() const;
-
-  void drop(std::uint64_t number);
   void after_end(const Link& link, Link::Stage was);
 
+  MeshBase& mesh_;
+  Mesh::Told& told_;
+  AddressBook& book_;
+  PeerDialer& dialer_;
+  Callbacks callbacks_;
   Moment began_at_;  ///< this process, about
-  Discovery discovery_;
+  wire::LinkHello own_;
   std::map<std::uint64_t, std::unique_ptr<Link>> links_;
+  LinksByPeer linked_;                        ///< only set_stage changes it
   std::vector<std::unique_ptr<Link>> ended_;  ///< until the end of the turn: they may be in use
   std::uint64_t last_number_ = 0;
   std::uint64_t last_ping_ = 0;
-  posix::Timer tick_;
-  Moment last_tick_;
-  bool is_saving_ = false;
 };
 
 }  // namespace gpl::peer
