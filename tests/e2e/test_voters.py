@@ -119,5 +119,7 @@ def test_most_peers_of_a_large_cluster_link_to_seven_and_to_others_on_demand(gpl
         ok(home, "run", "--on", worker.name, "--out", "output", "--", "cp", "input", "output")
         assert (home.place.work / "output").read_text() == "sent" and worker.name in links(home)
         assert b"unreachable" not in home("data", "ls").stderr
+        ok(home, "key", "rotate")
+        assert ok(home, "members").count("machine") >= 17
         cluster.leader().lose()
         assert ok(home, "run", "--on", worker.name, "--", "echo", "again") == "again"

@@ -201,12 +201,10 @@ void rotate_key(const RosterContext& context, ClientSession& session, const Open
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return;
   // Only a link reveals the key of a peer, and one that is not enrolled would be locked out.
-  if (context.mesh.up_among(state->peers()) != peers)
-    return session.refuse(question,
-                          {Code::busy,
-                           "nothing was changed, because this peer is not linked to all others. "
-                           "Run the command on the leader, " +
-                               context.names.of(context.replicated.consensus().leader())});
+  if (const std::vector<PeerId> all = context.mesh.up_among(state->peers()); all != peers) {
+    for (const PeerId peer : all) context.mesh.request_link(peer);
+    return session.answer(question, wire::Again{});
+  }
   peers.insert(peers.begin(), context.local.identity.peer);
   for (const PeerId peer : peers)
     if (roster.find(machine_key(context, peer)) == nullptr)
