@@ -164,8 +164,12 @@ void ResultCopy::plan(const wire::Results& last_page) {
 
 void ResultCopy::download() {
   const std::string& directory = deps_.results.copies_directory();
-  const Status made = posix::make_folders(directory, 0700);
-  Result<posix::Fd> root = made.ok() ? posix::open_folder(directory) : made.error();
+  // On a stalled disk, mkdir waits even if the directory exists.
+  Result<posix::Fd> root = posix::open_folder(directory);
+  if (!root.ok()) {
+    const Status made = posix::make_folders(directory, 0700);
+    root = made.ok() ? posix::open_folder(directory) : made.error();
+  }
   if (!root.ok()) return finish(Error{Code::io, root.error().message});
   transfer::Files files;
   std::vector<std::string> paths;

@@ -84,7 +84,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
       ticket_, [this, &replicated = cluster.replicated()](JobId id) {
         const JobRecord* job = replicated.known_job(id);
         if (job != nullptr && !job->description->spec.secrets.empty())
-          secrets_.remove(job->request);
+          pool_.submit([secrets = secrets_, request = job->request] { secrets.remove(request); });
       });
 }
 
