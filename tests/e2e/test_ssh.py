@@ -356,7 +356,7 @@ def test_adding_can_be_repeated_after_the_worker_failed_to_start(laptop, spare):
 def test_a_machine_that_is_added_as_an_administrator_may_vote(laptop, spare):
     ok(laptop, "peers", "add", "--role", "admin", "ssh://spare")
     assert ("spare", "machine", "admin") in [row[:3] for row in listed(laptop)]
-    assert "already has the role worker" in refused(laptop, "peers", "add", "--role", "admin", "ssh://node")
+    assert "already has the role worker" in refused(laptop, "peers", "add", "--role", "admin", "ssh://node", code=2)
     ok(spare, "leave")
 
 
