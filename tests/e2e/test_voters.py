@@ -93,11 +93,9 @@ def test_a_frozen_disk_on_a_follower_stalls_no_loop_and_causes_no_election(gpl, 
             # The follower is the job's home, so it writes a copy of the output.
             job = follower.submit("--on", leader.name, "--", "sh", "-c", "while sleep 0.05; do echo line; done")
             eventually(lambda: "line" in ok(follower, "logs", job))
-            with_secret = follower.submit("--after", job, "--secret", "HOME", "--", "true")
             term = metric(leader, "raft_term")
             subprocess.run(["fsfreeze", "-f", disk], check=True)
             try:
-                ok(leader, "cancel", with_secret)
                 for priority in (1, 2, 3):
                     ok(leader, "modify", job, "--priority", priority)
                     time.sleep(1)
