@@ -42,6 +42,7 @@ def test_a_gang_that_cannot_connect_preempts_nothing(site):
     gang = ok(hub, "submit", "--allow-pending", "--nodes", "2", "--", "true")
     ok(hub, "run", "--on", "hub", "--cpus", "2", "--", "sleep", "1")
     assert "reach each other directly" in hub("explain", gang).stdout.decode()
+    assert "machines that reach each other" in ok(hub, "status", gang)
     assert not any(b"preempt" in hub("logs", job).stderr for job in jobs)
     ok(hub, "cancel", gang, *jobs)
 

@@ -9,6 +9,7 @@
 #include "core/pool/pool_explanation.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/links.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -164,6 +165,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (std::string port = format_port_wait(state, job, now); !port.empty())
     return {JobReason::resources, std::move(port)};
   if (std::optional<Wait> wait = wait_for_pool(state, job, now)) return std::move(*wait);
+  if (!format_gang_obstacle(state, *job.description, now).empty())
+    return {JobReason::resources, "waiting for machines that reach each other; see 'gpl doctor'"};
   Wait wait = wait_for_room(state, job.description->requirement, now);
   if (const std::uint32_t nodes = least_peers(job.description->shape);
       nodes > 1 && wait.reason == JobReason::resources)
