@@ -119,7 +119,8 @@ Three admin machines avoid this.
 
 *--role* *worker*|*admin*
 	With *add*, the machine's role. An admin machine is fully trusted: it may vote and store
-	second copies. To change a worker to admin, first run *gpl leave* on it. Default: worker.
+	second copies. To change a worker to admin, first run *gpl leave* on it, and *gpl revoke*
+	with its name. Default: worker.
 
 *--no-wait*
 	With *drain*, return without waiting for running jobs.

@@ -29,7 +29,9 @@ struct PeerAddition {
     if (before.value() != Presence::absent && role == MemberRole::admin && is_worker(id.value()))
       return Error{Code::invalid, remote.host_name +
                                       " already has the role worker. To change that, "
-                                      "run 'gpl leave' there, and then this command again"};
+                                      "run 'gpl leave' there, 'gpl revoke " +
+                                      to_member_name(remote.host_name) +
+                                      "' here, and then this command again"};
     // The cluster lists a stopped worker as up for a while, so the host is asked too.
     if (before.value() != Presence::absent && run_gpl("ssh-relay").ok()) {
       if (before.value() == Presence::down) return wait_until_up();

@@ -354,9 +354,13 @@ def test_adding_can_be_repeated_after_the_worker_failed_to_start(laptop, spare):
 
 
 def test_a_machine_that_is_added_as_an_administrator_may_vote(laptop, spare):
-    ok(laptop, "peers", "add", "--role", "admin", "ssh://spare")
+    as_admin = ("peers", "add", "--role", "admin", "ssh://spare")
+    ok(laptop, "peers", "add", "ssh://spare")
+    assert "'gpl leave' there, 'gpl revoke spare' here" in refused(laptop, *as_admin, code=2)
+    ok(spare, "leave")
+    ok(laptop, "revoke", "spare")
+    ok(laptop, *as_admin)
     assert ("spare", "machine", "admin") in [row[:3] for row in listed(laptop)]
-    assert "already has the role worker" in refused(laptop, "peers", "add", "--role", "admin", "ssh://node", code=2)
     ok(spare, "leave")
 
 
