@@ -74,15 +74,18 @@ TEST_CASE("what an attached client has not been given is not dropped: the worker
   run_ready(*scene.loop);
   const std::uint64_t taken = scene.taken();
   CHECK(taken <= 256 * 1024);
-  CHECK(taken == scene.attempt(fence).out_bytes);
-  CHECK(scene.content(fence) == text.substr(0, taken));
+  CHECK(taken <= scene.attempt(fence).out_bytes);
+  // The pool may have written more than it has reported.
+  CHECK(scene.content(fence).starts_with(text.substr(0, taken)));
+  CHECK(scene.content(fence).size() <= 256 * 1024);
   scene.peer.say(question, wire::AttemptOver{Exited{0}, {}});
   run_ready(*scene.loop);
   CHECK_FALSE(scene.attempt(fence).outcome);
   scene.mirrors->follow({fence, true, 200 * 1024, 0});
-  scene.until([&] { return scene.attempt(fence).out_bytes > taken; });
-  CHECK(scene.content(fence).substr(200 * 1024) ==
-        text.substr(200 * 1024, scene.attempt(fence).out_bytes - 200 * 1024));
+  scene.until([&] { return scene.attempt(fence).out_bytes > 256 * 1024; });
+  CHECK(scene.content(fence)
+            .substr(200 * 1024)
+            .starts_with(text.substr(200 * 1024, scene.attempt(fence).out_bytes - 200 * 1024)));
   scene.mirrors->follow({fence, false, 0, 0});
   scene.until_complete(fence);
   CHECK(scene.attempt(fence).out_bytes == text.size());

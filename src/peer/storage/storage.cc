@@ -83,8 +83,9 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
   cluster.events().job_ended.subscribe(
       ticket_, [this, &replicated = cluster.replicated()](JobId id) {
         const JobRecord* job = replicated.known_job(id);
-        if (job != nullptr && !job->description->spec.secrets.empty())
-          pool_.submit([secrets = secrets_, request = job->request] { secrets.remove(request); });
+        // On a stalled disk, unlink waits even if the file does not exist.
+        if (job != nullptr && !job->description->spec.secrets.empty() && secrets_.has(job->request))
+          secrets_.remove(job->request);
       });
 }
 
