@@ -35,6 +35,7 @@ TEST_CASE("a peer that drains starts nothing more, and says when nothing runs") 
   const auto client = scene.connect();
   const JobId running = scene.submit(*client);
   const Fence fence = scene.begin(running);
+  client->ask_for<wire::Done>(wire::DrainPeer{"", false});
   const std::uint32_t drain = client->ask(wire::DrainPeer{"", true});
   const JobId waiting = scene.submit(*client);
   const auto status = client->ask_for<wire::ClusterStatus>(wire::AskCluster{});
