@@ -30,23 +30,25 @@ Result<AccountTable> read_account_table() {
 }
 
 /// The worker's groups give access to the GPUs. Its primary group gives access to its socket.
-std::vector<gid_t> device_groups() {
-  std::vector<gid_t> groups = posix::supplementary_groups();
-  std::erase_if(groups, [](gid_t id) { return id == 0 || id == ::getegid(); });
+std::vector<gid_t> device_groups(const JobAccount& worker) {
+  std::vector<gid_t> groups = worker.groups;
+  std::erase_if(groups, [&](gid_t id) { return id == 0 || id == worker.gid; });
   return groups;
 }
 
-Result<JobAccount> complete_account(const JobAccount& row) {
+JobAccount own_account() { return {::geteuid(), ::getegid(), posix::supplementary_groups()}; }
+
+Result<JobAccount> complete_account(const JobAccount& row, const JobAccount& worker) {
   const auto read = [](const char* path) {
     return posix::read_file_at(AT_FDCWD, path, std::size_t{16} << 20U).value_or("");
   };
   Result<JobAccount> account =
       row.uid != 0 ? row : find_listed_account(row.name, read("/etc/passwd"), read("/etc/group"));
   if (!account.ok()) return account;
-  if (account.value().uid == ::geteuid())
+  if (account.value().uid == worker.uid)
     return Error{Code::denied,
                  std::string(account_table_path) + ": the worker's own account cannot run jobs"};
-  for (const gid_t group : device_groups()) account.value().groups.push_back(group);
+  for (const gid_t group : device_groups(worker)) account.value().groups.push_back(group);
   return account;
 }
 
@@ -81,16 +83,22 @@ Result<bool> claim_account(std::uint32_t uid, const std::string& key) {
   return created.ok() || read_owner_key(uid).value_or("") == key;
 }
 
-JobAccount reserved_account(std::uint32_t uid) {
-  JobAccount account{uid, uid, device_groups(), "gpl-" + std::to_string(uid - first_reserved_id),
-                     account_directory(uid) + "/home"};
-  account.groups.push_back(::getegid());
+std::string reserved_name(std::uint32_t uid) {
+  return "gpl-" + std::to_string(uid - first_reserved_id);
+}
+
+/// The anonymous account has no home, and no access to the worker's socket.
+JobAccount reserved_account(std::uint32_t uid, const JobAccount& worker) {
+  JobAccount account{uid, uid, device_groups(worker), reserved_name(uid)};
+  if (uid == first_reserved_id) return account;
+  account.home = account_directory(uid) + "/home";
+  account.groups.push_back(worker.gid);
   return account;
 }
 
 /// The search starts at the key's FNV-1a hash, so that an owner normally has the same ID on all
 /// machines that share a file system. The first reserved ID is the anonymous account's.
-Result<JobAccount> reserve_account(const std::string& key) {
+Result<std::string> reserve_account(const std::string& key) {
   constexpr std::uint64_t max_collisions = 64;
   std::uint64_t hash = 0xcbf29ce484222325;
   for (const char c : key) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
@@ -99,33 +107,51 @@ Result<JobAccount> reserve_account(const std::string& key) {
         static_cast<std::uint32_t>(first_reserved_id + 1 + (hash + step) % (reserved_id_count - 1));
     const Result<bool> claimed = claim_account(uid, key);
     if (!claimed.ok()) return claimed.error();
-    if (claimed.value()) return reserved_account(uid);
+    if (claimed.value()) return reserved_name(uid);
   }
   return Error{Code::too_large, "no reserved user ID is free. Remove unused accounts from " +
                                     std::string(system_home) + "/accounts"};
 }
 
-Result<AccountTable> usable_account_table() {
-  if (posix::is_privileged()) return read_account_table();
-  return Error{Code::denied,
-               "the worker lacks the capabilities that gpl-worker.service grants. Install the "
-               "current unit, then run 'sudo systemctl daemon-reload' and 'sudo systemctl restart "
-               "gpl-worker'"};
-}
-
-}  // namespace
-
-Result<JobAccount> account_for(const Submitter& owner, PeerId self) {
-  const Result<AccountTable> table = usable_account_table();
+/// Returns the name under which `resolve_account` finds the owner's account.
+Result<std::string> name_of_owner(const Submitter& owner, PeerId self) {
+  const Result<AccountTable> table = read_account_table();
   if (!table.ok()) return table.error();
   const std::string key = owner_key(owner);
   std::vector<std::string> names = {key};
   if (!table.value().empty() && key.starts_with("user:") && owner.peer == self)
     names = {"local:" + std::to_string(owner.uid), "local:" + probe::user_name(owner.uid)};
   for (const std::string& name : names)
-    if (const auto row = table.value().find(name); row != table.value().end())
-      return complete_account(row->second);
+    if (table.value().contains(name)) return name;
   return reserve_account(key);
+}
+
+}  // namespace
+
+Result<JobAccount> resolve_account(std::string_view name, const JobAccount& worker) {
+  if (TextCursor cursor(name); cursor.take("gpl-"))
+    if (const auto number = number_in<std::uint32_t>(cursor.rest());
+        number && *number < reserved_id_count)
+      return reserved_account(first_reserved_id + *number, worker);
+  const Result<AccountTable> table = read_account_table();
+  if (!table.ok()) return table.error();
+  const auto row = table.value().find(std::string(name));
+  if (row != table.value().end()) return complete_account(row->second, worker);
+  return Error{Code::denied,
+               std::string(account_table_path) + " has no line for " + in_quotes(name)};
+}
+
+Status check_account_table() {
+  const Result<AccountTable> table = read_account_table();
+  return table.ok() ? success() : table.error();
+}
+
+Result<Isolation> isolation_for(const Submitter& owner, PeerId self) {
+  const Result<std::string> name = name_of_owner(owner, self);
+  if (!name.ok()) return name.error();
+  Result<JobAccount> account = resolve_account(name.value(), own_account());
+  if (!account.ok()) return account.error();
+  return Isolation{std::move(account).value(), {}, name.value()};
 }
 
 std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self) {
@@ -141,7 +167,9 @@ std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self) {
   return Submitter{"", PeerId{*peer}, *user};
 }
 
-JobAccount anonymous_account() { return {first_reserved_id, first_reserved_id, device_groups()}; }
+JobAccount anonymous_account() {
+  return {first_reserved_id, first_reserved_id, device_groups(own_account())};
+}
 
 posix::JobMounts mounts_for(const Isolation& isolation) {
   posix::JobMounts mounts{isolation.account, system_home};
@@ -152,7 +180,7 @@ posix::JobMounts mounts_for(const Isolation& isolation) {
 }
 
 Status check_isolation() {
-  const Result<AccountTable> table = usable_account_table();
+  const Result<AccountTable> table = read_account_table();
   if (!table.ok()) return table.error();
   return posix::run_with_job_mounts({anonymous_account(), system_home, {{system_home}}}, [] {});
 }

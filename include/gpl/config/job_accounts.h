@@ -35,9 +35,19 @@ Result<AccountTable> parse_account_table(std::string_view text);
 Result<JobAccount> find_listed_account(std::string_view name, std::string_view passwd,
                                        std::string_view group);
 
+/// A reserved account that owns nothing, and can read what every job can read.
+inline constexpr const char* anonymous_owner = "gpl-0";
+
+/// Returns the account for a key of the table, or for the name of a reserved account. It reads only
+/// files that root owns, because the root helper calls it with a name that the worker chose.
+/// `worker` has the IDs and groups of the user gpl.
+Result<JobAccount> resolve_account(std::string_view name, const JobAccount& worker);
+/// Fails, with the reason, if the table is invalid or not root's alone.
+Status check_account_table();
+
 /// Returns the owner's account from the table, or else a reserved one, which is created on first
-/// use. `self` is this machine's peer. Fails if the table is invalid or not root's alone.
-Result<JobAccount> account_for(const Submitter& owner, PeerId self);
+/// use. `self` is this machine's peer. Blocks.
+Result<Isolation> isolation_for(const Submitter& owner, PeerId self);
 /// Returns the owner for whom a reserved account was created.
 std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self);
 /// An account that owns nothing, and can read what every job can read.

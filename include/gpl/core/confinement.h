@@ -25,6 +25,8 @@ struct Isolation {
   JobAccount account;
   /// Directories of the worker that the job may read: its Python environment and its arguments.
   std::vector<std::string> readable = {};
+  /// The name from which the root helper resolves the same account. See config::resolve_account.
+  Hint<4, std::string> owner = {};
   friend bool operator==(const Isolation&, const Isolation&) = default;
 };
 

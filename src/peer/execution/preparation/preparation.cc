@@ -77,13 +77,13 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
   if (job == nullptr) return retries_.add(attempt);
   accounts_.ask(
       [owner = job->submitter, self = deps_.local.identity.peer] {
-        return config::account_for(owner, self);
+        return config::isolation_for(owner, self);
       },
-      then(starting_, attempt, [this, attempt](Starting& asked, Result<JobAccount> account) {
+      then(starting_, attempt, [this, attempt](Starting& asked, Result<Isolation> account) {
         // An attempt that was stopped and assigned again may wait twice.
         if (asked.isolation) return;
         if (!account.ok()) return fail_to_start(attempt, asked, "account", account.error());
-        asked.isolation = Isolation{std::move(account).value()};
+        asked.isolation = std::move(account).value();
         find_inputs(attempt, asked);
       }));
 }

@@ -153,11 +153,11 @@ void ServiceAddresses::admit_assigned_jobs(const ClusterState& state, const std:
     pool_.ask(
         ticket_,
         [owner = job.submitter, self = local_.identity.peer] {
-          return config::account_for(owner, self);
+          return config::isolation_for(owner, self);
         },
-        [this, key](const Result<JobAccount>& account) {
+        [this, key](const Result<Isolation>& account) {
           if (const auto forward = forwards_.find(key); forward != forwards_.end() && account.ok())
-            forward->second.forwarder->listener().allow(account.value().uid);
+            forward->second.forwarder->listener().allow(account.value().account.uid);
         });
   }
 }
