@@ -84,8 +84,9 @@ extern const Command run_command, submit_command, status_command, explain_comman
     rerun_command, get_command, data_command, call_command, map_command, python_command,
     history_command, worker_command, coordinator_command, peers_command, leave_command, key_command,
     doctor_command, devices_command, match_command, completion_command, wal_command, keeper_command,
-    complete_command, rsh_command, node_command, top_command, modify_command, forget_command,
-    terminal_command, batch_command, serve_command, forward_command, quota_command, usage_command;
+    helper_command, complete_command, rsh_command, node_command, top_command, modify_command,
+    forget_command, terminal_command, batch_command, serve_command, forward_command, quota_command,
+    usage_command;
 
 /// Launchers take one word for a program: in a gang this one has other names too. Nothing: it was
 /// not `called` by one of them.

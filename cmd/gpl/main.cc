@@ -48,16 +48,19 @@ Run 'gpl COMMAND --help' for examples and options. The reference is 'man gpl'.
 )";
 
 constexpr const Command* command_table[] = {
-    &run_command,     &submit_command,      &call_command,   &map_command,       &serve_command,
-    &forward_command, &status_command,      &top_command,    &web_command,       &metrics_command,
-    &explain_command, &wait_command,        &logs_command,   &attach_command,    &cancel_command,
-    &hold_command,    &release_command,     &modify_command, &exec_command,      &rsh_command,
-    &rerun_command,   &get_command,         &forget_command, &history_command,   &data_command,
-    &worker_command,  &coordinator_command, &peers_command,  &pool_command,      &leave_command,
-    &key_command,     &invite_command,      &join_command,   &members_command,   &revoke_command,
-    &usage_command,   &quota_command,       &doctor_command, &devices_command,   &match_command,
-    &python_command,  &completion_command,  &wal_command,    &keeper_command,    &complete_command,
-    &node_command,    &terminal_command,    &batch_command,  &ssh_relay_command,
+    &run_command,     &submit_command,     &call_command,        &map_command,
+    &serve_command,   &forward_command,    &status_command,      &top_command,
+    &web_command,     &metrics_command,    &explain_command,     &wait_command,
+    &logs_command,    &attach_command,     &cancel_command,      &hold_command,
+    &release_command, &modify_command,     &exec_command,        &rsh_command,
+    &rerun_command,   &get_command,        &forget_command,      &history_command,
+    &data_command,    &worker_command,     &coordinator_command, &peers_command,
+    &pool_command,    &leave_command,      &key_command,         &invite_command,
+    &join_command,    &members_command,    &revoke_command,      &usage_command,
+    &quota_command,   &doctor_command,     &devices_command,     &match_command,
+    &python_command,  &completion_command, &wal_command,         &keeper_command,
+    &helper_command,  &complete_command,   &node_command,        &terminal_command,
+    &batch_command,   &ssh_relay_command,
 };
 constexpr const Command* everyday_commands[] = {
     &run_command,     &submit_command, &serve_command, &top_command,    &status_command,

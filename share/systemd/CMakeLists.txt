@@ -5,4 +5,7 @@ foreach(kind user system)
   install(CODE "gpl_install_unit(\"${CMAKE_CURRENT_SOURCE_DIR}/${kind}/gpl-worker.service.in\"
                                  lib/systemd/${kind}/gpl-worker.service \"${CMAKE_INSTALL_BINDIR}\")")
 endforeach()
+install(CODE "gpl_install_unit(\"${CMAKE_CURRENT_SOURCE_DIR}/system/gpl-helper@.service.in\"
+                               lib/systemd/system/gpl-helper@.service \"${CMAKE_INSTALL_BINDIR}\")")
+install(FILES system/gpl-helper.socket DESTINATION lib/systemd/system)
 install(FILES sysusers.d/gpl.conf DESTINATION lib/sysusers.d)

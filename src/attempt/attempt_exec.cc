@@ -77,9 +77,8 @@ void AttemptInput::close() {
 AttemptExec::AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t number)
     : site_(site), runner_(site.family), attempt_(attempt), number_(number) {}
 
-void AttemptExec::start(posix::Command command, const std::optional<wire::ExecReading>& reading,
-                        int lock, std::optional<std::uint32_t> umask, const ResourceLimits& limits,
-                        bool is_container) {
+void AttemptExec::start(Launch launch, const std::optional<wire::ExecReading>& reading) {
+  posix::Command& command = launch.command;
   program_ = command.argv.front();
   if (reading && reading->terminal) {
     has_terminal_ = true;
@@ -89,13 +88,7 @@ void AttemptExec::start(posix::Command command, const std::optional<wire::ExecRe
     });
     command.environment.push_back("TERM=" + reading->terminal_type);
   }
-  Launch launch;
-  launch.command = std::move(command);
-  launch.locks = {lock};
-  launch.umask = umask;
-  launch.limits = limits;
-  launch.is_container = is_container;
-  enforces_limits_ = limits.is_enforced;
+  enforces_limits_ = launch.limits.is_enforced;
   const Result<posix::Fd> input = open_input(reading.has_value());
   if (!input.ok()) return settle(FailedToStart{0, 125, input.error().message});
   std::array<posix::Fd, 2> write_ends;
@@ -202,6 +195,7 @@ void AttemptExec::take_events() {
                           [&](const LimitExceeded& exceeded) {
                             kill_notice_ = format_limit_notice(exceeded, enforces_limits_);
                           },
+                          [](const LeaseExpired&) {},  // only the attempt has a lease
                           [&](const GuardLost&) { gone_ = true; }},
                event);
   }

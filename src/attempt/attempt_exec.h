@@ -59,9 +59,8 @@ class AttemptExec {
   AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t number);
   AttemptExec(const AttemptExec&) = delete;
 
-  /// `lock` is held open as long as it has a process. `umask` and `limits` are the job's.
-  void start(posix::Command command, const std::optional<wire::ExecReading>& reading, int lock,
-             std::optional<std::uint32_t> umask, const ResourceLimits& limits, bool is_container);
+  /// `launch` lacks only its standard streams.
+  void start(Launch launch, const std::optional<wire::ExecReading>& reading);
   /// As AttemptInput::put.
   bool put_input(const wire::to_keeper::Input& input);
   void signal(int number);

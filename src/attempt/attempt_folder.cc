@@ -300,7 +300,7 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {
   if (!made.ok()) return made.error();
   const auto is_as_staged = [&] {
     // The copy of an isolated job is not reused, and the paths in it cannot be trusted.
-    if (!made.value().rest_is_as_staged || posix::is_privileged()) return false;
+    if (!made.value().rest_is_as_staged || posix::isolates_jobs()) return false;
     const auto& folders = made.value().folders;
     return std::all_of(folders.rbegin(), folders.rend(), [&](const std::string& folder) {
       const std::string path = work_path() + "/" + folder;

@@ -25,7 +25,6 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_files.h"
-#include "gpl/posix/privileges.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
@@ -85,22 +84,17 @@ void name_task_as_slurm(const EnvironmentSource& source, Variables& variables) {
 
 /// The environment that the job was placed with, if any: a venv, conda's, or an installation that
 /// is neither.
-void find_python(const AttemptOrder& order, const PeerOffer& offer, Groundwork& found) {
-  const JobPython* own = order.description.requirement.python.get();
-  const std::string& root = own != nullptr && order.allocation.environment.empty()
-                                ? own->environment.root
-                                : order.allocation.environment;
-  const auto known = std::ranges::find(offer.environments, root, &PythonEnvironment::root);
-  if (root.empty() || (known == offer.environments.end() && own == nullptr)) return;
-  const auto is = [](const std::string& path, int how) { return ::access(path.c_str(), how) == 0; };
-  found.python = known != offer.environments.end() ? known->python : root + "/bin/python3";
-  found.is_python3_alone = !is(found.python.substr(0, found.python.rfind('/')) + "/python", X_OK) &&
-                           is(found.python, X_OK);
-  found.has_travelled = own != nullptr && is(order.allocation.environment + travelled_mark, F_OK);
-  if (is(root + "/pyvenv.cfg", F_OK))
-    found.python_root = {"VIRTUAL_ENV", root};
-  else if (is(root + "/conda-meta", F_OK))
-    found.python_root = {"CONDA_PREFIX", root};
+void find_python(const AttemptOrder& order, const AttemptSite& site, Groundwork& found) {
+  const std::optional<PythonPlace> place = python_place_of(order, site.offer);
+  if (!place) return;
+  const auto known = site.python_files.find(*place);
+  const PythonFiles files =
+      known != site.python_files.end() ? known->second : inspect_python(*place);
+  found.python = place->program;
+  found.is_python3_alone = files.is_python3_alone;
+  found.has_travelled = files.has_travelled;
+  if (files.is_venv || files.is_conda)
+    found.python_root = {files.is_venv ? "VIRTUAL_ENV" : "CONDA_PREFIX", place->root};
 }
 
 Status take_python(const AttemptOrder& order, const Groundwork& found, const AttemptFolder& attempt,
@@ -185,21 +179,6 @@ std::vector<DeviceChoice> choices_of(const Allocation& allocation) {
   std::vector<DeviceChoice> choices;
   for (const DeviceClaim& claim : allocation.devices) choices.push_back(claim.device);
   return choices;
-}
-
-Status check_folder(const std::string& folder, const std::optional<JobAccount>& account) {
-  std::optional<posix::AccountScope> as_job;
-  if (account) as_job.emplace(*account);
-  struct stat status;
-  if (::stat((account ? folder + "/." : folder).c_str(), &status) != 0) {
-    return Error{
-        Code::not_found,
-        "cannot use directory " + folder + " on " + probe::host_name() + ": " +
-            posix::errno_text(errno) +
-            ". With --no-stage, the same path must exist on the machine that runs the job"};
-  }
-  if (S_ISDIR(status.st_mode)) return success();
-  return Error{Code::invalid, folder + " is not a directory on " + probe::host_name()};
 }
 
 /// Who has what `claim` needs, by the rule that jobs are placed by; "": nobody.
@@ -315,6 +294,25 @@ Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const Peer
   return variables;
 }
 
+std::optional<PythonPlace> python_place_of(const AttemptOrder& order, const PeerOffer& offer) {
+  const JobPython* own = order.description.requirement.python.get();
+  const std::string& placed = order.allocation.environment;
+  const std::string& root = own != nullptr && placed.empty() ? own->environment.root : placed;
+  const auto known = std::ranges::find(offer.environments, root, &PythonEnvironment::root);
+  if (root.empty() || (known == offer.environments.end() && own == nullptr)) return std::nullopt;
+  return PythonPlace{root,
+                     known != offer.environments.end() ? known->python : root + "/bin/python3",
+                     own != nullptr && !placed.empty()};
+}
+
+PythonFiles inspect_python(const PythonPlace& place) {
+  const auto is = [](const std::string& path, int how) { return ::access(path.c_str(), how) == 0; };
+  const std::string& program = place.program;
+  return {!is(program.substr(0, program.rfind('/')) + "/python", X_OK) && is(program, X_OK),
+          place.may_have_travelled && is(place.root + travelled_mark, F_OK),
+          is(place.root + "/pyvenv.cfg", F_OK), is(place.root + "/conda-meta", F_OK)};
+}
+
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
   constexpr std::size_t most_kept = 256;
   const std::pair placing(order.fence.placing(), order.allocation.environment);
@@ -324,7 +322,7 @@ const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
   Groundwork& found = site.groundwork[placing];
   for (std::string& entry : probe::own_environment())
     if (is_inherited(entry, site.options.forward_env)) found.inherited.push_back(std::move(entry));
-  find_python(order, site.offer, found);
+  find_python(order, site, found);
   const Boxed<JobPython>& python = order.description.requirement.python;
   if (python && *python->serves_uv && found.python_root.name == "VIRTUAL_ENV")
     found.uv_folder = install_uv_stand_in(site.options.state_folder).value_or("");
@@ -334,17 +332,13 @@ const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
 Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
-                                  pid_t view, OtherCards other_cards, std::uint16_t port,
-                                  const std::optional<JobAccount>& account) {
+                                  const std::string& staged_files, OtherCards other_cards,
+                                  std::uint16_t port, const std::optional<JobAccount>& account) {
   const std::string work_folder = attempt.work_path();
   const PeerOffer& offer = site.offer;
   const JobSpec& spec = order.description.spec;
   if (spec.command.empty()) return Error{Code::invalid, "the job has no command"};
   const std::string& folder = spec.staging == StagingMode::none ? spec.folder : work_folder;
-  if (Status usable =
-          check_folder(folder, spec.staging == StagingMode::none ? account : std::nullopt);
-      !usable.ok())
-    return usable.error();
   Result<DeviceEnvironment> devices = device_variables(order, offer, other_cards);
   if (!devices.ok()) return std::move(devices).error();
   EnvironmentSource source;
@@ -378,7 +372,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.peer = offer.name;
   const JobDescription& job = order.description;
   source.array = std::get_if<Array>(&job.shape);
-  Result<std::vector<std::string>> whole = whole_command(spec, posix::seen_in(view, work_folder));
+  Result<std::vector<std::string>> whole = whole_command(spec, staged_files);
   if (!whole.ok()) return std::move(whole).error();
   std::vector<std::string> words = std::move(whole).value();
   if (port != 0)
@@ -402,7 +396,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
   if (is_gang(job)) words.insert(words.begin(), {posix::own_program(), "__node"});
   if (job.has_lines) {
-    const Result<posix::Fd> copy = posix::open_folder(posix::seen_in(view, work_folder));
+    const Result<posix::Fd> copy = posix::open_folder(staged_files);
     if (!copy.ok()) return copy.error();
     Result<std::string> line =
         read_line(std::string(lines_path), source.task.value, copy.value().get());
@@ -411,7 +405,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     if (line.value().empty() && *spec.skips_empty_lines) words = {"/bin/sh", "-c", ":"};
     source.line = std::move(line).value();
   }
-  return posix::Command{std::move(words), job_environment(source), folder, view, account};
+  return posix::Command{std::move(words), job_environment(source), folder, 0, account};
 }
 
 std::vector<std::string> job_environment(const EnvironmentSource& source) {

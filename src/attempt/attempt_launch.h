@@ -18,16 +18,22 @@
 namespace gpl::attempt {
 
 /// The command of an attempt with its environment and folder. An error's words are for a person.
+/// `staged_files` is a directory in which this process can read the job's unchanged files.
 Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::vector<wire::Secret>& secrets,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
-                                  pid_t view, OtherCards other_cards = OtherCards::accessible,
+                                  const std::string& staged_files,
+                                  OtherCards other_cards = OtherCards::accessible,
                                   std::uint16_t port = 0,
                                   const std::optional<JobAccount>& account = {});
 /// Returns the variables that select the order's devices. Code::busy if that is impossible only
 /// until a card returns.
 Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const PeerOffer& offer,
                                            OtherCards other_cards);
+/// Nothing if the job has no Python environment on this machine.
+std::optional<PythonPlace> python_place_of(const AttemptOrder& order, const PeerOffer& offer);
+/// Blocks if the environment is on a mount that hangs.
+PythonFiles inspect_python(const PythonPlace& place);
 /// Valid until the next call.
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site);
 

@@ -4,13 +4,16 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include <csignal>
 #include "attempt/attempt_launch.h"
 #include "attempt/container_launch.h"
 #include "attempt/gpu_warnings.h"
-#include "attempt/isolated_files.h"
+#include "attempt/guard.h"
+#include "attempt/isolation/errands.h"
+#include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_view.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/attempt/output_links.h"
@@ -18,6 +21,7 @@
 #include "gpl/core/one_of.h"
 #include "gpl/core/service.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
 #include "gpl/wire/gang_message.h"
@@ -28,6 +32,9 @@ namespace {
 constexpr Duration place_again = milliseconds(100);
 // One that follows another can neither be ended nor go elsewhere meanwhile.
 constexpr Duration follows_for = milliseconds(50);
+// A guard that has not started its command this long after a request to end it is stuck in a mount.
+constexpr Duration stuck_start_timeout = seconds(3);
+constexpr std::int64_t min_lease_renewal_ms = 500;
 
 }  // namespace
 
@@ -58,10 +65,11 @@ AttemptRun::AttemptRun(AttemptSite& site, AttemptOrder order, AttemptFolder fold
 AttemptRun::~AttemptRun() {
   if (port_ != 0) site_.ports.erase(site_.ports.find(port_));
   if (has_temp_folder_) site_.removal.remove_temp_folder(temp_folder_);
+  if (space_ && !temp_folder_.empty()) remove_temp_folder_in(*space_, temp_folder_);
 }
 
 std::string AttemptRun::take_temp_folder() {
-  if (!has_temp_folder_ || isolation_ || !folder_.is_untouched_temp_folder(temp_folder_)) return {};
+  if (!has_temp_folder_ || !folder_.is_untouched_temp_folder(temp_folder_)) return {};
   has_temp_folder_ = false;
   temp_folder_lock_.reset();
   return std::move(temp_folder_);
@@ -94,6 +102,21 @@ std::optional<probe::DeviceNodes> AttemptRun::nodes_to_hide() const {
 void AttemptRun::confine(const ResourceLimits& limits, Boxed<Isolation> isolation) {
   limits_ = limits;
   isolation_ = std::move(isolation);
+  // The directory that an earlier attempt has left belongs to the worker.
+  if (isolation_ && std::exchange(has_temp_folder_, false))
+    site_.removal.remove_temp_folder(std::exchange(temp_folder_, TempFolder::plan()));
+}
+
+void AttemptRun::enter(std::shared_ptr<JobNamespace> space) {
+  space_ = std::move(space);
+  const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
+  if (nodes && !nodes->empty()) other_cards_ = OtherCards::hidden;
+  if (!nodes) report_visible_gpus("the device node of the job's GPU is unknown");
+}
+
+void AttemptRun::report_visible_gpus(const char* reason) {
+  if (should_hide_others() && !std::exchange(site_.has_reported_visible_gpus, true))
+    note(std::string("hide_other_gpus has no effect: ") + reason);
 }
 
 std::string AttemptRun::copy_key() const {
@@ -103,27 +126,28 @@ std::string AttemptRun::copy_key() const {
 Status AttemptRun::isolate(const std::string& lower) {
   const auto mounts = prepare_isolated_files(order_, site_, folder_, *isolation_, lower);
   if (!mounts.ok()) return mounts.error();
-  const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
-  auto view = MountView::make_isolated(site_.family, folder_, mounts.value(),
-                                       nodes.value_or(probe::DeviceNodes()));
-  if (!view.ok())
-    return Error{view.error().code, "cannot isolate the job on " + site_.offer.name + ": " +
-                                        view.error().message + ". See ISOLATION in gpl-worker(1)"};
-  view_ = std::move(view).value();
+  auto mounted = MountSet::create(space_, mounts.value());
+  if (!mounted.ok()) {
+    (void)posix::remove_tree_at(folder_.descriptor(), AttemptFolder::overlay_name);
+    return Error{mounted.error().code, "cannot isolate the job on " + site_.offer.name + ": " +
+                                           mounted.error().message +
+                                           ". See ISOLATION in gpl-worker(1)"};
+  }
+  mounts_ = std::move(mounted).value();
+  // An interpreter's directory is exchanged for each call, which an overlay does not allow.
+  if (!lower.empty()) runner_ = std::make_unique<GuardRunner>(site_.family);
   return success();
 }
 
 /// An environment that has travelled is all jobs'. Its modes keep others from writing, but not
 /// root.
 bool AttemptRun::mount(const std::string& lower) {
+  if (isolation_) return isolate(lower).ok();
   const bool guards_python = groundwork_of(order_, site_).has_travelled && ::geteuid() == 0;
   const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
   const bool hides = nodes && !nodes->empty();
-  const bool needs_view = isolation_ || !lower.empty() || guards_python || hides;
-  if (isolation_) {
-    isolated_ = isolate(lower);
-    if (!isolated_.ok()) return false;
-  } else if (needs_view) {
+  const bool needs_view = !lower.empty() || guards_python || hides;
+  if (needs_view) {
     view_ = MountView::make(site_.family, folder_,
                             {lower, guards_python ? order_.allocation.environment : "",
                              nodes.value_or(probe::DeviceNodes())});
@@ -131,10 +155,9 @@ bool AttemptRun::mount(const std::string& lower) {
   if (view_ && hides) other_cards_ = OtherCards::hidden;
   // After a failed overlay, the job gets a plain copy and another attempt to mount.
   const bool stay_visible = !nodes || (hides && !view_ && lower.empty());
-  if (should_hide_others() && stay_visible && !std::exchange(site_.has_reported_visible_gpus, true))
-    note(std::string("hide_other_gpus has no effect: ") +
-         (nodes ? "the worker cannot create a mount namespace"
-                : "the device node of the job's GPU is unknown"));
+  if (stay_visible)
+    report_visible_gpus(nodes ? "the worker cannot create a mount namespace"
+                              : "the device node of the job's GPU is unknown");
   if (!needs_view) return true;
   std::erase_if(site_.views, [&](const auto& holder) { return !site_.family.has(holder); });
   if (view_) site_.views.push_back(view_->holder());
@@ -160,6 +183,7 @@ void AttemptRun::end(Duration grace) {
   runner_->end(grace.count_ms);
   if (ended()) return;
   const Moment now = site_.loop.now();
+  if (pid_ == 0 && !abandon_at_) abandon_at_ = now + stuck_start_timeout;
   stopping_since_ = stopping_since_.value_or(now);
   kill_at_ = std::min(kill_at_.value_or(now + grace), now + grace);
 }
@@ -193,8 +217,9 @@ void AttemptRun::send_warning() {
 }
 
 bool AttemptRun::has_killed_ranks() const {
-  return is_gang(order_.description) &&
-         ::access((temp_folder_ + wire::ranks_killed_marker).c_str(), F_OK) == 0;
+  if (!is_gang(order_.description)) return false;
+  const std::string marker = temp_folder_ + wire::ranks_killed_marker;
+  return space_ ? exists_in(*space_, marker) : ::access(marker.c_str(), F_OK) == 0;
 }
 
 void AttemptRun::end_as(Outcome outcome, Duration grace) {
@@ -203,7 +228,11 @@ void AttemptRun::end_as(Outcome outcome, Duration grace) {
 }
 
 void AttemptRun::signal(int number) {
-  if (phase_ == Phase::running && number > 0) runner_->signal(number);
+  if (phase_ != Phase::running || number <= 0) return;
+  runner_->signal(number);
+  if (pid_ == 0 && !abandon_at_ &&
+      (number == SIGINT || number == SIGTERM || number == SIGHUP || number == SIGKILL))
+    abandon_at_ = site_.loop.now() + stuck_start_timeout;
 }
 
 void AttemptRun::limit_to(std::optional<Duration> limit) {
@@ -224,6 +253,15 @@ void AttemptRun::step(Moment now) {
   if (phase_ == Phase::following) take_turn(now);
   if (phase_ == Phase::placing && place_at_ <= now) place(now);
   if (phase_ == Phase::running && runner_->wait_ms() >= 0) take_events(now);
+  if (phase_ == Phase::running) renew_lease();
+  if (abandon_at_ && *abandon_at_ <= now) {
+    abandon_at_.reset();
+    take_events(now);
+    if (phase_ == Phase::running && pid_ == 0) {
+      decided_ = decided_.value_or(Cancelled{});
+      runner_->abandon();
+    }
+  }
   if (phase_ == Phase::running && warn_at_ && *warn_at_ <= now) send_warning();
   if (phase_ == Phase::running && terminate_at_ && *terminate_at_ <= now) end(grace_period());
   if (phase_ == Phase::running && limit_at_ && *limit_at_ <= now) {
@@ -240,12 +278,26 @@ void AttemptRun::step(Moment now) {
       outcome_ = std::move(*failure);
 }
 
+LeaseEnd AttemptRun::lease_end() const {
+  const std::optional<Moment> kill_at = site_.kill_at ? site_.kill_at(order_.fence) : std::nullopt;
+  return kill_at ? LeaseEnd{kill_at->since_boot_ms, site_.options.times.grace.count_ms}
+                 : LeaseEnd();
+}
+
+void AttemptRun::renew_lease() {
+  if (lease_.kill_at_ms == 0) return;
+  const LeaseEnd lease = lease_end();
+  if (lease.kill_at_ms - lease_.kill_at_ms < min_lease_renewal_ms) return;
+  lease_ = lease;
+  runner_->renew(lease);
+}
+
 std::optional<Moment> AttemptRun::wake_at(Moment now) const {
   if (phase_ == Phase::placing) return place_at_;
   if (phase_ != Phase::running) return limit_at_;
   std::optional<Moment> wake;
   if (runner_->wait_ms() >= 0) wake = now + milliseconds(runner_->wait_ms());
-  for (const std::optional<Moment>& due : {limit_at_, warn_at_, terminate_at_})
+  for (const std::optional<Moment>& due : {limit_at_, warn_at_, terminate_at_, abandon_at_})
     if (due) wake = std::min(wake.value_or(*due), *due);
   return wake;
 }
@@ -357,23 +409,24 @@ Status AttemptRun::prepare_command() {
   // Written down before it is made, so that it is found when this process is killed.
   if (Status noted = folder_.write_order(order_, {temp_folder_, std::nullopt}); !noted.ok())
     return noted;
-  if (uses_temp_folder && !has_temp_folder_) {
+  if (uses_temp_folder && !has_temp_folder_ && !isolation_) {
     Result<TempFolder> temp = TempFolder::make_at(temp_folder_);
     if (!temp.ok()) return temp.error();
     temp_folder_ = temp.value().release();
     has_temp_folder_ = true;
   }
-  if (uses_temp_folder) temp_folder_lock_ = protect_from_cleaning(temp_folder_);
+  if (has_temp_folder_) temp_folder_lock_ = protect_from_cleaning(temp_folder_);
   if (Status chosen = choose_port(); !chosen.ok()) return chosen;
-  if (!view_) mount("");
-  if (!isolated_.ok()) return isolated_;
-  if (!order_.description.spec.outputs.empty())
-    remove_dangling_output_links(order_.description.spec, visible_work_path());
+  if (isolation_ && !mounts_)
+    if (Status isolated = isolate(""); !isolated.ok()) return isolated;
+  if (!isolation_ && !view_) mount("");
+  // The source of the first mount is the private copy, or the lower layer of its overlay.
   Result<posix::Command> command =
       command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,
-                 view_ ? view_->holder().pid : 0, other_cards_, port_,
-                 isolation_ ? std::optional(isolation_->account) : std::nullopt);
+                 mounts_ ? mounts_->mounts().front().source : visible_work_path(), other_cards_,
+                 port_, isolation_ ? std::optional(isolation_->account) : std::nullopt);
   if (!command.ok()) return command.error();
+  if (view_) command.value().view = view_->holder().pid;
   const std::optional<TerminalSize>& terminal = order_.description.spec.terminal;
   if (*order_.description.requirement.image) {
     auto container = ContainerLaunch::prepare(order_, site_.offer.host, command.value());
@@ -382,9 +435,6 @@ Status AttemptRun::prepare_command() {
     container_->wrap(command.value(), terminal.has_value());
   }
   if (terminal) give_terminal(*terminal, command.value().argv);
-  if (isolation_ && uses_temp_folder)
-    if (Status given = hand_over_temp_folder(temp_folder_, isolation_->account); !given.ok())
-      return given;
   // With devices, `check_cards` may have the command built again, which needs the secrets.
   if (order_.allocation.devices.empty())
     secrets_.clear();
@@ -444,17 +494,31 @@ Status AttemptRun::launch(const std::vector<posix::Fd>& device_locks) {
   return success();
 }
 
+Launch AttemptRun::common_launch() const {
+  Launch launch;
+  launch.command = command_;
+  launch.locks = {folder_.descriptor()};
+  launch.umask = *order_.description.spec.umask;
+  launch.limits = limits_;
+  launch.is_container = container_ != nullptr;
+  launch.cpus = order_.allocation.cpus;
+  launch.space = space_;
+  return launch;
+}
+
 Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
                             const std::vector<posix::Fd>& device_locks) {
   const Result<posix::Fd> in = open_input();
   if (!in.ok()) return in.error();
-  Launch launch;
-  launch.command = command_;
-  launch.limits = limits_;
-  launch.is_container = container_ != nullptr;
-  launch.umask = *order_.description.spec.umask;
+  Launch launch = common_launch();
+  launch.lease = lease_ = lease_end();
+  launch.checks_folder = order_.description.spec.staging == StagingMode::none;
+  launch.outputs = literal_outputs(order_.description.spec);
+  if (mounts_) {
+    launch.mounts = mounts_->mounts();
+    launch.temp_folder = temp_folder_;
+  }
   launch.stdio = {in.value().get(), ready_->out.write.get(), ready_->err.write.get()};
-  launch.locks = {folder_.descriptor()};
   for (const posix::Fd& lock : device_locks) launch.locks.push_back(lock.get());
   launch.mark = folder_.next_trace({temp_folder_, posix::wall_clock()});
   launch.mark_to = folder_.order_descriptor();
@@ -487,7 +551,7 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             limit_to(order_.description.spec.time_limit);
           },
           [&](const SpawnFailed& failed) {
-            outcome_ = failure_of(command_.argv.front(), failed.failure);
+            outcome_ = start_failure(failed.failure);
             phase_ = Phase::closing;
           },
           [&](const FirstProcessEnded& ended) {
@@ -503,6 +567,12 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
             if (limits_.is_enforced) exceeded_ = exceeded;
           },
+          [&](const LeaseExpired&) {
+            decided_ = decided_.value_or(
+                Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
+            stopping_since_ = stopping_since_.value_or(now);
+            ending_ = true;
+          },
           [&](const AllGone& gone) {
             kill_notice_ = gone.kill_notice;
             none_is_left(gone.survivors, "its main process disappeared without an exit status");
@@ -513,6 +583,22 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             none_is_left(lost.survivors, "its guard process was killed");
           }},
       event);
+}
+
+Outcome AttemptRun::start_failure(const posix::SpawnFailure& failure) const {
+  if (failure.exit_status == ended_before_start) return decided_.value_or(Cancelled{});
+  if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
+  const std::string hint =
+      isolation_ && failure.errno_value == EACCES
+          ? "The job runs under the account " + isolation_->account.name +
+                ". Give that account access, or leave out --no-stage. An administrator can let "
+                "jobs "
+                "run as their submitters: see ISOLATION in gpl-worker(1)"
+          : "With --no-stage, the same path must exist on the machine that runs the job";
+  return FailedToStart{0, 125,
+                       "cannot use directory " + command_.working_folder + " on " +
+                           probe::host_name() + ": " + posix::errno_text(failure.errno_value) +
+                           ". " + hint};
 }
 
 void AttemptRun::none_is_left(int survivors, const char* why) {
@@ -535,7 +621,10 @@ void AttemptRun::none_is_left(int survivors, const char* why) {
 
 /// What was decided says by which signal it then ended.
 Outcome AttemptRun::settled(const Outcome& how) const {
-  if (!decided_ && exceeded_ && cancelled_by(how).signal == SIGKILL)
+  // A cgroup refuses a fork instead of killing, so the command may fail before the guard notices.
+  if (!decided_ && exceeded_ &&
+      (cancelled_by(how).signal == SIGKILL ||
+       (exceeded_->resource == LimitExceeded::Resource::processes && exit_status(how) != 0)))
     return Signalled{SIGKILL, false, exceeded_};
   if (!decided_) return how;
   if (timed_out()) return TimedOut{cancelled_by(how).signal};

@@ -17,13 +17,16 @@
 
 #include "attempt/container_signals.h"
 #include "attempt/limit_watch.h"
+#include "gpl/attempt/output_links.h"
+#include "gpl/attempt/temp_folder.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_limits.h"
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/packet_socket.h"
-#include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
 #include "gpl/posix/process_usage.h"
 #include "gpl/posix/signals.h"
@@ -44,57 +47,16 @@ constexpr std::int64_t stray_poll_ms = 25;
 constexpr std::int64_t tell_started_after_ms = 2;
 // A command that exits this soon after an interrupt is taken to have been stopped by it.
 constexpr std::int64_t interrupt_lasts_ms = 10'000;
+// The keeper normally ends an attempt whose lease is over, and gets this much time to do so.
+constexpr std::int64_t lease_slack_ms = 1000;
+// The timeout of poll does not count the time that the machine sleeps.
+constexpr std::int64_t lease_poll_ms = 1000;
+// After preparations that took this long, orders may be waiting that forbid the start.
+constexpr std::int64_t slow_preparation_ms = 100;
 constexpr std::int64_t leftover_grace_ms = posix::LeftoverProcesses::kill_grace.count_ms;
 
 std::int64_t guard_now_ms() { return posix::awake_clock().since_epoch_ms; }
 std::int64_t boot_now_ms() { return posix::boot_clock().since_epoch_ms; }
-
-/// Words that end with a NUL byte: how many there are of each kind, the words of the command, its
-/// environment, its folder, its view, and the IDs of its account if it has one.
-std::string pack(const posix::Command& command) {
-  std::string packed;
-  const auto add = [&](std::string_view word) { packed.append(word).push_back('\0'); };
-  add(std::to_string(command.argv.size()));
-  add(std::to_string(command.environment.size()));
-  for (const std::string& word : command.argv) add(word);
-  for (const std::string& entry : command.environment) add(entry);
-  add(command.working_folder);
-  add(std::to_string(command.view));
-  if (command.account) {
-    add(std::to_string(command.account->uid));
-    add(std::to_string(command.account->gid));
-    for (const std::uint32_t group : command.account->groups) add(std::to_string(group));
-  }
-  return packed;
-}
-
-posix::Command unpack(std::string_view packed) {
-  const auto next = [&] {
-    const std::string_view word = packed.substr(0, packed.find('\0'));
-    packed.remove_prefix(std::min(word.size() + 1, packed.size()));
-    return word;
-  };
-  posix::Command command;
-  command.argv.resize(number_in<std::size_t>(next()).value_or(0));
-  command.environment.resize(number_in<std::size_t>(next()).value_or(0));
-  for (std::string& word : command.argv) word = next();
-  for (std::string& entry : command.environment) entry = next();
-  command.working_folder = next();
-  command.view = number_in<pid_t>(next()).value_or(0);
-  if (packed.empty()) return command;
-  const auto next_id = [&] { return number_in<std::uint32_t>(next()).value_or(UINT32_MAX); };
-  command.account = JobAccount{next_id(), next_id()};
-  while (!packed.empty()) command.account->groups.push_back(next_id());
-  return command;
-}
-
-/// An NFS server ignores capabilities, so the search also needs the job's IDs. The exec is checked
-/// with the job's rights alone.
-posix::Program find_job_program(const posix::Command& command) {
-  std::optional<posix::AccountScope> as_job;
-  if (command.account) as_job.emplace(*command.account, posix::PrivilegeScope::Use::all);
-  return posix::find_program(command);
-}
 
 void add_stray_mark(std::vector<std::string>& environment) {
   const std::optional<std::string> mark = posix::stray_mark();
@@ -108,6 +70,16 @@ class GuardProcess {
  public:
   GuardProcess(Launch launch, posix::Fd link, bool stays)
       : launch_(std::move(launch)), link_(std::move(link)), stays_(stays) {}
+
+  /// The first command comes through the link, like the later ones.
+  explicit GuardProcess(posix::Fd link) : link_(std::move(link)), stays_(true) {
+    take_next();
+    posix::apply_job_limits();
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+      files.rlim_cur = std::min<rlim_t>(order_.open_files, files.rlim_max);
+      ::setrlimit(RLIMIT_NOFILE, &files);
+    }
+  }
 
   [[noreturn]] void run() {
     settle();
@@ -161,11 +133,20 @@ class GuardProcess {
 
   void start() {
     GuardReport report;
-    posix::Program program = find_job_program(launch_.command);
-    report.failure = program.failure;
+    const std::int64_t began_ms = guard_now_ms();
+    report.failure = prepare_folders();
+    posix::Program program;
+    if (report.failure.errno_value == 0) {
+      program = posix::find_program(launch_.command);
+      report.failure = program.failure;
+    }
+    if (guard_now_ms() - began_ms >= slow_preparation_ms) take_orders();
+    check_lease();
+    if (phase_ != Phase::running || interrupted_at_ms_)
+      report.failure = {ECANCELED, ended_before_start};
     if (report.failure.errno_value == 0 && write_mark(report.failure)) {
       ::umask(launch_.umask.value_or(own_umask_) & 0777U);
-      limits_ = LimitWatch(launch_.limits);
+      limits_ = LimitWatch(launch_.limits, launch_.cpus);
       launch_.command.cgroup = limits_.cgroup();
       add_stray_mark(launch_.command.environment);
       oom_score_->raise();
@@ -179,6 +160,47 @@ class GuardProcess {
     tell_at_ms_ = guard_now_ms() + tell_started_after_ms;
     if (first_ < 0) leave();
     schedule_scan();
+  }
+
+  posix::SpawnFailure prepare_folders() {
+    const posix::Command& command = launch_.command;
+    if (struct stat folder{};
+        launch_.checks_folder && ::stat((command.working_folder + "/.").c_str(), &folder) != 0)
+      return {errno, unusable_folder};
+    remove_dangling_output_links(launch_.outputs,
+                                 posix::seen_in(command.view, command.working_folder));
+    if (launch_.temp_folder.empty()) return {};
+    ::umask(0077);
+    if (::mkdir(launch_.temp_folder.c_str(), 0700) != 0) return {errno, no_temp_folder};
+    temp_folder_lock_ = protect_from_cleaning(launch_.temp_folder);
+    return {};
+  }
+
+  /// The keeper has a directory with contents removed, unless the keeper is gone.
+  void remove_temp_folder() {
+    if (!temp_folder_lock_.valid()) return;
+    temp_folder_lock_.reset();
+    if (::rmdir(launch_.temp_folder.c_str()) != 0 && parent_gone_)
+      (void)TempFolder::remove(launch_.temp_folder);
+  }
+
+  std::optional<std::int64_t> lease_due_in_ms() const {
+    const LeaseEnd& lease = launch_.lease;
+    if (lease.kill_at_ms == 0) return std::nullopt;
+    return lease.kill_at_ms - std::max<std::int64_t>(lease.grace_ms - lease_slack_ms, 0) -
+           boot_now_ms();
+  }
+
+  void check_lease() {
+    if (lease_due_in_ms().value_or(1) > 0) return;
+    const std::int64_t kill_at_ms = std::exchange(launch_.lease, {}).kill_at_ms;
+    if (phase_ == Phase::running) {
+      GuardReport report;
+      report.kind = GuardReport::Kind::lease_expired;
+      reports_.push_back(report);
+    }
+    return_next();
+    terminate(std::max<std::int64_t>(kill_at_ms - boot_now_ms(), 0));
   }
 
   void schedule_scan() {
@@ -211,8 +233,10 @@ class GuardProcess {
     if (limits_.due_at_ms()) wait_ms = std::min(wait_ms, *limits_.due_at_ms() - guard_now_ms());
     if (scan_at_ms_)
       wait_ms = std::min(wait_ms, first_ended_ ? stray_poll_ms : *scan_at_ms_ - guard_now_ms());
-    const bool waits =
-        deadline_ms_ || limits_.due_at_ms() || !reports_.empty() || next_ || scan_at_ms_;
+    const std::optional<std::int64_t> lease_ms = lease_due_in_ms();
+    if (lease_ms) wait_ms = std::min({wait_ms, *lease_ms, lease_poll_ms});
+    const bool waits = lease_ms || deadline_ms_ || limits_.due_at_ms() || !reports_.empty() ||
+                       next_ || scan_at_ms_;
     (void)::poll(events, 2, waits ? static_cast<int>(std::max<std::int64_t>(wait_ms, 0)) : -1);
     if (events[1].revents != 0) children_->take_one();
     return is_new || events[0].revents != 0;
@@ -237,6 +261,8 @@ class GuardProcess {
         next_ = take_launch();
       } else if (order_.attempt != number_) {
         continue;
+      } else if (order_.kind == GuardOrder::Kind::renew) {
+        launch_.lease = order_.lease;
       } else if (order_.kind == GuardOrder::Kind::end) {
         // What ends this one may be meant for the next as well: the parent knows.
         if (next_) {
@@ -257,7 +283,6 @@ class GuardProcess {
   /// Returns false if no process handles the order's signal.
   bool signal_handlers() const {
     if (launch_.is_container) return false;
-    const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
     std::vector<pid_t> handlers = posix::descendants(false);
     std::erase_if(handlers, [&](pid_t pid) {
       return (pid == first_ && order_.kind == GuardOrder::Kind::warn_below_first) ||
@@ -268,7 +293,7 @@ class GuardProcess {
   }
 
   void forward_signal(int number) {
-    if (!first_ended_ && !signal_inside(number, true)) ::kill(-first_, number);
+    if (first_ > 0 && !first_ended_ && !signal_inside(number, true)) ::kill(-first_, number);
     if (number != SIGINT && number != SIGTERM && number != SIGHUP) return;
     interrupted_at_ms_ = guard_now_ms();
     if (phase_ == Phase::lingering) terminate(leftover_grace_ms);
@@ -349,6 +374,7 @@ class GuardProcess {
       (void)posix::descendants(false);
       schedule_scan();
     }
+    check_lease();
     if (const auto exceeded = limits_.poll()) on_limit_exceeded(*exceeded);
     if (first_ended_ || guard_now_ms() >= tell_at_ms_) tell();
     if (!deadline_ms_ || guard_now_ms() < *deadline_ms_) return;
@@ -399,7 +425,7 @@ class GuardProcess {
   // If processes cannot be listed, only the command's group is known.
   void signal_attempt(const std::vector<pid_t>& seen, int number) const {
     posix::signal_all(seen, number);
-    if (seen.empty() && !posix::can_see_processes()) ::kill(-first_, number);
+    if (first_ > 0 && seen.empty() && !posix::can_see_processes()) ::kill(-first_, number);
   }
 
   GuardReport all_gone_report() const {
@@ -430,6 +456,7 @@ class GuardProcess {
     phase_ = Phase::over;
     deadline_ms_.reset();
     limits_ = {};
+    remove_temp_folder();
     for (const int lock : launch_.locks) ::close(lock);
     if (next_ && (ends || boot_now_ms() >= next_->order.until_ms)) return_next();
     GuardReport report = all_gone_report();
@@ -448,7 +475,8 @@ class GuardProcess {
   /// The one that failed to start was the last: whoever waits behind it begins elsewhere.
   [[noreturn]] void leave() {
     limits_ = {};
-    while (receive(posix::Blocking::no) == Received::order)
+    remove_temp_folder();
+    while (!parent_gone_ && receive(posix::Blocking::no) == Received::order)
       if (order_.kind == GuardOrder::Kind::start) next_ = take_launch();
     return_next();
     tell();
@@ -507,21 +535,10 @@ class GuardProcess {
     Launch launch;
   };
   Next take_launch() {
-    std::string_view packed = std::string_view(packet_).substr(0, packet_bytes_);
-    packed.remove_prefix(sizeof order_);
-    Next next{order_, {}};
-    Launch& launch = next.launch;
-    launch.mark = packed.substr(0, static_cast<std::size_t>(order_.mark_bytes));
-    packed.remove_prefix(launch.mark.size());
-    launch.command = unpack(packed);
-    launch.limits = order_.limits;
-    if (order_.umask >= 0) launch.umask = static_cast<std::uint32_t>(order_.umask);
-    launch.is_container = order_.is_container;
-    launch.stdio = {descriptors_[0], descriptors_[1], descriptors_[2]};
-    auto locks = descriptors_.begin() + 3;
-    if (!launch.mark.empty()) launch.mark_to = *locks++;
-    launch.locks.assign(locks, descriptors_.end());
-    return next;
+    return {order_, read_launch(order_,
+                                std::string_view(packet_).substr(sizeof order_,
+                                                                 packet_bytes_ - sizeof order_),
+                                descriptors_)};
   }
 
   /// What there is to tell, if anything.
@@ -544,8 +561,9 @@ class GuardProcess {
   std::optional<std::int64_t> scan_at_ms_;  ///< for strays, on a system without subreapers
   std::optional<posix::OomScore> oom_score_;
   LimitWatch limits_;
-  std::uint32_t number_ = 1;  ///< of the attempt
-  std::optional<Next> next_;  ///< begins when this one is over
+  posix::Fd temp_folder_lock_;  ///< while Launch::temp_folder exists
+  std::uint32_t number_ = 1;    ///< of the attempt
+  std::optional<Next> next_;    ///< begins when this one is over
   GuardOrder order_;
   std::string packet_;
   std::size_t packet_bytes_ = 0;
@@ -570,27 +588,10 @@ void run_guard(Launch launch, posix::Fd link, bool stays) {
   GuardProcess(std::move(launch), std::move(link), stays).run();
 }
 
-bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment until) {
-  GuardOrder order;
-  order.kind = GuardOrder::Kind::start;
-  order.attempt = number;
-  order.limits = launch.limits;
-  order.mark_bytes = static_cast<std::int32_t>(launch.mark.size());
-  order.until_ms = until.since_boot_ms;
-  if (launch.umask) order.umask = *launch.umask;
-  order.is_container = launch.is_container;
-  std::string packed = launch.mark + pack(launch.command);
-  std::vector<int> descriptors{launch.stdio.in, launch.stdio.out, launch.stdio.err};
-  if (!launch.mark.empty()) descriptors.push_back(launch.mark_to);
-  descriptors.insert(descriptors.end(), launch.locks.begin(), launch.locks.end());
-  return posix::send_packet(
-      link, std::string(reinterpret_cast<const char*>(&order), sizeof order) + packed,
-      posix::Blocking::no, descriptors);
-}
-
-void send_order(int link, const GuardOrder& order) {
-  posix::send_packet(link, {reinterpret_cast<const char*>(&order), sizeof order},
-                     posix::Blocking::yes);
+void run_isolated_guard(posix::Fd link) {
+  const sigset_t all = posix::blockable_signals();
+  ::sigprocmask(SIG_SETMASK, &all, nullptr);
+  GuardProcess(std::move(link)).run();
 }
 
 }  // namespace gpl::attempt

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <vector>
 
 #include "gpl/attempt/guard_runner.h"
 #include "gpl/posix/fd.h"
@@ -17,10 +18,15 @@ namespace gpl::attempt {
 constexpr std::int64_t orphan_grace_ms = 2000;
 /// As the exit status of a command that did not start, since its mark could not be written.
 constexpr int could_not_mark = 125;
+/// In the same place: Launch::checks_folder or Launch::temp_folder has failed, or the attempt was
+/// ended while the guard waited for a slow mount.
+constexpr int unusable_folder = 124;
+constexpr int no_temp_folder = 123;
+constexpr int ended_before_start = 122;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
-  enum class Kind : std::int32_t { signal, end, start, warn, warn_below_first };
+  enum class Kind : std::int32_t { signal, end, start, warn, warn_below_first, renew };
   Kind kind = Kind::signal;
   std::uint32_t attempt = 0;  ///< its number: what comes too late is for none
   std::int32_t signal_number = 0;
@@ -30,6 +36,11 @@ struct GuardOrder {
   std::int64_t umask = -1;     ///< of a start; -1 keeps the guard's own
   ResourceLimits limits = {};  ///< of a start
   bool is_container = false;   ///< of a start
+  bool checks_folder = false;  ///< of a start
+  bool is_in_file = false;  ///< of a start: the command is in the last descriptor, not the packet
+  std::int32_t cpus = 1;    ///< of a start
+  std::uint64_t open_files = 0;  ///< of a start: the soft limit that the keeper gives to jobs
+  LeaseEnd lease = {};           ///< of a start or a renewal
 };
 
 /// What the guard tells, some in one packet; the fields of the other kinds are zero.
@@ -41,6 +52,7 @@ struct GuardReport {
     all_gone,
     returned,  ///< the next attempt: it has not begun
     limit_exceeded,
+    lease_expired,
   };
   Kind kind = Kind::started;
   std::uint32_t attempt = 0;  ///< its number
@@ -52,7 +64,7 @@ struct GuardReport {
   LimitExceeded exceeded;
   std::array<char, 512> kill_notice = {};  ///< see AllGone; ends with a NUL byte
 };
-constexpr std::size_t most_reports_together = 6;
+constexpr std::size_t most_reports_together = 8;
 static_assert(std::is_trivially_copyable_v<GuardOrder>);
 static_assert(std::is_trivially_copyable_v<GuardReport>);
 
@@ -63,11 +75,18 @@ static_assert(std::is_trivially_copyable_v<GuardReport>);
 /// parent's end closes, the attempt is ended, and the guard. Never returns.
 [[noreturn]] void run_guard(Launch launch, posix::Fd link, bool stays);
 
+/// The same for a process that the root helper has forked. Its first command comes through `link`.
+[[noreturn]] void run_isolated_guard(posix::Fd link);
+
 /// Attempt `number` for a guard that stays, one at a time ahead; false when it is not there any
 /// more, or this is more than a packet takes. run_guard's own is number 1.
 bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment until);
 
-/// Sends an order without a command. Does nothing if the guard is gone.
+/// The reverse of `send_launch`. `body` is the packet after `order`.
+Launch read_launch(const GuardOrder& order, std::string_view body, std::vector<int> descriptors);
+
+/// Sends an order without a command. Does nothing if the guard is gone, or has long stopped
+/// reading.
 void send_order(int link, const GuardOrder& order);
 
 }  // namespace gpl::attempt

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "attempt/guard.h"
+#include "attempt/isolation/job_namespace.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/descendants.h"
@@ -20,6 +21,7 @@
 #include "gpl/posix/job_limits.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/packet_socket.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/signal_numbers.h"
 #include "gpl/posix/this_process.h"
 
@@ -36,6 +38,19 @@ constexpr std::int64_t sweep_patience_ms = 10'000;
 bool can_be_sent(const Launch& launch) {
   struct stat input = {};
   return !posix::is_macos() || ::fstat(launch.stdio.in, &input) != 0 || !S_ISSOCK(input.st_mode);
+}
+
+constexpr Moment no_start_deadline{std::numeric_limits<std::int64_t>::max()};
+
+bool may_be_alive(const GuardFamily& family, const GuardLink& link) {
+  return link.space ? link.space->is_usable() : family.has(link.guard);
+}
+
+/// The guard does not own the pipes, so it could not do this.
+void share_pipes(const Launch& launch) {
+  if (!launch.space) return;
+  for (const int end : {launch.stdio.in, launch.stdio.out, launch.stdio.err})
+    posix::share_pipe(end);
 }
 
 }  // namespace
@@ -55,20 +70,23 @@ void GuardFamily::let_stay(const Child& child) {
 }
 
 void GuardFamily::give(std::shared_ptr<GuardLink> link) {
-  if (keeps_guards_ && has(link->guard))
+  if (keeps_guards_ && may_be_alive(*this, *link))
     idle_.push_back({std::move(link), Moment{posix::boot_clock().since_epoch_ms} + idle_time});
 }
 
-std::shared_ptr<GuardLink> GuardFamily::take_idle() {
-  if (idle_.empty()) return nullptr;
-  std::shared_ptr<GuardLink> last = std::move(idle_.back().link);
-  idle_.pop_back();
-  return last;
+std::shared_ptr<GuardLink> GuardFamily::take_idle(const JobNamespace* space) {
+  const auto last = std::find_if(idle_.rbegin(), idle_.rend(),
+                                 [&](const Idle& each) { return each.link->space.get() == space; });
+  if (last == idle_.rend()) return nullptr;
+  std::shared_ptr<GuardLink> link = std::move(last->link);
+  idle_.erase(std::next(last).base());
+  return link;
 }
 
 std::optional<Moment> GuardFamily::end_idle(Moment now) {
-  std::erase_if(idle_,
-                [&](const Idle& each) { return each.until <= now || !has(each.link->guard); });
+  std::erase_if(idle_, [&](const Idle& each) {
+    return each.until <= now || (!each.link->space && !has(each.link->guard));
+  });
   return idle_.empty() ? std::nullopt : std::optional<Moment>(idle_.front().until);
 }
 
@@ -104,15 +122,17 @@ std::vector<pid_t> GuardFamily::orphans() const {
 }
 
 Status GuardRunner::start(const Launch& launch) {
-  constexpr Moment never{std::numeric_limits<std::int64_t>::max()};
-  while (std::shared_ptr<GuardLink> idle = can_be_sent(launch) ? family_.take_idle() : nullptr) {
+  share_pipes(launch);
+  while (std::shared_ptr<GuardLink> idle =
+             can_be_sent(launch) ? family_.take_idle(launch.space.get()) : nullptr) {
     number_ = idle->last + 1;
     // It was killed, or this is too much.
-    if (!send_launch(idle->socket.get(), number_, launch, never)) continue;
+    if (!send_launch(idle->socket.get(), number_, launch, no_start_deadline)) continue;
     idle->last = idle->current = number_;
     link_ = std::move(idle);
     return success();
   }
+  if (launch.space) return start_isolated(launch);
   int ends[2];
   if (!posix::make_packet_pair(ends)) {
     return posix::io_error("cannot create the guard's socket");
@@ -141,8 +161,26 @@ Status GuardRunner::start(const Launch& launch) {
   return success();
 }
 
+Status GuardRunner::start_isolated(const Launch& launch) {
+  int ends[2];
+  if (!posix::make_packet_pair(ends)) return posix::io_error("cannot create the guard's socket");
+  posix::Fd mine(ends[0]);
+  const posix::Fd guards(ends[1]);
+  const Result<pid_t> pid = launch.space->start(helper::Role::guard, guards.get());
+  if (!pid.ok()) return pid.error();
+  if (!send_launch(mine.get(), 1, launch, no_start_deadline))
+    return posix::io_error("cannot send the command to its guard");
+  number_ = 1;
+  link_ =
+      std::make_shared<GuardLink>(GuardLink{std::move(mine), {pid.value()}, 1, 1, 0, launch.space});
+  return success();
+}
+
 std::unique_ptr<Runner> GuardRunner::start_next(const Launch& next, Moment until) {
-  if (settled_ || lost_ || link_->last != number_ || !family_.keeps_guards()) return nullptr;
+  if (settled_ || lost_ || link_->last != number_ || !family_.keeps_guards() ||
+      link_->space != next.space)
+    return nullptr;
+  share_pipes(next);
   if (!can_be_sent(next) || !send_launch(link_->socket.get(), number_ + 1, next, until))
     return nullptr;
   auto runner = std::make_unique<GuardRunner>(family_);
@@ -174,6 +212,18 @@ void GuardRunner::end(std::int64_t grace_ms) {
   send_order(link_->socket.get(), order);
 }
 
+void GuardRunner::renew(const LeaseEnd& lease) {
+  if (!link_) return;
+  GuardOrder order{GuardOrder::Kind::renew, number_};
+  order.lease = lease;
+  send_order(link_->socket.get(), order);
+}
+
+void GuardRunner::abandon() {
+  if (link_ && !lost_ && (link_->space || family_.has(link_->guard)))
+    ::kill(link_->guard.pid, SIGKILL);
+}
+
 int GuardRunner::wait_ms() const { return lost_ && !settled_ ? sweep_again_ms : -1; }
 
 std::vector<RunnerEvent> GuardRunner::take_events() {
@@ -184,6 +234,14 @@ std::vector<RunnerEvent> GuardRunner::take_events() {
         link_->socket.get(), {reinterpret_cast<char*>(reports.data()), sizeof reports},
         posix::Blocking::no);
     if (packet.kind == posix::ReceivedPacket::Kind::nothing_yet) return events;
+    if (packet.size < sizeof(GuardReport) && link_->space) {
+      // If the helper's process is gone too, nothing has ended the rest of the attempt.
+      const bool has_survivors = packet.size > 0 || !link_->space->is_usable();
+      lost_ = true;
+      settle(false);
+      events.push_back(GuardLost{has_survivors ? 1 : 0});
+      break;
+    }
     if (packet.size == 0) {
       lost_ = true;
       lost_at_ms_ = posix::awake_clock().since_epoch_ms;
@@ -215,6 +273,9 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
       break;
     case GuardReport::Kind::limit_exceeded:
       events.push_back(report.exceeded);
+      break;
+    case GuardReport::Kind::lease_expired:
+      events.push_back(LeaseExpired{});
       break;
     case GuardReport::Kind::all_gone:
       if (report.survivors > 0) family_.let_stay(link_->guard);  // it goes on trying
@@ -274,6 +335,11 @@ FailedToStart failure_of(const std::string& program, const posix::SpawnFailure& 
                    : posix::errno_text(failure.errno_value);
     if (program == "uv")
       message += ". To use 'uv run' without uv, run 'uv sync' before you submit the job";
+  } else if (failure.exit_status == no_temp_folder) {
+    return {EIO, 125,
+            "cannot create the job's temporary directory (set the worker's TMPDIR to use another "
+            "location): " +
+                posix::errno_text(failure.errno_value)};
   } else if (failure.errno_value == ENOENT) {
     message += "its interpreter (the #! line) or its loader does not exist";
   } else if (failure.exit_status == could_not_mark) {

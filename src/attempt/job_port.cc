@@ -61,11 +61,10 @@ std::string with_port(std::string text, std::uint16_t port) {
   return text;
 }
 
-wire::from_keeper::ListenerFound find_listener(const std::vector<pid_t>& processes,
+wire::from_keeper::ListenerFound find_listener(const std::map<std::uint64_t, std::string>& own,
                                                std::uint16_t port, bool is_assigned) {
   constexpr std::size_t max_named_ports = 3;
   const std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
-  const std::map<std::uint64_t, std::string> own = posix::sockets_of(processes);
   wire::from_keeper::ListenerFound found;
   found.port = port;
   std::set<std::uint16_t> other_ports;

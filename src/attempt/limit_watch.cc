@@ -18,10 +18,10 @@ constexpr std::int64_t sample_pause_factor = 20;
 
 }  // namespace
 
-LimitWatch::LimitWatch(const ResourceLimits& limits) : limits_(limits) {
+LimitWatch::LimitWatch(const ResourceLimits& limits, int cpus) : limits_(limits) {
   if (limits.is_enforced) {
     static const std::optional<std::string> parent = posix::prepare_delegated_cgroup();
-    if (parent) cgroup_ = posix::JobCgroup::create(*parent, limits);
+    if (parent) cgroup_ = posix::JobCgroup::create(*parent, limits, cpus);
   }
   schedule(0);
 }

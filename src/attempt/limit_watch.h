@@ -15,7 +15,7 @@ namespace gpl::attempt {
 class LimitWatch {
  public:
   LimitWatch() = default;
-  explicit LimitWatch(const ResourceLimits& limits);
+  LimitWatch(const ResourceLimits& limits, int cpus);
 
   /// For posix::Command::cgroup.
   int cgroup() const { return cgroup_ ? cgroup_->descriptor() : -1; }

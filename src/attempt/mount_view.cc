@@ -3,9 +3,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <csignal>
 
-#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/socket.h"
@@ -28,17 +28,13 @@ bool mount_all(const std::string& folder, const MountView::Mounts& mounts) {
           posix::mount_overlay(mounts.lower, "work", AttemptFolder::overlay_name));
 }
 
-/// Sends a NUL byte once the mounts exist, or else the reason.
-[[noreturn]] void hold_view(int link, const std::function<Status()>& mount) {
+/// Sends one byte once the mounts exist.
+[[noreturn]] void hold_view(int link, const std::string& folder, const MountView::Mounts& mounts) {
   ::signal(SIGTERM, SIG_IGN);
   posix::close_descriptors_but({link});
   posix::set_process_title("gpl-view");
-  Status mounted = posix::check_view_support();
-  if (mounted.ok()) mounted = mount();
   char byte = 0;
-  if (!mounted.ok())
-    (void)posix::write_all(link, mounted.error().message);
-  else if (::write(link, &byte, 1) == 1)
+  if (posix::check_view_support().ok() && mount_all(folder, mounts) && ::write(link, &byte, 1) == 1)
     while (::read(link, &byte, 1) < 0 && errno == EINTR) {
     }
   ::_exit(0);
@@ -48,43 +44,18 @@ bool mount_all(const std::string& folder, const MountView::Mounts& mounts) {
 
 std::unique_ptr<MountView> MountView::make(GuardFamily& family, const AttemptFolder& folder,
                                            const Mounts& mounts) {
-  const auto mount = [&] {
-    return mount_all(folder.path(), mounts) ? success() : posix::io_error("cannot mount");
-  };
-  return start(family, folder, mount).value_or(nullptr);
-}
-
-Result<std::unique_ptr<MountView>> MountView::make_isolated(GuardFamily& family,
-                                                            const AttemptFolder& folder,
-                                                            const posix::JobMounts& mounts,
-                                                            const probe::DeviceNodes& hidden) {
-  return start(family, folder, [&]() -> Status {
-    if (Status entered = posix::enter_job_mounts(mounts); !entered.ok()) return entered;
-    return posix::hide_device_nodes(hidden.nvidia, hidden.drm)
-               ? success()
-               : posix::io_error("cannot hide the other GPUs");
-  });
-}
-
-Result<std::unique_ptr<MountView>> MountView::start(GuardFamily& family,
-                                                    const AttemptFolder& folder,
-                                                    const std::function<Status()>& mount) {
-  constexpr std::size_t max_reason_bytes = 1024;
   int ends[2];
-  if (!posix::make_socket_pair(ends)) return posix::io_error("cannot create a socket");
+  if (!posix::make_socket_pair(ends)) return nullptr;
   posix::Fd link(ends[0]);
   const pid_t pid = ::fork();
-  if (pid == 0) hold_view(ends[1], mount);
+  if (pid == 0) hold_view(ends[1], folder.path(), mounts);
   ::close(ends[1]);
-  if (pid < 0) return posix::io_error("cannot fork");
+  if (pid < 0) return nullptr;
   const GuardFamily::Child holder = family.add(pid);
-  std::string reply = posix::read_bytes(link.get(), 1).value_or("");
-  if (reply.starts_with('\0'))
+  if (!posix::read_bytes(link.get(), 1).value_or("").empty())
     return std::unique_ptr<MountView>(new MountView(holder, std::move(link)));
-  reply += posix::read_bytes(link.get(), max_reason_bytes).value_or("");
   (void)posix::remove_tree_at(folder.descriptor(), AttemptFolder::overlay_name);
-  return Error{Code::unsupported,
-               reply.empty() ? "the process that mounts its files was killed" : reply};
+  return nullptr;
 }
 
 }  // namespace gpl::attempt

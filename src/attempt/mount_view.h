@@ -3,11 +3,9 @@
 #include <memory>
 #include <string>
 
-#include <functional>
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/guard_runner.h"
 #include "gpl/posix/fd.h"
-#include "gpl/posix/job_mounts.h"
 #include "gpl/probe/device_nodes.h"
 
 namespace gpl::attempt {
@@ -26,18 +24,10 @@ class MountView {
   /// Each of `mounts` may be empty. Nothing where the system does not allow it. Forks.
   static std::unique_ptr<MountView> make(GuardFamily& family, const AttemptFolder& folder,
                                          const Mounts& mounts);
-  /// The view of a job under another account. Requires posix::is_privileged(). Forks.
-  static Result<std::unique_ptr<MountView>> make_isolated(GuardFamily& family,
-                                                          const AttemptFolder& folder,
-                                                          const posix::JobMounts& mounts,
-                                                          const probe::DeviceNodes& hidden);
   /// Its pid is posix::Command::view.
   const GuardFamily::Child& holder() const { return holder_; }
 
  private:
-  /// `mount` runs in the holder.
-  static Result<std::unique_ptr<MountView>> start(GuardFamily& family, const AttemptFolder& folder,
-                                                  const std::function<Status()>& mount);
   MountView(GuardFamily::Child holder, posix::Fd link) : holder_(holder), link_(std::move(link)) {}
 
   GuardFamily::Child holder_;

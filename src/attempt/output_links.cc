@@ -98,12 +98,18 @@ Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::E
   return success();
 }
 
-void remove_dangling_output_links(const JobSpec& spec, const std::string& work) {
+std::vector<std::string> literal_outputs(const JobSpec& spec) {
+  if (spec.staging != StagingMode::copy || spec.outputs.empty()) return {};
   const artifact::PathPatterns patterns(spec.outputs);
-  if (spec.staging != StagingMode::copy || patterns.literal_paths().empty()) return;
+  return {patterns.literal_paths().begin(), patterns.literal_paths().end()};
+}
+
+void remove_dangling_output_links(const std::vector<std::string>& outputs,
+                                  const std::string& work) {
+  if (outputs.empty()) return;
   const Result<posix::Fd> root = posix::open_folder(work);
   if (!root.ok()) return;
-  for (const std::string& literal : patterns.literal_paths()) {
+  for (const std::string& literal : outputs) {
     std::optional<std::string> target;
     std::string path;
     for (std::size_t end = 0; !target && end != std::string::npos;) {
@@ -114,7 +120,7 @@ void remove_dangling_output_links(const JobSpec& spec, const std::string& work) 
     if (target &&
         !lies_in_a_folder(
             (std::filesystem::path(path).parent_path() / *target).lexically_normal().string()) &&
-        ::faccessat(root.value().get(), path.c_str(), F_OK, 0) != 0 && errno == ENOENT)
+        ::faccessat(root.value().get(), path.c_str(), F_OK, AT_EACCESS) != 0 && errno == ENOENT)
       posix::unlink_job_path(root.value().get(), path);
   }
 }

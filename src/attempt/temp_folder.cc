@@ -11,11 +11,9 @@
 #include <string_view>
 #include <utility>
 
-#include <optional>
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
-#include "gpl/posix/privileges.h"
 #include "gpl/posix/random.h"
 #include "gpl/posix/spawn.h"
 
@@ -53,12 +51,9 @@ Status TempFolder::remove(const std::string& path) {
   const std::size_t slash = path.rfind('/');
   if (slash == std::string::npos || !path.substr(slash + 1).starts_with(prefix)) return success();
   struct stat status;
-  if (::lstat(path.c_str(), &status) != 0 || !S_ISDIR(status.st_mode)) return success();
-  std::optional<posix::AccountScope> as_job;
-  if (status.st_uid != ::geteuid()) {
-    if (!posix::is_privileged() || status.st_uid == 0) return success();
-    as_job.emplace(JobAccount{status.st_uid, status.st_gid});
-  }
+  if (::lstat(path.c_str(), &status) != 0 || !S_ISDIR(status.st_mode) ||
+      status.st_uid != ::geteuid())
+    return success();
   return posix::remove_tree_at(AT_FDCWD, path);
 }
 
@@ -97,7 +92,6 @@ void BackgroundRemoval::remove_all() const {
   std::vector<int> kept;
   for (const Tree& tree : trees_) kept.push_back(tree.at);
   posix::close_descriptors_but(std::move(kept));
-  const posix::PrivilegeScope unprivileged(posix::PrivilegeScope::Use::none);
   ::setpriority(PRIO_PROCESS, 0, low_priority);
   for (const std::string& path : temp_folders_) (void)TempFolder::remove(path);
   for (const Tree& tree : trees_) (void)posix::remove_tree_at(tree.at, tree.name);

@@ -167,22 +167,4 @@ std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self) {
   return Submitter{"", PeerId{*peer}, *user};
 }
 
-JobAccount anonymous_account() {
-  return {first_reserved_id, first_reserved_id, device_groups(own_account())};
-}
-
-posix::JobMounts mounts_for(const Isolation& isolation) {
-  posix::JobMounts mounts{isolation.account, system_home};
-  mounts.adds_account = is_reserved_id(isolation.account.uid);
-  if (mounts.adds_account) mounts.directories.push_back({isolation.account.home, true});
-  for (const std::string& path : isolation.readable) mounts.directories.push_back({path});
-  return mounts;
-}
-
-Status check_isolation() {
-  const Result<AccountTable> table = read_account_table();
-  if (!table.ok()) return table.error();
-  return posix::run_with_job_mounts({anonymous_account(), system_home, {{system_home}}}, [] {});
-}
-
 }  // namespace gpl::config

@@ -14,7 +14,6 @@
 
 #include "gpl/auth/key.h"
 #include "gpl/config/configuration.h"
-#include "gpl/config/job_accounts.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
 #include "gpl/config/system_worker.h"
@@ -23,7 +22,6 @@
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/job_limits.h"
 #include "gpl/posix/machine_info.h"
-#include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
 
 namespace gpl::config {
@@ -78,17 +76,6 @@ std::string date_of(Instant at) {
   char text[64];
   if (::gmtime_r(&seconds, &parts) == nullptr) return "an invalid time";
   return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M UTC", &parts));
-}
-
-Finding judge_isolation() {
-  const Result<Configuration> configuration = read_configuration("/etc/gpl/gpl.toml");
-  if (!posix::is_privileged() && configuration.ok() && configuration.value().isolate_jobs == false)
-    return {Level::warn, "isolation",
-            "off, so every job can read the cluster key and other users' jobs. Remove isolate_jobs "
-            "from /etc/gpl/gpl.toml and restart the worker"};
-  if (const Status usable = check_isolation(); !usable.ok())
-    return {Level::fail, "isolation", "jobs cannot start: " + usable.error().message};
-  return {Level::ok, "isolation", "each user's new jobs run under a separate account"};
 }
 
 }  // namespace
@@ -242,6 +229,12 @@ std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
   return findings;
 }
 
+Finding warn_of_no_isolation() {
+  return {Level::warn, "isolation",
+          "off, so every job can read the cluster key and other users' jobs. Remove isolate_jobs "
+          "from /etc/gpl/gpl.toml and restart the worker"};
+}
+
 std::vector<Finding> check_process(const probe::User& user, Instant now, const std::string& root) {
   const posix::JobLimits limits = posix::job_limits();
   std::vector<Finding> findings = {
@@ -250,7 +243,6 @@ std::vector<Finding> check_process(const probe::User& user, Instant now, const s
   if (!posix::is_macos()) findings.push_back(check_lingering(user, root));
   if (const Status usable = posix::check_inspection_tools(); !usable.ok())
     findings.push_back({Level::warn, "processes", usable.error().message});
-  if (user.home == system_home) findings.push_back(judge_isolation());
   return findings;
 }
 

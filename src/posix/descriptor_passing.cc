@@ -5,6 +5,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 namespace gpl::posix {
 namespace {
@@ -59,12 +60,13 @@ ReceivedPacket receive_with_descriptors(int socket, std::span<char> buffer,
   if (got <= 0) return {Kind::end};
   const auto size = static_cast<std::size_t>(got);
   if (descriptors == nullptr) return {Kind::packet, size};
-  if ((message.msg_flags & MSG_CTRUNC) != 0) return {Kind::descriptors_lost, size};
   if (message.msg_controllen != 0) {
     descriptors->resize((control.head.cmsg_len - CMSG_LEN(0)) / sizeof(int));
     std::memcpy(descriptors->data(), CMSG_DATA(&control.head), descriptors->size() * sizeof(int));
   }
-  return {Kind::packet, size};
+  if ((message.msg_flags & MSG_CTRUNC) == 0) return {Kind::packet, size};
+  for (const int descriptor : std::exchange(*descriptors, {})) ::close(descriptor);
+  return {Kind::descriptors_lost, size};
 }
 
 }  // namespace gpl::posix

@@ -4,8 +4,18 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 
 namespace gpl::posix {
+namespace {
+
+std::atomic<bool> has_isolated_jobs = false;
+
+}  // namespace
+
+bool isolates_jobs() { return has_isolated_jobs; }
+
+void start_isolating_jobs() { has_isolated_jobs = true; }
 
 std::vector<gid_t> supplementary_groups() {
   const int count = std::max(::getgroups(0, nullptr), 0);

@@ -272,8 +272,8 @@ SelfRestart::SelfRestart(std::string state_directory)
 int SelfRestart::execute() const {
   const std::string request = state_directory_ + "/peer/" + restart_request;
   std::string binary = read_or_empty(request);
-  // A process without the capabilities must not choose the binary that gets them.
-  if (binary.empty() || posix::is_privileged()) binary = posix::started_as();
+  // The system worker must run the same binary as the root helper.
+  if (binary.empty() || posix::isolates_jobs()) binary = posix::started_as();
   std::vector<std::string> arguments = posix::own_arguments();
   if (arguments.empty())
     return cli::complain_of(posix::io_error("cannot read the worker's arguments"), exit_no_service);

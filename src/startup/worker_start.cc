@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "gpl/attempt/isolation.h"
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/config/job_environment.h"
@@ -16,6 +17,7 @@
 #include "gpl/config/set_up_check.h"
 #include "gpl/core/text.h"
 #include "gpl/engine/allocation.h"
+#include "gpl/helper/root_helper.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/peer/offer.h"
 #include "gpl/posix/clock.h"
@@ -57,11 +59,14 @@ Result<peer::Lending> find_allocation(const peer::Lending& lending) {
   return allocated;
 }
 
+/// The system unit of gpl 0.2.0 grants them, and an administrator may have kept a copy of it.
+bool has_unit_capabilities() { return ::geteuid() != 0 && posix::has_privileges(0); }
+
 }  // namespace
 
 int start_ephemeral(const cli::ParsedOptions& options) {
   const auto failed = [](const Error& error) { return cli::complain_of(error, exit_no_service); };
-  if (posix::is_privileged()) posix::drop_privileges();
+  if (has_unit_capabilities()) posix::drop_privileges();
   const Result<EphemeralOptions> ephemeral = read_ephemeral_options(options);
   if (!ephemeral.ok()) return failed(ephemeral.error());
   Result<Service> made = make_service(options, true);
@@ -98,16 +103,23 @@ int start_ephemeral(const cli::ParsedOptions& options) {
 }
 
 int start_worker(const cli::ParsedOptions& options, bool lends) {
-  // The system unit's capabilities are meant for the keeper. The peer enables them only briefly.
-  const posix::PrivilegeScope unprivileged(posix::PrivilegeScope::Use::none);
+  // This comes before the first file that the worker's account can write is read.
+  if (has_unit_capabilities()) {
+    if (const Status forked = helper::fork_listener(); !forked.ok())
+      cli::complain(forked.error().message);
+    posix::drop_privileges();
+  }
   Result<Service> service = make_service_with_key(options, lends);
   if (!service.ok()) {
     cli::complain(service.error().message);
     return service.error().code == Code::invalid ? cli::exit_usage : exit_no_service;
   }
   const std::string& state = service.value().folders.state;
-  if (posix::is_privileged() && service.value().options.configuration.isolate_jobs != true)
-    posix::drop_privileges();
+  if (service.value().options.configuration.isolate_jobs == true) {
+    posix::start_isolating_jobs();
+    // The listener needs a connection to stay. The peer reports a failure, and tries again.
+    (void)attempt::connect_to_helper();
+  }
   const Result<bool> is_known = posix::exists_at(AT_FDCWD, state);
   if (is_known.ok() && !is_known.value())
     if (const std::string words = config::words_on_other_peers(state); !words.empty())

@@ -88,6 +88,7 @@ GPL_TRAVELS(AttemptOrder, "launch specification");
 GPL_TRAVELS(GangPlan, "gang plan");
 GPL_TRAVELS(GangMessage, "gang message");
 GPL_TRAVELS(JobDescription, "job description");
+GPL_TRAVELS(PythonEnvironment, "Python environment");
 GPL_TRAVELS(Command, "command");
 GPL_TRAVELS(std::vector<Command>, "commands");
 GPL_TRAVELS(StatePart, "state part");

@@ -2,9 +2,13 @@
 #include <span>
 
 #include "commands.h"
+#include "gpl/attempt/isolation.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/config/system_worker.h"
+#include "gpl/helper/root_helper.h"
 #include "gpl/posix/crash_report.h"
+#include "gpl/posix/privileges.h"
+#include "gpl/posix/spawn.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/startup/worker_control.h"
 #include "gpl/startup/worker_start.h"
@@ -142,18 +146,32 @@ int keep(Call& call) {
   options.version = GPL_VERSION;
   posix::record_crash_in(probe::last_crash_path(options.state_folder));
   options.hides_other_gpus = config::is_system_state(options.state_folder);
+  bool isolates_jobs = options.hides_other_gpus;
   // A configuration that cannot be read is the peer's to complain of.
   if (const Result<config::Folders> folders = config::user_folders(); folders.ok()) {
     const Result<config::Configuration> configuration = own_configuration(folders.value());
     if (configuration.ok()) {
+      isolates_jobs = isolates_jobs && configuration.value().isolate_jobs != false;
       options.forward_env = configuration.value().forward_env;
       options.hides_other_gpus =
           configuration.value().hide_other_gpus.value_or(options.hides_other_gpus);
     }
   }
+  if (isolates_jobs) posix::start_isolating_jobs();
   const Status kept = attempt::run_keeper(options);
   if (kept.ok()) return 0;
   complain("keeper: " + kept.error().message);
+  return 1;
+}
+
+int help_as_root(Call&) {
+  // systemd passes the connection as standard input, which guards and their jobs must not inherit.
+  posix::Fd connection(posix::above_stdio(STDIN_FILENO));
+  ::close(STDIN_FILENO);
+  posix::open_missing_stdio();
+  const Status served = helper::serve_connection(std::move(connection), attempt::serve_as_job);
+  if (served.ok()) return 0;
+  complain("helper: " + served.error().message);
   return 1;
 }
 
@@ -177,5 +195,7 @@ const Command coordinator_command = {.name = "coordinator",
 
 /// gpl keeper STATE_FOLDER: a peer starts it (gpl/attempt/keeper.h).
 const Command keeper_command = {.name = "keeper", .summary = "", .run = keep};
+/// gpl-helper.socket starts it (gpl/helper/root_helper.h).
+const Command helper_command = {.name = "__helper", .summary = "", .run = help_as_root};
 
 }  // namespace gpl::cmd

@@ -28,12 +28,28 @@
 namespace gpl::attempt {
 
 class ContainerLaunch;
+class MountSet;
 class MountView;
 class SaveEvents;
 class WriteSignals;
 
 /// A file in a Python environment that has travelled.
 inline constexpr const char* travelled_mark = "/.travelled";
+
+/// Where a job's Python environment is on this machine.
+struct PythonPlace {
+  std::string root;
+  std::string program;
+  bool may_have_travelled = false;
+  friend auto operator<=>(const PythonPlace&, const PythonPlace&) = default;
+};
+/// What the files there say about it.
+struct PythonFiles {
+  bool is_python3_alone = false;
+  bool has_travelled = false;
+  bool is_venv = false;
+  bool is_conda = false;
+};
 
 /// What is looked up on this machine once for all tasks of a placing.
 struct Groundwork {
@@ -96,6 +112,10 @@ struct AttemptSite {
   std::shared_ptr<SaveEvents> save_events = {};  ///< once a job with a checkpoint has started
   /// The latest warnings about GPUs that a task of an array has printed.
   std::set<std::pair<JobId, std::string>> gpu_warnings = {};
+  /// What a keeper has looked up in the background. Other places are inspected when they are used.
+  std::map<PythonPlace, PythonFiles> python_files = {};
+  /// See HeldAttempts::kill_at. Empty: no attempt has a lease.
+  std::function<std::optional<Moment>(const Fence&)> kill_at = {};
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output
@@ -113,6 +133,14 @@ class AttemptRun {
 
   /// Must be called before `mount` and `begin`.
   void confine(const ResourceLimits& limits, Boxed<Isolation> isolation);
+  /// Null unless it runs under an account of its own.
+  const Isolation* isolation() const { return isolation_.get(); }
+  /// Which device nodes it must not see depends on a test that is still running.
+  bool awaits_hiding_check() const;
+  /// Nothing if the worker does not hide them, or cannot.
+  std::optional<probe::DeviceNodes> nodes_to_hide() const;
+  /// With an `isolation`, this must precede `mount` and `begin`. `space` hides `nodes_to_hide`.
+  void enter(std::shared_ptr<JobNamespace> space);
   /// Equal for attempts that may use the same private copy, one after the other.
   std::string copy_key() const;
   /// Its files are those of the folder `lower`, under an overlay; "": they are in `work`. False
@@ -184,8 +212,12 @@ class AttemptRun {
   virtual std::string sole_error_output() = 0;
 
   AttemptSite& site() const { return site_; }
-  const posix::Command& command() const { return command_; }
+  /// What the command and those of `gpl exec` have in common.
+  Launch common_launch() const;
+  /// Null unless it has an `isolation`.
+  const std::shared_ptr<JobNamespace>& space() const { return space_; }
   /// The path by which this process reaches the job's directory, through its overlay if it has one.
+  /// The overlay of an isolated job is out of reach.
   std::string visible_work_path() const;
   /// Null unless the job has an image.
   const ContainerLaunch* container() const { return container_.get(); }
@@ -221,10 +253,11 @@ class AttemptRun {
   void place(Moment now);
   bool has_nvidia_card() const;
   bool should_hide_others() const;
-  bool awaits_hiding_check() const;
-  /// Nothing if the worker does not hide them, or cannot.
-  std::optional<probe::DeviceNodes> nodes_to_hide() const;
+  void report_visible_gpus(const char* reason);
   Status isolate(const std::string& lower);
+  LeaseEnd lease_end() const;
+  void renew_lease();
+  Outcome start_failure(const posix::SpawnFailure& failure) const;
   Status prepare();
   Status prepare_command();
   Status check_cards();
@@ -251,6 +284,8 @@ class AttemptRun {
   AttemptFolder folder_;
   std::unique_ptr<Runner> runner_;
   std::unique_ptr<MountView> view_;
+  std::shared_ptr<JobNamespace> space_;
+  std::unique_ptr<MountSet> mounts_;  ///< in `space_`
   std::unique_ptr<ContainerLaunch> container_;
   std::string temp_folder_;
   bool has_temp_folder_ = false;
@@ -283,6 +318,8 @@ class AttemptRun {
   std::optional<Moment> terminate_at_;  ///< after a warning that was not for the time limit
   std::optional<Moment> stopping_since_;
   std::optional<Moment> kill_at_;
+  std::optional<Moment> abandon_at_;  ///< unless the guard has reported the start by then
+  LeaseEnd lease_;                    ///< as the guard knows it
   std::optional<Interruption> interruption_;
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
   std::optional<Outcome> outcome_;
@@ -292,7 +329,6 @@ class AttemptRun {
   std::string kill_notice_;
   ResourceLimits limits_;
   Boxed<Isolation> isolation_;
-  Status isolated_ = success();            ///< the result of the last `isolate`
   std::optional<LimitExceeded> exceeded_;  ///< only if it is enforced
   std::vector<std::string> limit_notices_;
 };

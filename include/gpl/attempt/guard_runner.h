@@ -14,9 +14,18 @@
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
+#include "gpl/posix/job_mounts.h"
 #include "gpl/posix/spawn.h"
 
 namespace gpl::attempt {
+
+class JobNamespace;
+
+/// When a guard ends its attempt by itself, so that a stalled keeper cannot let it run on.
+struct LeaseEnd {
+  std::int64_t kill_at_ms = 0;  ///< by posix::boot_clock; 0: the attempt has no lease
+  std::int64_t grace_ms = 0;    ///< SIGTERM comes this much earlier
+};
 
 /// One attempt to run: the descriptors stay the caller's, who closes its copies after `start`.
 struct Launch {
@@ -30,6 +39,15 @@ struct Launch {
   std::optional<std::uint32_t> umask = {};  ///< of the command; by default that of this process
   ResourceLimits limits = {};
   bool is_container = false;  ///< the command is a container runtime
+  int cpus = 1;               ///< for its CPU weight
+  LeaseEnd lease = {};
+  // The guard does the following, because a job's paths may be on a mount that hangs.
+  bool checks_folder = false;             ///< that the command's working folder is a directory
+  std::vector<std::string> outputs = {};  ///< for remove_dangling_output_links
+  // For a command with an account:
+  std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
+  std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first
+  std::string temp_folder = {};  ///< the guard creates it, and removes it if it is empty
 };
 
 struct Started {
@@ -57,8 +75,11 @@ struct GuardLost {
   int survivors = 0;
 };
 
-using RunnerEvent =
-    std::variant<Started, SpawnFailed, FirstProcessEnded, AllGone, GuardLost, LimitExceeded>;
+/// The guard has begun to end the attempt, because its LeaseEnd has come.
+struct LeaseExpired {};
+
+using RunnerEvent = std::variant<Started, SpawnFailed, FirstProcessEnded, AllGone, GuardLost,
+                                 LimitExceeded, LeaseExpired>;
 
 /// Runs one attempt: start, signal, end, events. Each call returns at once.
 ///
@@ -83,6 +104,11 @@ class Runner {
 
   /// SIGTERM to every process of the attempt, SIGKILL to those left after `grace_ms`.
   virtual void end(std::int64_t grace_ms) = 0;
+
+  /// Replaces Launch::lease.
+  virtual void renew(const LeaseEnd& /*lease*/) {}
+  /// Kills a guard that is stuck before the start of its command. GuardLost follows.
+  virtual void abandon() {}
 
   /// The runner of an attempt that begins as soon as this one's is over, if that is by `until`.
   /// Nothing when it cannot have one; each has one at most.
@@ -128,8 +154,8 @@ class GuardFamily {
   void keep_guards() { keeps_guards_ = true; }
   bool keeps_guards() const { return keeps_guards_; }
   void give(std::shared_ptr<GuardLink> link);
-  /// Nothing: there is none.
-  std::shared_ptr<GuardLink> take_idle();
+  /// Returns a guard in that namespace, or null.
+  std::shared_ptr<GuardLink> take_idle(const JobNamespace* space);
   /// Ends those that had nothing to do for long; returns when the next one is due.
   std::optional<Moment> end_idle(Moment now);
 
@@ -166,6 +192,8 @@ struct GuardLink {
   std::uint32_t last = 0;      ///< that it was given
   std::uint32_t current = 0;   ///< whose reports come
   std::uint32_t returned = 0;  ///< that it has given back, the latest
+  /// If set, the guard is a child of the root helper, which ends what a killed guard leaves.
+  std::shared_ptr<JobNamespace> space = {};
 };
 
 /// The Runner that has a guard, a forked process. The calling process must be single-threaded and
@@ -184,11 +212,14 @@ class GuardRunner : public Runner {
   void signal(int signal_number) override;
   void warn(int signal_number, bool spares_first) override;
   void end(std::int64_t grace_ms) override;
+  void renew(const LeaseEnd& lease) override;
+  void abandon() override;
   int descriptor() const override { return link_ ? link_->socket.get() : -1; }
   int wait_ms() const override;
   std::vector<RunnerEvent> take_events() override;
 
  private:
+  Status start_isolated(const Launch& launch);
   void take(const GuardReport& report, std::vector<RunnerEvent>& events);
   void sweep_after_loss(std::vector<RunnerEvent>& events);
   void settle(bool guard_stays);

@@ -3,6 +3,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,9 +21,9 @@ bool is_port_taken(std::uint16_t port);
 /// Replaces each {port} in `text`. The shell's ${port} stays as it is.
 std::string with_port(std::string text, std::uint16_t port);
 
-/// Finds the socket on which one of `processes` listens on the port. The result has no `request`.
-/// `is_assigned`: gpl gave the job this port.
-wire::from_keeper::ListenerFound find_listener(const std::vector<pid_t>& processes,
+/// Finds the socket among `own`, a result of posix::sockets_of, that listens on the port. The
+/// result has no `request`. `is_assigned`: gpl gave the job this port.
+wire::from_keeper::ListenerFound find_listener(const std::map<std::uint64_t, std::string>& own,
                                                std::uint16_t port, bool is_assigned);
 /// The warning for ListenerFound::is_exposed.
 std::string format_exposure(std::uint16_t port, std::string_view peer);

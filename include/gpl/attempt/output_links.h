@@ -24,6 +24,9 @@ Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::E
 
 /// A staged link that `--out` names may lead to a disk of the submitter's machine. If it leads
 /// nowhere on this one, it is removed from `work`, so that the job can create its output there.
-void remove_dangling_output_links(const JobSpec& spec, const std::string& work);
+/// This follows the link, and so can wait for a hung mount.
+void remove_dangling_output_links(const std::vector<std::string>& outputs, const std::string& work);
+/// The `outputs` of a job for that function: the patterns that are plain paths.
+std::vector<std::string> literal_outputs(const JobSpec& spec);
 
 }  // namespace gpl::attempt

@@ -10,7 +10,6 @@
 #include "gpl/core/confinement.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
-#include "gpl/posix/job_mounts.h"
 
 /// The accounts under which the system worker runs jobs. See docs/isolation.md.
 namespace gpl::config {
@@ -50,13 +49,5 @@ Status check_account_table();
 Result<Isolation> isolation_for(const Submitter& owner, PeerId self);
 /// Returns the owner for whom a reserved account was created.
 std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self);
-/// An account that owns nothing, and can read what every job can read.
-JobAccount anonymous_account();
-
-/// Returns the mounts of the account's home directory and of the readable directories.
-posix::JobMounts mounts_for(const Isolation& isolation);
-
-/// Fails, with the remedy, if this process cannot isolate jobs or the table cannot be used.
-Status check_isolation();
 
 }  // namespace gpl::config

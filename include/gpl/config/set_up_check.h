@@ -37,4 +37,7 @@ Finding judge_open_files(std::uint64_t limit);
 Finding judge_user(const probe::User& user);
 Finding check_lingering(const probe::User& user, const std::string& root);
 
+/// For a system worker with `isolate_jobs = false`.
+Finding warn_of_no_isolation();
+
 }  // namespace gpl::config

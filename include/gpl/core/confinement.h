@@ -44,7 +44,7 @@ struct ResourceLimits {
 struct LimitExceeded {
   enum class Resource : std::uint8_t { memory = 0, processes = 1 };
   Resource resource = Resource::memory;
-  std::uint64_t limit = 0;  ///< 0: the job had none, and the machine ran out
+  std::uint64_t limit = 0;  ///< 0: the machine ran out, not the job
   std::uint64_t peak = 0;   ///< the highest measurement
   friend bool operator==(const LimitExceeded&, const LimitExceeded&) = default;
 };

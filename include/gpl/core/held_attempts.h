@@ -66,6 +66,8 @@ class HeldAttempts {
   void started(const Fence& fence, Instant at);
   /// Somebody wants it ended: that is how it will have ended. False: it is being ended already.
   bool end(const Fence& fence);
+  /// When its processes must get SIGKILL unless its lease is renewed. Nothing if it has no lease.
+  std::optional<Moment> kill_at(const Fence& fence) const;
   /// Those whose leases leave just the time to end them, each once.
   std::vector<EndProcesses> end_leases(Moment now);
   /// No process of it is left, or none ever was. The clocks are those of when this was seen: a

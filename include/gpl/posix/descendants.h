@@ -33,6 +33,8 @@ std::vector<pid_t> strays_of(pid_t supervisor, pid_t session);
 /// children that it inherited through exec and that are none of its attempt's.
 /// `root`: starts at that process instead of this one.
 std::vector<pid_t> descendants(bool outside_session, pid_t root = 0);
+/// The children of this process, including zombies. Only Linux lists them.
+std::vector<pid_t> own_children();
 /// Returns nothing if the process is gone.
 std::optional<pid_t> parent_of(pid_t pid);
 /// The first 15 bytes of its program's name, or "" if the process is gone.

@@ -10,8 +10,11 @@
 namespace gpl::posix {
 
 /// Returns the descendants of this process that have the file at `path` open, which is relative to
-/// the directory `at`. It returns none where the system does not say.
-std::vector<pid_t> descendants_holding(int at, const std::string& path);
+/// the directory `at`. It returns none where the system does not say. `root` names another process.
+std::vector<pid_t> descendants_holding(int at, const std::string& path, pid_t root = 0);
+/// Whether a process of any account has this file of the caller open for writing. Only Linux can
+/// tell.
+bool is_open_for_writing(int at, const std::string& path);
 
 /// Returns a descriptor that becomes readable when the process has exited. It need not be a child.
 Fd watch_exit(pid_t process);

@@ -7,8 +7,8 @@
 #include "gpl/posix/fd.h"
 
 /// Access to paths that a job controls. An isolated job could replace any directory in such a path
-/// with a link to the worker's files, so a privileged process follows no symbolic link in it. For
-/// other processes these are the plain system calls. All of them set errno on failure.
+/// with a link to the worker's files, so a process that isolates jobs follows no symbolic link in
+/// it. For other processes these are the plain system calls. All of them set errno on failure.
 namespace gpl::posix {
 
 Fd open_job_path(int at, const std::string& path, int flags);

@@ -1,10 +1,6 @@
 #pragma once
 
-#include <sys/types.h>
-
-#include <functional>
 #include <string>
-#include <vector>
 
 #include "gpl/core/confinement.h"
 #include "gpl/core/result.h"
@@ -12,37 +8,49 @@
 
 namespace gpl::posix {
 
-/// What an isolated job sees of the worker's directory. The directories that it gets are ID-mapped
-/// mounts: their files belong to the worker on disk, and to the job's account in the mount.
-struct JobMounts {
-  struct Directory {
-    std::string path;
-    bool is_writable = false;
-    std::string source = {};  ///< empty: the same as `path`
-  };
-  /// `parent`/`upper` becomes an overlay of `lower`. `scratch` is created beside it.
-  struct Overlay {
-    std::string lower;  ///< empty: no overlay
-    std::string parent;
-    std::string upper;
-    std::string scratch;
-  };
-  JobAccount account;
-  std::string hidden;  ///< appears empty, except for the directories below
-  std::vector<Directory> directories = {};
-  Overlay overlay = {};
-  bool adds_account = false;  ///< to the job's copies of /etc/passwd and /etc/group
+/// A directory of the worker that isolated jobs see. It is an ID-mapped mount: its files belong to
+/// the worker on disk, and to the job's account in the mount.
+struct JobMount {
+  enum class Kind { read_only, writable, overlay };
+  /// An overlay creates this directory beside `path`.
+  static constexpr const char* overlay_scratch = "overlay";
+
+  Kind kind = Kind::read_only;
+  std::string path;    ///< where jobs see it; on disk, the upper layer of an overlay
+  std::string source;  ///< the directory on disk; the lower layer of an overlay
+  friend bool operator==(const JobMount&, const JobMount&) = default;
 };
 
-/// Moves the calling thread into a new mount namespace with these mounts. Requires is_privileged().
-Status enter_job_mounts(const JobMounts& mounts);
-/// Runs `work` in a temporary thread that has these mounts, and waits for it.
-Status run_with_job_mounts(const JobMounts& mounts, const std::function<void()>& work);
+/// The mount namespace of a single-threaded root process. The worker's directory appears empty in
+/// it, except for the mounts that are added.
+///
+/// The worker controls everything in its directory and is not trusted, so no path is resolved
+/// through a symbolic link or to a place outside it.
+class JobMounts {
+ public:
+  /// Moves the calling process into a new namespace that hides the directory `hidden`.
+  static Result<JobMounts> enter(const std::string& hidden, const JobAccount& worker,
+                                 const JobAccount& job);
 
-Fd mount_namespace_of(pid_t process);
-/// Replaces the mounts `before` with `after` in a namespace that `enter_job_mounts` created.
-Status replace_job_mounts(int mount_namespace, const JobAccount& account,
-                          const std::vector<JobMounts::Directory>& before,
-                          const std::vector<JobMounts::Directory>& after);
+  /// Both paths must be absolute and below the hidden directory. Mounts cannot be nested.
+  Status add(const JobMount& mount);
+  /// May leave a short-lived child, which waits for the sync with which an overlay ends.
+  void remove(const std::string& path);
+  /// Adds the job's account to this namespace's copies of /etc/passwd and /etc/group.
+  Status add_account_entries() const;
+
+ private:
+  std::string relative(const std::string& path) const;
+  Result<Fd> map_directory(const std::string& path, bool is_writable) const;
+  Status attach(const std::string& source, const std::string& target, bool is_writable) const;
+  Status mount_overlay(const std::string& lower, const std::string& upper) const;
+  bool detach(const std::string& target) const;
+
+  std::string hidden_;
+  JobAccount job_;
+  Fd on_disk_;  ///< the hidden directory
+  Fd cover_;    ///< the tmpfs over it
+  Fd mapping_;
+};
 
 }  // namespace gpl::posix

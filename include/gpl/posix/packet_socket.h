@@ -5,6 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/posix/fd.h"
+
 /// Messages with descriptors between two related processes. Linux uses SOCK_SEQPACKET. macOS lacks
 /// it, so the portable back end uses a stream and puts a native 32-bit length before each packet.
 namespace gpl::posix {
@@ -16,6 +18,9 @@ enum class Blocking { no, yes };
 
 /// Both ends are closed on exec. Returns false with errno set.
 bool make_packet_pair(int ends[2]);
+
+/// An unconnected socket of the same type, for a Unix address.
+Fd make_packet_socket();
 
 /// Returns false if the packet is too large, the other end is closed, or there is no room.
 bool send_packet(int socket, std::string_view bytes, Blocking blocking,

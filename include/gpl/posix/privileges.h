@@ -2,58 +2,47 @@
 
 #include <sys/types.h>
 
-#include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "gpl/core/confinement.h"
 
-/// The capabilities with which the system worker runs jobs under other accounts. Linux keeps them
-/// per thread, and everything here changes only the calling thread.
+/// The user IDs and capabilities with which the system worker runs jobs under other accounts.
+///
+/// A *supervisor* of a job has no capabilities. Its effective IDs are the job's, so it can signal
+/// and inspect the job. Its real and saved IDs are the worker's, so the job can do neither to it.
 namespace gpl::posix {
 
-/// Returns true if this process is not root's and holds the capabilities of the system unit.
-bool is_privileged();
-/// Returns true if that process holds those capabilities.
+/// Whether this process handles the files of jobs that have other accounts. See job_files.h.
+bool isolates_jobs();
+void start_isolating_jobs();
+
+/// Returns true if that process holds the capabilities that the unit of gpl 0.2.0 grants.
 bool has_privileges(pid_t process);
 /// Gives up all capabilities permanently. Call it before the first thread starts.
 void drop_privileges();
-
-/// Selects the capabilities that are in effect during its lifetime. Does nothing unless
-/// is_privileged().
-class PrivilegeScope {
- public:
-  enum class Use { none, signals, all };
-  explicit PrivilegeScope(Use use);
-  ~PrivilegeScope();
-  PrivilegeScope(const PrivilegeScope&) = delete;
-  PrivilegeScope& operator=(const PrivilegeScope&) = delete;
-
- private:
-  std::uint64_t before_ = 0;
-};
-
-/// Accesses files as `account` during its lifetime. Requires is_privileged(), and aborts if the
-/// kernel refuses, because the caller would continue with the worker's rights.
-class AccountScope {
- public:
-  explicit AccountScope(const JobAccount& account,
-                        PrivilegeScope::Use use = PrivilegeScope::Use::none);
-  ~AccountScope();
-  AccountScope(const AccountScope&) = delete;
-  AccountScope& operator=(const AccountScope&) = delete;
-
- private:
-  PrivilegeScope privileges_;
-  std::vector<gid_t> groups_before_;
-};
+/// Turns those capabilities into root's IDs.
+bool become_root();
 
 std::vector<gid_t> supplementary_groups();
+/// Returns the IDs and groups of the process that connected this Unix socket.
+std::optional<JobAccount> account_at_other_end(int socket);
 
-/// Switches to `account` permanently, without capabilities or a way to regain them. Refuses root.
-/// Safe between vfork and exec. Returns false with errno set.
-bool become_account(const JobAccount& account);
-/// Keeps the next exec from passing capabilities on. Safe between vfork and exec.
-bool withhold_privileges();
+/// Turns a root process into a supervisor for good. Refuses root's IDs. Returns false with errno
+/// set, and the process must then exit.
+bool become_supervisor(const JobAccount& worker, const JobAccount& job);
+/// Makes a supervisor an ordinary process of the job's account, and leaves others as they are. Safe
+/// between vfork and exec.
+bool leave_worker_account();
+
+/// A supervisor accesses files as the worker during its lifetime. It has no effect on others.
+class WorkerFileAccess {
+ public:
+  WorkerFileAccess();
+  ~WorkerFileAccess();
+  WorkerFileAccess(const WorkerFileAccess&) = delete;
+  WorkerFileAccess& operator=(const WorkerFileAccess&) = delete;
+};
 
 /// Lets a process of another account reopen this pipe, for example as /dev/stdout.
 void share_pipe(int descriptor);

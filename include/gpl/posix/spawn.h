@@ -36,7 +36,7 @@ struct Command {
   std::vector<std::string> environment;  ///< "NAME=VALUE"
   std::string working_folder;            ///< absolute
   pid_t view = 0;  ///< a process whose mounts it has, and its user namespace; 0: the caller's
-  std::optional<JobAccount> account = {};  ///< requires is_privileged(); unset: the caller's
+  std::optional<JobAccount> account = {};  ///< must be the caller's effective one
   int cgroup = -1;                         ///< an open cgroup.procs file that the process joins
 };
 

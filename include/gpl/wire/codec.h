@@ -29,7 +29,7 @@ inline constexpr char format = 1;
 /// T is one of: Command; std::vector<Command>, the commands of one log entry; StatePart, a piece of
 /// a snapshot; JobDescription; PeerToKeeper; KeeperToPeer; EndedAttempt and AttemptOrder, as a
 /// keeper has them on disk; ClientMessage; PeerMessage; LinkMessage; GangPlan; GangMessage;
-/// ResourceRecord.
+/// ResourceRecord; PythonEnvironment.
 /// Requires what the types require (enumerators with a name, tasks in order, a description of every
 /// job), and less than 4 GiB.
 template <class T>

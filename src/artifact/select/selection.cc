@@ -287,7 +287,7 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
   if (at.empty()) at = "/";
   const std::optional<std::string> inside = path_below(root, at);
   // A worker that isolates jobs selects their checkpoints, and can read more than they can.
-  if (!inside && posix::is_privileged())
+  if (!inside && posix::isolates_jobs())
     return Error{Code::denied, path + " leads outside the job's directory through a symbolic link"};
   if (!inside && ends_in_link) {
     targets.resize(links_before_last + 1);

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "attempt/isolation/errands.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file_holders.h"
 #include "gpl/posix/process_usage.h"
@@ -24,11 +25,17 @@ void HiddenKills::sample_oom_kills() {
   next_sample_ = loop_.after(interval, [this] { sample_oom_kills(); });
 }
 
+void HiddenKills::search_in(std::shared_ptr<JobNamespace> space, std::string work) {
+  space_ = std::move(space);
+  work_path_ = std::move(work);
+}
+
 void HiddenKills::note_write(int work, const std::string& path) {
   constexpr std::size_t max_writers = 16;
   if (loop_.now() < next_search_) return;
   next_search_ = loop_.now() + seconds(1);
-  const std::vector<pid_t> holders = posix::descendants_holding(work, path);
+  const std::vector<pid_t> holders =
+      space_ ? holders_in(*space_, work_path_, path) : posix::descendants_holding(work, path);
   if (holders.empty()) return;
   // The job has continued to write, so an earlier death did not end it.
   std::erase_if(writers_, [](const auto& writer) {

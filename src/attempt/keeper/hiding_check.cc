@@ -6,9 +6,10 @@
 #include <csignal>
 #include <utility>
 
+#include "attempt/isolation/errands.h"
+#include "gpl/config/job_accounts.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
-#include "gpl/posix/job_mounts.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/this_process.h"
@@ -24,29 +25,25 @@ bool has_listed_cards(const probe::ProbeAnswer& answer) {
   return answer.ending == probe::ProbeAnswer::Ending::exited && answer.number == 0;
 }
 
-/// Creates the namespace in the way that the worker creates those of its jobs.
-bool enter_test_view(const std::string& state_folder) {
-  if (!posix::is_privileged()) return posix::enter_mount_namespace();
-  // The kernel refuses to map root, and nothing runs under this account.
-  constexpr std::uint32_t nobody = 65'534;
-  posix::JobMounts mounts;
-  mounts.account = {nobody, nobody};
-  mounts.hidden = state_folder;
-  return posix::enter_job_mounts(mounts).ok();
-}
-
 /// Blocks, and changes this process's mounts.
-HidingVerdict test_hiding(const Accelerator& card, const std::string& state_folder) {
+HidingVerdict test_hiding(const Accelerator& card) {
   const std::optional<probe::DeviceNodes> nodes = probe::nodes_of_other_cards({card});
   const probe::DeviceProbeOptions options;
   const std::string tool = probe::find_nvidia_tool(options).path;
   if (!nodes || nodes->nvidia.empty() || tool.empty()) return {};
+  std::shared_ptr<JobNamespace> space;
   const auto list_cards = [&] {
+    if (space) return run_in(*space, {tool, "-L"}, milliseconds(card_listing_timeout_ms));
     return probe::run_probes({{{{tool, "-L"}, options.environment, "/"}, card_listing_timeout_ms}})
         .front();
   };
   const probe::ProbeAnswer outside = list_cards();
-  if (!enter_test_view(state_folder) || !posix::hide_device_nodes(nodes->nvidia, nodes->drm))
+  // The namespace is created in the same way as those of jobs.
+  if (posix::isolates_jobs())
+    space = open_and_await(config::anonymous_owner, *nodes).value_or(nullptr);
+  if (posix::isolates_jobs()
+          ? !space
+          : !posix::enter_mount_namespace() || !posix::hide_device_nodes(nodes->nvidia, nodes->drm))
     return {HidingVerdict::Kind::unknown, "cannot create a mount namespace"};
   HidingVerdict verdict =
       judge_hiding(outside, has_listed_cards(outside) ? list_cards() : outside, card.uuid);
@@ -97,8 +94,9 @@ void HidingCheck::start() {
   if (pid == 0) {
     const int result = pipe.value().write.get();
     posix::signal_when_parent_ends(SIGKILL);
+    forget_helper();
     posix::close_descriptors_but({result});
-    const HidingVerdict verdict = test_hiding(*card, site_.options.state_folder);
+    const HidingVerdict verdict = test_hiding(*card);
     (void)posix::write_all(result, static_cast<char>(verdict.kind) + verdict.problem);
     ::_exit(0);
   }

@@ -10,7 +10,8 @@
 
 #include "attempt/attempt_launch.h"
 #include "attempt/guard.h"
-#include "attempt/isolated_files.h"
+#include "attempt/isolation/errands.h"
+#include "gpl/attempt/output_links.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -80,26 +81,31 @@ struct Interpreters::Interpreter {
   Interpreter(AttemptSite& on, int in, AttemptFolder own)
       : site(on), parent(in), folder(std::move(own)), guard(on.family) {}
   ~Interpreter() {
-    if (!temp_folder.empty()) site.removal.remove_temp_folder(temp_folder);
+    if (!temp_folder.empty() && !space) site.removal.remove_temp_folder(temp_folder);
+    if (space && !temp_folder.empty()) remove_temp_folder_in(*space, temp_folder);
     site.removal.remove_tree(parent, folder.path());
   }
 
   /// With what the first call was to run with.
   Status start(Launch launch) {
     temp_folder = folder.take_temp_folder();
+    // The guard of an isolated interpreter creates its directory.
+    if (space) site.removal.remove_temp_folder(std::exchange(temp_folder, {}));
     const bool has_temp_folder = !temp_folder.empty();
     if (!has_temp_folder) temp_folder = TempFolder::plan();
     // By which the next keeper finds it.
     if (Status noted = folder.write_order({}, {temp_folder, std::nullopt}); !noted.ok())
       return noted;
-    if (!has_temp_folder) {
+    if (!has_temp_folder && !space) {
       Result<TempFolder> made = TempFolder::make_at(temp_folder);
       if (!made.ok()) return made.error();
       temp_folder = made.value().release();
     }
-    temp_folder_lock = protect_from_cleaning(temp_folder);
-    if (const auto& account = launch.command.account)
-      if (Status given = hand_over_temp_folder(temp_folder, *account); !given.ok()) return given;
+    if (space)
+      launch.temp_folder = temp_folder;
+    else
+      temp_folder_lock = protect_from_cleaning(temp_folder);
+    launch.outputs.clear();
     int ends[2];
     if (!posix::make_packet_pair(ends))
       return posix::io_error("cannot create a socket for a Python interpreter");
@@ -125,12 +131,22 @@ struct Interpreters::Interpreter {
 
   /// An isolated interpreter stays in the mount namespace of its first call. This mounts the files
   /// of the current call there.
-  Status show_files(const Isolation& isolation, pid_t view) {
-    if (!mount_namespace.valid()) mount_namespace = posix::mount_namespace_of(view);
-    std::vector<posix::JobMounts::Directory> wanted = {{folder.work_path(), true}};
-    for (const std::string& path : isolation.readable) wanted.push_back({path});
-    return posix::replace_job_mounts(mount_namespace.get(), isolation.account,
-                                     std::exchange(mounted, wanted), wanted);
+  Status show_files(const Launch& launch) {
+    std::vector<posix::JobMount> wanted = launch.mounts;
+    wanted.front().path = wanted.front().source = folder.work_path();
+    // Its PATH names the `bin` of its first call.
+    const auto is_bin = [](const posix::JobMount& each) { return each.path.ends_with("/bin"); };
+    if (!space) {
+      space = launch.space;
+      std::vector<posix::JobMount> bin;
+      std::ranges::copy_if(wanted, std::back_inserter(bin), is_bin);
+      first_mounts = MountSet::create(space, bin).value_or(nullptr);
+    }
+    std::erase_if(wanted, is_bin);
+    Result<std::unique_ptr<MountSet>> mounted = MountSet::create(space, wanted);
+    if (!mounted.ok()) return mounted.error();
+    mounts = std::move(mounted).value();
+    return success();
   }
 
   AttemptSite& site;
@@ -141,8 +157,9 @@ struct Interpreters::Interpreter {
   std::string temp_folder;
   posix::Fd temp_folder_lock;
   posix::Fd socket;
-  posix::Fd mount_namespace;
-  std::vector<posix::JobMounts::Directory> mounted;
+  std::shared_ptr<JobNamespace> space;  ///< if it is isolated
+  std::unique_ptr<MountSet> first_mounts;
+  std::unique_ptr<MountSet> mounts;
   bool has_devices = false;
   std::vector<DeviceClaim> devices;
   posix::Timer end;
@@ -152,13 +169,8 @@ struct Interpreters::Interpreter {
 /// and is told by its guard.
 class Interpreters::CallRunner : public Runner {
  public:
-  CallRunner(Interpreters& all, std::string key, ContentId tree, std::optional<Isolation> isolation,
-             std::vector<DeviceClaim> devices)
-      : all_(all),
-        key_(std::move(key)),
-        tree_(std::move(tree)),
-        isolation_(std::move(isolation)),
-        devices_(std::move(devices)) {}
+  CallRunner(Interpreters& all, std::string key, ContentId tree, std::vector<DeviceClaim> devices)
+      : all_(all), key_(std::move(key)), tree_(std::move(tree)), devices_(std::move(devices)) {}
 
   bool has_temp_folder() const override { return true; }
   bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
@@ -175,15 +187,17 @@ class Interpreters::CallRunner : public Runner {
     }
     if (Status marked = posix::write_all(launch.mark_to, launch.mark); !marked.ok()) return marked;
     work_ = launch.command.working_folder;
+    remove_dangling_output_links(launch.outputs, work_);
     if (!swap_work())
       return posix::io_error("cannot hand over " + work_ + " to a Python interpreter");
-    Status started =
-        isolation_ ? interpreter_->show_files(*isolation_, launch.command.view) : success();
+    Status started = launch.space ? interpreter_->show_files(launch) : success();
     if (started.ok() && is_new) started = interpreter_->start(launch);
     if (!started.ok()) {
       swap_work();
       return started;
     }
+    if (!is_new && launch.lease.kill_at_ms != 0) renew(launch.lease);
+    has_lease_ = launch.lease.kill_at_ms != 0;
     if (!send_task(interpreter_->socket.get(), tree_, launch)) end(0);
     return success();
   }
@@ -195,6 +209,12 @@ class Interpreters::CallRunner : public Runner {
   void end(std::int64_t grace_ms) override {
     if (interpreter_) interpreter_->guard.end(grace_ms);
     ends_ = true;
+  }
+  void renew(const LeaseEnd& lease) override {
+    if (interpreter_) interpreter_->guard.renew(lease);
+  }
+  void abandon() override {
+    if (interpreter_) interpreter_->guard.abandon();
   }
   int descriptor() const override {
     return interpreter_ && !ends_ ? interpreter_->socket.get() : -1;
@@ -212,6 +232,7 @@ class Interpreters::CallRunner : public Runner {
       if (said.take("began ")) {
         events.emplace_back(Started{number_in<pid_t>(said.rest()).value_or(1)});
       } else if (said.take("ended ")) {
+        if (has_lease_) renew({});
         const bool is_alive = take_limit_events(events);
         events.emplace_back(FirstProcessEnded{W_EXITCODE(said.rest() == "0" ? 0 : 1, 0)});
         events.emplace_back(AllGone{});
@@ -226,7 +247,8 @@ class Interpreters::CallRunner : public Runner {
       if (std::holds_alternative<Started>(event)) continue;
       events.push_back(event);
       if (!std::holds_alternative<FirstProcessEnded>(event) &&
-          !std::holds_alternative<LimitExceeded>(event))
+          !std::holds_alternative<LimitExceeded>(event) &&
+          !std::holds_alternative<LeaseExpired>(event))
         swap_work();
     }
     return events;
@@ -237,10 +259,9 @@ class Interpreters::CallRunner : public Runner {
   bool take_limit_events(std::vector<RunnerEvent>& events) {
     bool is_alive = true;
     for (const RunnerEvent& event : interpreter_->guard.take_events()) {
-      if (std::holds_alternative<LimitExceeded>(event))
-        events.push_back(event);
-      else if (!std::holds_alternative<Started>(event))
-        is_alive = false;
+      const bool is_limit = std::holds_alternative<LimitExceeded>(event);
+      if (is_limit || std::holds_alternative<LeaseExpired>(event)) events.push_back(event);
+      if (!is_limit && !std::holds_alternative<Started>(event)) is_alive = false;
     }
     return is_alive;
   }
@@ -250,11 +271,11 @@ class Interpreters::CallRunner : public Runner {
   Interpreters& all_;
   std::string key_;
   ContentId tree_;
-  std::optional<Isolation> isolation_;
   std::vector<DeviceClaim> devices_;
   std::unique_ptr<Interpreter> interpreter_;
   std::string work_;   ///< the attempt's
   bool ends_ = false;  ///< the interpreter
+  bool has_lease_ = false;
 };
 
 Interpreters::Interpreters(AttemptSite& site, AttemptFolders& folders)
@@ -271,12 +292,7 @@ std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
   if (order.allocation.memory_bytes > 0)
     std::erase_if(idle_, [&](const auto& each) { return each->key != key; });
   if (!stays) return nullptr;
-  std::optional<Isolation> isolation;
-  if (*start.isolation) isolation = **start.isolation;
-  // The environment is the same for all calls, and stays mounted.
-  if (isolation) std::erase(isolation->readable, order.allocation.environment);
-  return std::make_unique<CallRunner>(*this, key, order.description.tree, std::move(isolation),
-                                      order.allocation.devices);
+  return std::make_unique<CallRunner>(*this, key, order.description.tree, order.allocation.devices);
 }
 
 /// NFS cannot.
@@ -293,7 +309,7 @@ bool Interpreters::can_swap() {
 std::unique_ptr<Interpreters::Interpreter> Interpreters::take_idle(const std::string& key) {
   std::erase_if(idle_, [](const auto& each) {
     pollfd has_ended{each->socket.get(), POLLIN, 0};
-    return ::poll(&has_ended, 1, 0) > 0;
+    return ::poll(&has_ended, 1, 0) > 0 || (each->space && !each->space->is_usable());
   });
   const auto found = std::find_if(idle_.rbegin(), idle_.rend(),
                                   [&](const auto& each) { return each->key == key; });

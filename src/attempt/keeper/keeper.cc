@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <climits>
 #include <csignal>
 #include <cstdlib>
@@ -20,6 +21,7 @@
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_cgroup.h"
 #include "gpl/posix/loop_state.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/random.h"
@@ -111,6 +113,7 @@ Status run_keeper(const KeeperOptions& options) {
   Result<posix::Fd> lock = take_lock(own.state_folder);
   if (!lock.ok()) return lock.error();
   posix::adopt_orphans();
+  posix::enter_supervisor_cgroup({::geteuid(), ::getegid()});
   (void)!::chdir("/");  // not to keep a file system busy
   posix::set_process_title("gpl-keeper");
   take_signals_over();
@@ -151,6 +154,7 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
   family_.keep_guards();
   if (write_signals_.is_available()) site_.write_signals = &write_signals_;
   site_.wants_last_room = [this] { spare_room_.give_last(); };
+  site_.kill_at = [this](const Fence& fence) { return held_.kill_at(fence); };
   site_.wants_devices = [this] { interpreters_.free_devices(); };
 }
 
@@ -233,6 +237,8 @@ void Keeper::step() {
   if (!peer_ || retiring_ || ending_) interpreters_.end_idle();
   for (const EndProcesses& over : held_.end_leases(loop_.now()))
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
+  std::erase_if(unprepared_,
+                [this](const auto& each) { return prepare(each.first, *each.second); });
   const bool copies_go_on = copies_.step();
   step_attempts();
   const bool is_marked = ends_.step();
@@ -529,15 +535,41 @@ void Keeper::admit(Queued::iterator queued) {
   begun.confine(*start.limits, *start.isolation);
   begun.follow(entry.mapped().followed, 0, 0);
   begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
-  if (!start.order.description.tree.empty()) return copies_.await(fence, start.secrets);
-  begun.begin(start.secrets);
-  if (attempts_.size() <= few_attempts && !is_among_next(attempts_, fence, 1)) begun.make_ready();
+  if (!prepare(fence, start)) unprepared_[fence] = entry.mapped().start;
+}
+
+bool Keeper::prepare(const Fence& fence, const wire::to_keeper::Start& start) {
+  KeptAttempt* run = find(fence);
+  if (run == nullptr || !run->preparing()) return true;
+  if (!pythons_.is_known(run->order())) return false;
+  if (run->isolation() != nullptr) {
+    posix::start_isolating_jobs();
+    Result<std::shared_ptr<JobNamespace>> space = namespaces_.find(*run);
+    if (!space.ok()) {
+      run->end_as(FailedToStart{EBUSY, 125,
+                                "cannot isolate jobs on " + site_.offer.name + ": " +
+                                    space.error().message},
+                  {});
+      return true;
+    }
+    if (!space.value()) return false;
+    run->enter(std::move(space).value());
+  }
+  if (!start.order.description.tree.empty()) {
+    copies_.await(fence, start.secrets);
+    return true;
+  }
+  run->begin(start.secrets);
+  if (attempts_.size() <= few_attempts && !is_among_next(attempts_, fence, 1)) run->make_ready();
+  return true;
 }
 
 void Keeper::ask_for_files(const KeptAttempt& run) {
   tell(wire::from_keeper::NeedsFiles{
       run.order().fence, run.order().job,
+      // SaveWatch could not reach the overlay of another account.
       loop_.now() >= overlays_from_ &&
+          !(run.isolation() != nullptr && run.order().description.checkpoint) &&
           !probe::uses_rootless_podman(run.order().description.requirement, site_.offer.host)});
 }
 
@@ -569,7 +601,7 @@ void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
   if (!ends_.output_of(taken.attempt)) return;
   const Result<AttemptFolder> folder = beginning_.folders.open_existing(taken.attempt);
   // The owner of an isolated attempt is no longer known here, and no other may get its copy.
-  const bool is_reusable = ends_.is_own(taken.attempt) && !posix::is_privileged();
+  const bool is_reusable = ends_.is_own(taken.attempt) && !posix::isolates_jobs();
   if (folder.ok() && !(is_reusable && copies_.take_back(loop_.now(), folder.value(), taken.tree)))
     removal_.remove_tree(beginning_.folders.descriptor(), folder.value().work_path());
 }

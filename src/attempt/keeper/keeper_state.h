@@ -19,6 +19,8 @@
 #include "attempt/keeper/kept_attempt.h"
 #include "attempt/keeper/kept_ends.h"
 #include "attempt/keeper/private_copies.h"
+#include "attempt/keeper/python_lookups.h"
+#include "attempt/keeper/shared_namespaces.h"
 #include "attempt/keeper/spare_room.h"
 #include "gpl/attempt/guard_runner.h"
 #include "gpl/attempt/keeper.h"
@@ -85,6 +87,8 @@ class Keeper {
   /// there is no such placing.
   bool admit_due(int least, int most);
   void admit(Queued::iterator queued);
+  /// Continues the admission, unless the attempt waits for its namespace or its Python environment.
+  bool prepare(const Fence& fence, const wire::to_keeper::Start& start);
   void ask_for_files(const KeptAttempt& run);
   void take_staged(const wire::to_keeper::Staged& staged);
   void take_copy_back(const wire::to_keeper::TakeCopy& taken);
@@ -113,6 +117,10 @@ class Keeper {
   AttemptSite site_;
   Interpreters interpreters_{site_, beginning_.folders};
   HidingCheck hiding_check_{site_};
+  PythonLookups pythons_{site_};
+  SharedNamespaces namespaces_{site_};
+  /// Admitted, but `prepare` has to be called again.
+  std::map<Fence, std::shared_ptr<const wire::to_keeper::Start>> unprepared_;
   Queued queued_;  ///< whose turn is far: they have no folder, and the peer orders them anew
   PrivateCopies::Attempts attempts_;
   PrivateCopies copies_;

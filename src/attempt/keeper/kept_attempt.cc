@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "attempt/container_launch.h"
+#include "attempt/isolation/errands.h"
 #include "attempt/keeper/restarted_logs.h"
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/job_port.h"
@@ -16,6 +17,7 @@
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/leftover_processes.h"
+#include "gpl/posix/tcp_sockets.h"
 
 namespace gpl::attempt {
 namespace {
@@ -55,11 +57,11 @@ void KeptAttempt::exec(const wire::to_keeper::Exec& asked) {
   if (!running() || pid() == 0 || ending() || ended()) return refuse("the attempt is not running");
   if (asked.command.empty()) return refuse("no command to run");
   auto made = std::make_unique<AttemptExec>(site(), asked.attempt, asked.exec);
-  posix::Command beside = command();
-  beside.argv = asked.command;
-  if (container() != nullptr) container()->wrap(beside, asked.reading && asked.reading->terminal);
-  made->start(std::move(beside), asked.reading, folder().descriptor(),
-              *order().description.spec.umask, limits(), container() != nullptr);
+  Launch beside = common_launch();
+  beside.command.argv = asked.command;
+  if (container() != nullptr)
+    container()->wrap(beside.command, asked.reading && asked.reading->terminal);
+  made->start(std::move(beside), asked.reading);
   execs_.insert_or_assign(asked.exec, std::move(made));
 }
 
@@ -126,7 +128,8 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
   if (site().write_signals != nullptr && !job.spec.calls && !job.spec.terminal && !is_gang(job))
     write_order_.emplace(*site().write_signals, out, err);
   if (job.checkpoint && !save_watch_)
-    save_watch_ = std::make_unique<SaveWatch>(site(), visible_work_path(), *job.checkpoint);
+    save_watch_ =
+        std::make_unique<SaveWatch>(site(), visible_work_path(), *job.checkpoint, space());
 }
 
 void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
@@ -199,15 +202,20 @@ void KeptAttempt::supervise_replica(const ServiceOptions& service) {
 
 wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wanted_port) {
   std::vector<pid_t> processes;
+  const auto is_guard = [this](pid_t pid) {
+    return posix::parent_of(pid) == (space() ? space()->pid() : ::getpid());
+  };
   const auto add_tree_of = [&](pid_t first) {
-    // The orphans of a killed guard belong to this process, which also has other jobs below it.
+    // The orphans of a killed guard belong to its parent, which also has other jobs below it.
     const std::optional<pid_t> guard = first != 0 ? posix::parent_of(first) : std::nullopt;
-    if (guard && posix::parent_of(*guard) == ::getpid())
+    if (guard && is_guard(*guard))
       std::ranges::copy(posix::descendants(false, *guard), std::back_inserter(processes));
   };
   add_tree_of(ended() ? 0 : pid());
   for (const auto& [number, exec] : execs_) add_tree_of(exec->pid());
-  auto found = find_listener(processes, wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
+  auto found =
+      find_listener(space() ? sockets_in(*space(), processes) : posix::sockets_of(processes),
+                    wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
   found.request = {order().fence, wanted_port};
   if (found.is_exposed && exposed_ports_.insert(found.port).second)
     tell_user(format_exposure(found.port, site().offer.name));

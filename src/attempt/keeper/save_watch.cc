@@ -45,8 +45,10 @@ bool SaveEvents::dispatch() {
   return events.empty();
 }
 
-SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint)
+SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint,
+                     std::shared_ptr<JobNamespace> space)
     : loop_(site.loop), checkpoint_(std::move(checkpoint)), started_at_(posix::wall_clock()) {
+  if (space) kills_.search_in(std::move(space), work);
   if (!site.save_events) site.save_events = std::make_shared<SaveEvents>(site.loop);
   events_ = site.save_events;
   if (Result<posix::Fd> opened = posix::open_folder(work); opened.ok())

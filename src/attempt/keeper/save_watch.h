@@ -37,7 +37,8 @@ class SaveEvents {
 class SaveWatch {
  public:
   /// Must be created before the command starts. `work` is the job's directory as the job sees it.
-  SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint);
+  SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint,
+            std::shared_ptr<JobNamespace> space = {});
   ~SaveWatch();
   SaveWatch(const SaveWatch&) = delete;
   SaveWatch& operator=(const SaveWatch&) = delete;

@@ -25,6 +25,11 @@ std::string format_amounts(const LimitExceeded& exceeded) {
 
 std::string format_limit_notice(const LimitExceeded& exceeded, bool is_enforced) {
   const bool is_memory = is_memory_limit(exceeded);
+  if (is_memory && exceeded.limit == 0)
+    return "out of memory (" + format_amounts(exceeded) +
+           "): the machine ran out, and the kernel killed this job. Check what else runs there, "
+           "and "
+           "give every large job --memory";
   const std::string problem = is_enforced ? format_cause(exceeded)
                               : is_memory ? "warning: the job uses more memory than it requested"
                                           : "warning: the job has too many processes";

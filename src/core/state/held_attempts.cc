@@ -85,6 +85,12 @@ void HeldAttempts::note_outlived(Moment now) {
     if (held.started_at && is_over(now, held)) held.outlived = true;
 }
 
+std::optional<Moment> HeldAttempts::kill_at(const Fence& fence) const {
+  const auto held = held_.find(fence);
+  const std::optional<Moment> over = held != held_.end() ? over_at(held->second) : std::nullopt;
+  return over ? std::optional(before(*over, times_.kill_time)) : std::nullopt;
+}
+
 std::vector<EndProcesses> HeldAttempts::end_leases(Moment now) {
   note_outlived(now);
   std::vector<EndProcesses> due;

@@ -98,7 +98,7 @@ class EnvironmentAnswer : public AnsweringWith<DataContext> {
   /// Other owners' jobs may be placed in an offered environment. Where jobs are isolated, a user
   /// can therefore add only one that root installed.
   bool may_offer(const std::string& root) const {
-    if (!posix::is_privileged() || context().pythons.is_offered(root)) return true;
+    if (!posix::isolates_jobs() || context().pythons.is_offered(root)) return true;
     for (std::filesystem::path path = root; path.has_relative_path(); path = path.parent_path())
       if (struct stat status{}; ::lstat(path.c_str(), &status) != 0 || status.st_uid != 0 ||
                                 (status.st_mode & (S_IWGRP | S_IWOTH)) != 0)
@@ -109,7 +109,7 @@ class EnvironmentAnswer : public AnsweringWith<DataContext> {
   /// Another user's editable sources may be unreadable here even if the environment is readable.
   bool shares_callers_files() const {
     const uid_t own = ::geteuid();
-    return !posix::is_privileged() && session().came_from_here() &&
+    return !posix::isolates_jobs() && session().came_from_here() &&
            (own == 0 || own == session().submitter().uid);
   }
 

@@ -18,6 +18,8 @@
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/saves.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/file_holders.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
 #include "peer/storage/checkpoint_tree.h"
@@ -34,11 +36,20 @@ constexpr std::uint64_t max_log_bytes = std::uint64_t{256} << 20U;
 constexpr int max_changes_in_save = 4;
 constexpr std::uint64_t max_progress_file_bytes = std::uint64_t{1} << 20U;
 
-/// Returns the relative paths of the files below this directory that are open for writing.
-std::set<std::string> open_for_writing(const std::string& path) {
-  // The processes of an isolated job belong to another account.
-  const posix::PrivilegeScope privileges(posix::PrivilegeScope::Use::all);
+/// Returns the relative paths of files below this directory that are open for writing, including
+/// all such `files`.
+std::set<std::string> open_for_writing(const std::string& path,
+                                       const std::vector<artifact::Entry>& files) {
   std::set<std::string> open;
+  // The processes of an isolated job belong to another account, and cannot be inspected.
+  if (posix::isolates_jobs()) {
+    const Result<posix::Fd> directory = posix::open_folder(path);
+    for (const artifact::Entry& file : files)
+      if (directory.ok() && file.type == artifact::EntryType::file &&
+          posix::is_open_for_writing(directory.value().get(), file.path))
+        open.insert(file.path);
+    return open;
+  }
   std::error_code gone;
   const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";
   for (const pid_t pid : posix::inspectable_processes().value_or(std::vector<pid_t>{}))
@@ -70,7 +81,7 @@ class CheckpointSnapshot {
     if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
       return save_only_outputs();
     if (!files.ok()) return files.error();
-    const std::set<std::string> open = open_for_writing(work_);
+    const std::set<std::string> open = open_for_writing(work_, files.value().entries);
     for (const artifact::Entry& file : files.value().entries)
       if (open.contains(file.path)) note_writing(file);
     if (may_be_between_files(files.value().entries) || is_disturbed_ || awaits_survival())

@@ -31,7 +31,8 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                  if (!connected) crashes_.check();
                  keeper_news_.keeper_changed(connected);
                },
-           .note = local.note}),
+           .note = local.note},
+          options.configuration.enforce_limits.value_or(false)),
       watch_([this](const wire::PeerToKeeper& message) { keeper_news_.to_keeper(message); },
              [this](JobId job) { keeper_news_.last_client_gone(job); }),
       calls_([this](const wire::PeerToKeeper& message) { keeper_news_.to_keeper(message); }),

@@ -9,7 +9,6 @@
 
 #include <algorithm>
 #include "gpl/attempt/attempt_run.h"
-#include "gpl/config/job_accounts.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/privileges.h"
@@ -100,21 +99,6 @@ artifact::UnpackedTrees::Form python_form(const JobPython& python, const std::st
           is_intact};
 }
 
-/// The scripts are the submitter's code, so they run with the job's account and mounts.
-probe::Activation activate_as_job(const std::string& root, const std::string& script,
-                                  const std::vector<std::string>& forward_env,
-                                  const std::optional<Isolation>& isolation) {
-  if (!isolation) return probe::activate_conda(root, script, forward_env);
-  probe::Activation activation;
-  const Status ran = posix::run_with_job_mounts(config::mounts_for(*isolation), [&] {
-    const posix::AccountScope as_job(isolation->account, posix::PrivilegeScope::Use::signals);
-    activation = probe::activate_conda(root, script, forward_env, isolation->account);
-  });
-  if (!ran.ok())
-    activation.warning = "warning: cannot activate " + root + ": " + ran.error().message;
-  return activation;
-}
-
 }  // namespace
 
 bool JobPythons::is_offered(const std::string& root) const {
@@ -129,23 +113,19 @@ void JobPythons::read(std::string folder,
   const Moment now = deps_.local.loop.now();
   const bool is_fresh = last_read_.folder == folder && now - last_read_.at < holds_for;
   // A submitter chose the path, which may lead into the worker's files or another owner's.
-  const bool is_untrusted = posix::is_privileged() && !is_offered(folder);
+  const bool is_untrusted = posix::isolates_jobs() && !is_offered(folder);
   deps_.pool.ask(
       ticket_,
       [read = is_fresh ? last_read_ : Reading{std::move(folder), now}, now,
        is_untrusted]() mutable {
-        std::optional<posix::AccountScope> as_job;
-        if (is_untrusted) as_job.emplace(config::anonymous_account());
-        if (read.found && probe::stamp_of({*read.found}) == read.stamp) return read;
-        // From before the reading, so that what is installed meanwhile is noticed. The first
-        // reading has none: it tells where to look.
-        read.stamp = read.found ? probe::stamp_of({*read.found}) : -1;
-        auto found = probe::read_python(read.folder, probe::own_environment_search());
-        read.found = found ? std::optional(std::move(found->environment)) : std::nullopt;
-        read.at = now;
+        const std::int64_t stamp = read.python.stamp;
+        read.python = attempt::read_environment(read.folder, std::move(read.python), is_untrusted);
+        if (read.python.stamp != stamp || stamp == -1) read.at = now;
         return read;
       },
-      [this, told = std::move(told)](Reading read) { told((last_read_ = std::move(read)).found); },
+      [this, told = std::move(told)](Reading read) {
+        told((last_read_ = std::move(read)).python.found);
+      },
       Pool::Length::lengthy);
 }
 
@@ -238,7 +218,8 @@ void JobPythons::activate(std::string root, std::string extra_script,
           *last = {root,
                    script,
                    stamp,
-                   activate_as_job(root, script, globs, isolation),
+                   isolation ? attempt::activate_conda_as(*isolation, root, script, globs)
+                             : probe::activate_conda(root, script, globs),
                    posix::boot_clock(),
                    account};
         return last->activation;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/artifact/unpacked_trees.h"
+#include "gpl/attempt/isolation.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/probe/conda_environment.h"
 #include "peer/base/local_peer.h"
@@ -68,8 +69,7 @@ class JobPythons {
   struct Reading {
     std::string folder;
     Moment at;
-    std::optional<PythonEnvironment> found = {};
-    std::int64_t stamp = 0;  ///< probe::stamp_of
+    attempt::PythonReading python = {};
   };
   struct LastActivation {
     std::string root;

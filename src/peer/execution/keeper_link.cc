@@ -9,13 +9,18 @@
 #include <csignal>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "gpl/config/folders.h"
 #include "gpl/core/one_of.h"
+#include "gpl/core/text.h"
 #include "gpl/net/listener.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_settings.h"
+#include "gpl/posix/random.h"
+#include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
@@ -41,16 +46,44 @@ std::optional<rlimit> open_files_before;  ///< of this process
   ::_exit(127);
 }
 
+/// Returns the words that run a command in a scope with a delegated cgroup, if this process is the
+/// user unit. Nobody restarts a scope, so its controllers cannot get in the way of a restart. The
+/// order lets the worker end its jobs before a shutdown signals them.
+std::vector<std::string> scope_launcher() {
+  const std::string cgroups = posix::control_groups_of(::getpid());
+  const std::size_t unit_at = cgroups.find("/gpl-worker", cgroups.find("/user@"));
+  const posix::Program launcher = posix::find_program({{"systemd-run"}, {}, "/"});
+  if (unit_at == std::string::npos || launcher.failure.errno_value != 0) return {};
+  const std::string unit = cgroups.substr(unit_at + 1, cgroups.find_first_of("/\n", unit_at + 1) - unit_at - 1);
+  return {launcher.path,
+          "--user",
+          "--scope",
+          "--quiet",
+          "--collect",
+          "--unit=gpl-jobs-" + hex(posix::some_number()),
+          "--description=gpl jobs",
+          "--property=Delegate=yes",
+          "--property=TasksMax=infinity",
+          "--property=TimeoutStopSec=10min", "--property=Before=" + unit,
+          "--"};
+}
+
 /// Starts `program keeper STATE_FOLDER` in a session of its own, as nobody's child: it outlives
 /// this process. Its stderr goes to STATE_FOLDER/keeper.log. Safe with other threads. Code::io.
-Status start_keeper(const std::string& program, const std::string& state_folder) {
+/// With `own_scope`, it runs in a new scope of the user's service manager.
+Status start_keeper(const std::string& program, const std::string& state_folder, bool own_scope) {
   const posix::Fd in(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   const std::string path = state_folder + "/keeper.log";
   const posix::Fd log(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!in.valid() || !log.valid()) return posix::io_error("cannot start the keeper: " + path);
-  const char* const argv[] = {program.c_str(), "keeper", state_folder.c_str(), nullptr};
+  std::vector<std::string> words = own_scope ? scope_launcher() : std::vector<std::string>();
+  words.insert(words.end(), {program, "keeper", state_folder});
+  std::vector<const char*> argv;
+  argv.reserve(words.size() + 1);
+  for (const std::string& word : words) argv.push_back(word.c_str());
+  argv.push_back(nullptr);
   const pid_t child = ::fork();
-  if (child == 0) become_keeper(argv, in.get(), log.get());
+  if (child == 0) become_keeper(argv.data(), in.get(), log.get());
   if (child < 0) return posix::io_error("cannot start the keeper");
   while (::waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
   }
@@ -128,11 +161,13 @@ void raise_open_files() {
   if (const auto before = posix::raise_open_files()) open_files_before = before;
 }
 
-KeeperLink::KeeperLink(posix::Loop& loop, std::string state_folder, std::string program, Told told)
+KeeperLink::KeeperLink(posix::Loop& loop, std::string state_folder, std::string program, Told told,
+                       bool wants_cgroups)
     : loop_(loop),
       state_folder_(std::move(state_folder)),
       program_(std::move(program)),
-      told_(std::move(told)) {}
+      told_(std::move(told)),
+      wants_cgroups_(wants_cgroups) {}
 
 KeeperLink::~KeeperLink() = default;
 
@@ -160,7 +195,8 @@ void KeeperLink::dialled(Result<posix::Fd> socket) {
   const Moment now = loop_.now();
   if (socket.error().code == Code::not_found && !retiring_ &&
       (!started_at_ || now - *started_at_ >= starts_within)) {
-    if (Status status = start_keeper(program_, state_folder_); !status.ok())
+    if (Status status = start_keeper(program_, state_folder_, wants_cgroups_ && starts_ == 0);
+        !status.ok())
       told_.note(status.error().message);
     started_at_ = now;
     ++failures_;
@@ -223,8 +259,8 @@ void KeeperLink::take_hello(const wire::KeeperHello& hello) {
   hello_ = hello;
   level_ = *level;
   // Replacing a keeper that this peer has just started would only start the same one again.
-  replacing_ = !started_at_ && (hello.version != GPL_VERSION || level_ < newest_feature_level ||
-                                is_privileged_ != posix::is_privileged());
+  replacing_ = !started_at_ &&
+               (hello.version != GPL_VERSION || level_ < newest_feature_level || is_privileged_);
   activity_ = {};
   failures_ = 0;
   started_at_.reset();

@@ -78,7 +78,9 @@ class KeeperLink {
   };
 
   /// `program`: what to run as `program keeper STATE_FOLDER` when no keeper answers.
-  KeeperLink(posix::Loop& loop, std::string state_folder, std::string program, Told told);
+  /// `wants_cgroups`: the worker enforces limits.
+  KeeperLink(posix::Loop& loop, std::string state_folder, std::string program, Told told,
+             bool wants_cgroups = false);
   ~KeeperLink();
   KeeperLink(const KeeperLink&) = delete;
   KeeperLink& operator=(const KeeperLink&) = delete;
@@ -94,7 +96,8 @@ class KeeperLink {
   /// The connected keeper, if it is of another release and will be replaced.
   std::optional<RetiringKeeper> outdated() const;
   /// Whether the keeper that was connected last can run jobs under other accounts.
-  bool can_isolate() const { return is_privileged_ && level_ >= 3; }
+  /// One of level 3 needs capabilities for that, and later ones ask the root helper.
+  bool can_isolate() const { return level_ >= 4 || (is_privileged_ && level_ >= 3); }
   /// Starts no other one when it is gone.
   void retire();
 
@@ -112,12 +115,13 @@ class KeeperLink {
   std::string state_folder_;
   std::string program_;
   Told told_;
+  bool wants_cgroups_;
   std::optional<net::Dialer> dialer_;
   std::optional<net::Connection> connection_;
   std::optional<wire::KeeperHello> hello_;
   FeatureLevel level_ = first_feature_level;
   bool is_privileged_ = false;
-  bool replacing_ = false;  ///< the keeper is of another release, or has other privileges
+  bool replacing_ = false;  ///< the keeper is of another release, or has capabilities
   /// While `replacing_`:
   struct Activity {
     std::set<Fence> running;

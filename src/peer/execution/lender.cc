@@ -59,6 +59,8 @@ Lender::Lender(Dependencies deps, ClusterEvents& events, config::Configuration c
 }
 
 void Lender::start() {
+  if (configuration_.isolate_jobs == true)
+    isolation_.emplace(deps_.local, deps_.pool, [this] { probed_ ? tell() : compose(); }).look();
   cards_overdue_ = deps_.local.loop.after(
       deps_.local.is_ephemeral ? ephemeral_first_cards_timeout : first_cards_timeout, [this] {
         are_cards_overdue_ = true;
@@ -153,6 +155,7 @@ bool Lender::may_offer_without_cards() const {
 void Lender::compose() {
   const LiveCards& cards = deps_.cards;
   if (!machine_ || (!probed_ && !cards.is_probed() && !may_offer_without_cards())) return;
+  if (isolation_ && !isolation_->is_checked()) return;
   PeerOffer whole = *machine_;
   whole.accelerators = cards.all();
   whole.problems.insert(whole.problems.begin(), cards.problems().begin(), cards.problems().end());
@@ -181,6 +184,7 @@ void Lender::look() {
                           : "disk space is available again in " + deps_.local.state_folder);
   }
   look_at_environments();
+  if (isolation_) isolation_->look();
   if (!probed_) compose();
   if (probed_ && offered_ && !(offer_now() == *offered_)) tell();
 }
@@ -197,6 +201,7 @@ PeerOffer Lender::offer_now() const {
   offer.links = deps_.links;
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
+  if (isolation_ && offer.closed.empty() && !leaving_) offer.closed = isolation_->problem();
   offer.is_leaving = leaving_ && !ephemeral_;
   if (leaving_ && (offer.closed.empty() || ephemeral_)) offer.closed = leaving_word;
   return offer;

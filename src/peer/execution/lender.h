@@ -15,6 +15,7 @@
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/gpus/live_cards.h"
+#include "peer/execution/isolation_watch.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/neighbours.h"
 #include "peer/storage/data_sets.h"
@@ -69,6 +70,8 @@ class Lender {
   const std::optional<PeerOffer>& probed() const { return probed_; }
   const std::optional<PeerOffer>& offered() const { return offered_; }
   const Lending& lending() const { return lending_; }
+  /// Nothing unless the worker isolates its jobs.
+  const std::optional<IsolationWatch>& isolation() const { return isolation_; }
 
  private:
   void probe_machine();
@@ -89,6 +92,7 @@ class Lender {
   std::optional<PeerOffer> probed_;
   std::optional<PeerOffer> offered_;
   Boxed<EphemeralOffer> ephemeral_;
+  std::optional<IsolationWatch> isolation_;
   bool probing_ = false;
   bool stamping_ = false;
   std::int64_t stamp_ = 0;  ///< of the environments, when they were read

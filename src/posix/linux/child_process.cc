@@ -21,18 +21,21 @@ struct ChildIdentity {
   int mounts;
   int cgroup;
   const JobAccount* account;
-  bool is_privileged;
 };
 
 /// Runs in the child, on its parent's memory, so it may only make system calls.
 void become(const ChildIdentity& child, const PreparedExec& prepared) {
-  if (child.cgroup >= 0 && ::write(child.cgroup, "0", 1) != 1) return;
+  if (child.cgroup >= 0) {
+    const WorkerFileAccess as_worker;
+    if (::write(child.cgroup, "0", 1) != 1) return;
+  }
   // EINVAL means that the process is in this namespace already.
   if (child.users >= 0 && ::setns(child.users, CLONE_NEWUSER) != 0 && errno != EINVAL) return;
   if (child.mounts >= 0 && ::setns(child.mounts, CLONE_NEWNS) != 0) return;
   // This comes before PR_SET_PDEATHSIG, which a change of IDs clears.
-  if (child.account != nullptr && !become_account(*child.account)) return;
-  if (child.is_privileged && !withhold_privileges()) return;
+  errno = EPERM;
+  if ((child.account != nullptr && child.account->uid != ::geteuid()) || !leave_worker_account())
+    return;
   ::setsid();
   tie_to_parent(SIGKILL);
   if (::getppid() != child.parent) ::_exit(127);
@@ -60,14 +63,10 @@ pid_t start_child(const PreparedExec& prepared, const Command& command, int& chi
     mounts.reset(::open(proc_path(command.view, "ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));
     if (!mounts.valid()) return -1;
   }
-  if (command.account)
-    for (const int end : {prepared.stdio.in, prepared.stdio.out, prepared.stdio.err})
-      share_pipe(end);
   volatile int failure = 0;
-  const pid_t pid =
-      vfork_and_become({::getpid(), users.get(), mounts.get(), command.cgroup,
-                        command.account ? &*command.account : nullptr, is_privileged()},
-                       prepared, &failure);
+  const pid_t pid = vfork_and_become({::getpid(), users.get(), mounts.get(), command.cgroup,
+                                      command.account ? &*command.account : nullptr},
+                                     prepared, &failure);
   child_errno = failure;
   return pid;
 }

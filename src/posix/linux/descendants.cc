@@ -14,7 +14,7 @@ namespace {
 
 std::string children_file(pid_t thread) { return "task/" + std::to_string(thread) + "/children"; }
 
-std::vector<pid_t> children_of(pid_t pid) {
+std::vector<pid_t> listed_children(pid_t pid) {
   std::vector<pid_t> children;
   for (const pid_t thread : pids_in(proc_path(pid, "task"))) {
     const std::string text = read_proc(pid, children_file(thread));
@@ -23,6 +23,10 @@ std::vector<pid_t> children_of(pid_t pid) {
         children.push_back(child);
   }
   return children;
+}
+
+bool has_children_files() {
+  return ::access(proc_path(::getpid(), children_file(::getpid())).c_str(), R_OK) == 0;
 }
 
 /// Maps each parent to its children, for kernels without the children files.
@@ -53,9 +57,8 @@ std::vector<pid_t> strays_of(pid_t, pid_t) { return {}; }
 std::vector<pid_t> descendants(bool outside_session, pid_t root) {
   const pid_t self = ::getpid();
   const pid_t session = ::getsid(0);
-  const bool has_children_files = ::access(proc_path(self, children_file(self)).c_str(), R_OK) == 0;
   std::map<pid_t, std::vector<pid_t>> table;
-  if (!has_children_files) table = all_children();
+  if (!has_children_files()) table = all_children();
 
   std::vector<pid_t> found;
   std::set<pid_t> seen;  // a process shows twice when it was handed to another parent meanwhile
@@ -63,7 +66,7 @@ std::vector<pid_t> descendants(bool outside_session, pid_t root) {
   while (!pending.empty()) {
     const pid_t parent = pending.back();
     pending.pop_back();
-    const std::vector<pid_t> children = has_children_files ? children_of(parent) : table[parent];
+    const std::vector<pid_t> children = table.empty() ? listed_children(parent) : table[parent];
     for (const pid_t child : children) {
       if (outside_session && ::getsid(child) == session) continue;
       if (!seen.insert(child).second || has_ended(child)) continue;
@@ -72,6 +75,10 @@ std::vector<pid_t> descendants(bool outside_session, pid_t root) {
     }
   }
   return found;
+}
+
+std::vector<pid_t> own_children() {
+  return has_children_files() ? listed_children(::getpid()) : all_children()[::getpid()];
 }
 
 bool can_see_processes() { return ::access("/proc/self/stat", R_OK) == 0; }

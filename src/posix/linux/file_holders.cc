@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <climits>
 #include <csignal>
 #include <cstdint>
@@ -15,17 +16,16 @@
 
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
-#include "gpl/posix/privileges.h"
+#include "gpl/posix/job_files.h"
 #include "posix/child_process.h"
 #include "posix/linux/procfs.h"
 
 namespace gpl::posix {
 
-std::vector<pid_t> descendants_holding(int at, const std::string& path) {
-  const PrivilegeScope privileges(PrivilegeScope::Use::all);  // the job may have another account
+std::vector<pid_t> descendants_holding(int at, const std::string& path, pid_t root) {
   struct stat wanted = {};
   if (::fstatat(at, path.c_str(), &wanted, AT_SYMLINK_NOFOLLOW) != 0) return {};
-  std::vector<pid_t> holders = descendants(false);
+  std::vector<pid_t> holders = descendants(false, root);
   std::erase_if(holders, [&](pid_t process) {
     const Result<Fd> table = open_folder(proc_path(process, "fd"));
     // The name is compared first, because stat on another file may wait for a hung mount.
@@ -43,6 +43,17 @@ std::vector<pid_t> descendants_holding(int at, const std::string& path) {
            std::ranges::none_of(names_in(table.value().get()).value_or({}), is_wanted);
   });
   return holders;
+}
+
+/// The kernel refuses a read lease on a file that has a writer. If one opens the file during the
+/// lease, it waits for the descriptor to close, and this process gets a signal that is ignored.
+bool is_open_for_writing(int at, const std::string& path) {
+  const Fd file = open_job_path(at, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  if (!file.valid() || ::fcntl(file.get(), F_SETSIG, SIGURG) != 0) return false;
+  if (::fcntl(file.get(), F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
+  // Closing is not enough while a child that another thread has forked holds the descriptor.
+  ::fcntl(file.get(), F_SETLEASE, F_UNLCK);
+  return false;
 }
 
 Fd watch_exit(pid_t process) { return open_exit_descriptor(process); }

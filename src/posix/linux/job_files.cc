@@ -17,7 +17,7 @@ namespace {
 template <class Action>
 bool in_parent(int at, const std::string& path, const Action& action) {
   const std::size_t slash = path.rfind('/');
-  if (!is_privileged() || slash == std::string::npos) return action(at, path.c_str());
+  if (!isolates_jobs() || slash == std::string::npos) return action(at, path.c_str());
   const Fd parent = open_job_path(at, path.substr(0, slash + 1), O_PATH | O_DIRECTORY | O_CLOEXEC);
   return parent.valid() && action(parent.get(), path.c_str() + slash + 1);
 }
@@ -25,7 +25,7 @@ bool in_parent(int at, const std::string& path, const Action& action) {
 }  // namespace
 
 Fd open_job_path(int at, const std::string& path, int flags) {
-  if (!is_privileged()) return Fd(::openat(at, path.c_str(), flags));
+  if (!isolates_jobs()) return Fd(::openat(at, path.c_str(), flags));
   open_how how = {};
   how.flags = static_cast<unsigned>(flags);
   how.resolve = RESOLVE_NO_SYMLINKS;
@@ -34,7 +34,7 @@ Fd open_job_path(int at, const std::string& path, int flags) {
 
 bool chmod_job_path(int at, const std::string& path, mode_t mode) {
   return in_parent(at, path, [&](int parent, const char* name) {
-    return ::fchmodat(parent, name, mode, is_privileged() ? AT_SYMLINK_NOFOLLOW : 0) == 0;
+    return ::fchmodat(parent, name, mode, isolates_jobs() ? AT_SYMLINK_NOFOLLOW : 0) == 0;
   });
 }
 

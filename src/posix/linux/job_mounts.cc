@@ -1,36 +1,71 @@
 #include "gpl/posix/job_mounts.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
+#include <linux/magic.h>
+#include <linux/openat2.h>
 #include <sched.h>
+#include <sys/fsuid.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
-#include <system_error>
-#include <thread>
+#include <cstdlib>
 
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
-#include "gpl/posix/job_files.h"
-#include "gpl/posix/privileges.h"
+#include "gpl/posix/spawn.h"
 
 namespace gpl::posix {
 namespace {
 
-using MountedDirectories = std::vector<JobMounts::Directory>;
+/// Only root can enter this directory of the tmpfs. It holds an overlay's layers for a moment.
+constexpr const char* private_directory = ".layers";
+
+Fd open_beneath(int at, const std::string& path, std::uint64_t resolve = 0, int flags = O_PATH) {
+  open_how how = {};
+  how.flags = static_cast<unsigned>(flags | O_DIRECTORY | O_CLOEXEC);
+  how.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | resolve;
+  return Fd(static_cast<int>(
+      ::syscall(SYS_openat2, at, path.empty() ? "." : path.c_str(), &how, sizeof how)));
+}
+
+std::string path_of(const Fd& file) { return "/proc/self/fd/" + std::to_string(file.get()); }
+
+std::string parent_of_path(const std::string& path) {
+  const std::size_t slash = path.rfind('/');
+  return slash == std::string::npos ? "" : path.substr(0, slash);
+}
+
+std::string last_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+
+/// Stays on the tmpfs, where only root can write.
+Fd make_mount_point(const Fd& cover, const std::string& path) {
+  Fd directory = open_beneath(cover.get(), "");
+  for (const std::string_view part : split(path, '/')) {
+    const std::string name(part);
+    ::mkdirat(directory.get(), name.c_str(), 0755);
+    directory = open_beneath(directory.get(), name, RESOLVE_NO_XDEV);
+  }
+  return directory;
+}
 
 /// The kernel takes an ID mapping in the form of a user namespace. A child creates one and exits;
 /// the namespace stays reachable until the child is reaped.
-Result<Fd> make_id_mapping(const JobAccount& account) {
+Result<Fd> make_id_mapping(const JobAccount& worker, const JobAccount& job) {
   const auto child =
       static_cast<pid_t>(::syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, 0L, 0L, 0L, 0L));
   if (child == 0) ::_exit(0);
+  if (child < 0 && errno == ENOSPC)
+    return Error{Code::unsupported,
+                 "cannot create a user namespace. Raise the sysctl user.max_user_namespaces"};
   if (child < 0) return io_error("cannot create a user namespace");
   const std::string process = "/proc/" + std::to_string(child);
   const auto map = [&](const char* name, std::uint32_t on_disk, std::uint32_t shown) {
@@ -39,76 +74,38 @@ Result<Fd> make_id_mapping(const JobAccount& account) {
            write_all(file.get(), std::to_string(on_disk) + " " + std::to_string(shown) + " 1").ok();
   };
   Fd mapping;
-  if (map("/uid_map", ::geteuid(), account.uid) && map("/gid_map", ::getegid(), account.gid))
+  if (map("/uid_map", worker.uid, job.uid) && map("/gid_map", worker.gid, job.gid))
     mapping.reset(::open((process + "/ns/user").c_str(), O_RDONLY | O_CLOEXEC));
   const int error = errno;
   while (::waitpid(child, nullptr, 0) < 0 && errno == EINTR) {
   }
-  if (!mapping.valid()) return io_error("cannot map user ID " + std::to_string(account.uid), error);
+  if (!mapping.valid()) return io_error("cannot map user ID " + std::to_string(job.uid), error);
   return mapping;
 }
 
-/// Returns one detached mount for each directory.
-Result<std::vector<Fd>> map_directories(const JobAccount& account,
-                                        const MountedDirectories& directories) {
-  const Result<Fd> mapping = make_id_mapping(account);
-  if (!mapping.ok()) return mapping.error();
-  std::vector<Fd> trees;
-  for (const JobMounts::Directory& each : directories) {
-    const std::string& path = each.source.empty() ? each.path : each.source;
-    const Fd source = open_job_path(AT_FDCWD, path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (!source.valid())
-      return io_error("cannot open " + path + " without following symbolic links");
-    Fd tree(::open_tree(source.get(), "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH));
-    mount_attr attributes = {};
-    attributes.attr_set = MOUNT_ATTR_IDMAP | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
-    if (!each.is_writable) attributes.attr_set |= MOUNT_ATTR_RDONLY;
-    attributes.propagation = MS_PRIVATE;
-    attributes.userns_fd = static_cast<unsigned>(mapping.value().get());
-    if (!tree.valid() ||
-        ::mount_setattr(tree.get(), "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
-      return io_error("cannot create an ID-mapped mount of " + path +
-                      ", which needs Linux 5.12 and a file system such as ext4 or XFS");
-    trees.push_back(std::move(tree));
-  }
-  return trees;
+/// Changes the IDs for file access, and restores the capabilities that this change clears.
+void access_files_as(uid_t uid, gid_t gid) {
+  ::setfsgid(gid);
+  ::setfsuid(uid);
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  __user_cap_data_struct data[2] = {};
+  if (::syscall(SYS_capget, &header, data) != 0) std::abort();
+  for (__user_cap_data_struct& half : data) half.effective = half.permitted;
+  if (::syscall(SYS_capset, &header, data) != 0) std::abort();
 }
 
-Status attach_directories(const std::vector<Fd>& trees, const MountedDirectories& directories) {
-  for (std::size_t i = 0; i < trees.size(); ++i) {
-    const std::string& path = directories[i].path;
-    if (Status made = make_folders(path, 0755); !made.ok()) return made;
-    if (::move_mount(trees[i].get(), "", AT_FDCWD, path.c_str(), MOVE_MOUNT_F_EMPTY_PATH) != 0)
-      return io_error("cannot mount " + path);
-  }
-  return success();
-}
-
-bool detach_directory(const std::string& path) {
-  if (::umount2(path.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW) != 0) return false;
-  ::rmdir(path.c_str());
-  return true;
-}
-
-/// `lower` and `parent` are temporary mounts of the layers. The options are those of any private
-/// copy: the upper layer has every changed file whole.
-Status mount_mapped_overlay(const JobMounts& mounts, const std::string& lower,
-                            const std::string& parent) {
-  const std::string target = mounts.overlay.parent + "/" + mounts.overlay.upper;
-  if (Status made = make_folders(target, 0755); !made.ok()) return made;
-  const std::string scratch = parent + "/" + mounts.overlay.scratch;
-  const std::string options = "lowerdir=" + lower + ",upperdir=" + parent + "/" +
-                              mounts.overlay.upper + ",workdir=" + scratch +
+/// The options are those of any private copy: the upper layer has every changed file whole.
+bool mount_layers(const Fd& lower, const Fd& parent, const std::string& name, const Fd& target) {
+  if (::mkdirat(parent.get(), JobMount::overlay_scratch, 0700) != 0) return false;
+  const Fd upper = open_beneath(parent.get(), name);
+  const Fd scratch = open_beneath(parent.get(), JobMount::overlay_scratch, 0, O_RDONLY);
+  const std::string options = "lowerdir=" + path_of(lower) + ",upperdir=" + path_of(upper) +
+                              ",workdir=" + path_of(scratch) +
                               ",index=off,metacopy=off,redirect_dir=nofollow";
-  // The overlay writes with the IDs of its creator, and only the job's IDs are mapped.
-  const AccountScope as_job(mounts.account, PrivilegeScope::Use::all);
-  if (::mkdir(scratch.c_str(), 0700) != 0 ||
-      ::setxattr(scratch.c_str(), "trusted.gpl", "", 0, 0) != 0 ||
-      ::mount("gpl", target.c_str(), "overlay", MS_NOSUID | MS_NODEV, options.c_str()) != 0 ||
-      ::faccessat(AT_FDCWD, target.c_str(), W_OK, AT_EACCESS) != 0 || !detach_directory(lower) ||
-      !detach_directory(parent))
-    return io_error("cannot mount an overlay on " + target);
-  return success();
+  return lower.valid() && upper.valid() && target.valid() &&
+         ::fsetxattr(scratch.get(), "trusted.gpl", "", 0, 0) == 0 &&
+         ::mount("gpl", path_of(target).c_str(), "overlay", MS_NOSUID | MS_NODEV,
+                 options.c_str()) == 0;
 }
 
 /// Mounts a copy of `path` over it that starts with an additional entry.
@@ -124,75 +121,142 @@ Status add_database_entry(const std::string& path, const std::string& copy,
   return success();
 }
 
-Status add_account_entries(const JobAccount& account, const std::string& scratch) {
-  const std::string gid = std::to_string(account.gid);
-  Status added = add_database_entry(
-      "/etc/passwd", scratch + "/.passwd",
-      {account.name, "x", std::to_string(account.uid), gid, "gpl job", account.home, "/bin/sh"});
-  if (!added.ok()) return added;
-  return add_database_entry("/etc/group", scratch + "/.group", {account.name, "x", gid, ""});
-}
-
-Status in_temporary_thread(const std::function<Status()>& work) {
-  Status status = success();
-  try {
-    std::thread([&] { status = work(); }).join();
-  } catch (const std::system_error& error) {
-    return io_error("cannot start a thread", error.code().value());
-  }
-  return status;
-}
-
 }  // namespace
 
-Status enter_job_mounts(const JobMounts& mounts) {
-  const PrivilegeScope privileges(PrivilegeScope::Use::all);
+Result<JobMounts> JobMounts::enter(const std::string& hidden, const JobAccount& worker,
+                                   const JobAccount& job) {
   if (::unshare(CLONE_NEWNS) != 0 ||
       ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0)
     return io_error("cannot create a mount namespace");
   ::umask(022);
-  MountedDirectories directories = mounts.directories;
-  const bool has_overlay = !mounts.overlay.lower.empty();
-  const std::string lower = mounts.hidden + "/.lower";
-  const std::string parent = mounts.hidden + "/.upper";
-  if (has_overlay)
-    directories.insert(directories.end(), {{lower, false, mounts.overlay.lower},
-                                           {parent, true, mounts.overlay.parent}});
-  const Result<std::vector<Fd>> trees = map_directories(mounts.account, directories);
-  if (!trees.ok()) return trees.error();
-  if (::mount("gpl", mounts.hidden.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") != 0)
-    return io_error("cannot hide " + mounts.hidden);
-  Status done = attach_directories(trees.value(), directories);
-  if (done.ok() && has_overlay) done = mount_mapped_overlay(mounts, lower, parent);
-  if (done.ok() && mounts.adds_account) done = add_account_entries(mounts.account, mounts.hidden);
-  return done;
+  Result<Fd> mapping = make_id_mapping(worker, job);
+  if (!mapping.ok()) return mapping.error();
+  JobMounts mounts;
+  mounts.hidden_ = hidden;
+  mounts.job_ = job;
+  mounts.mapping_ = std::move(mapping).value();
+  constexpr int flags = O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+  mounts.on_disk_.reset(::open(hidden.c_str(), flags));
+  if (!mounts.on_disk_.valid() ||
+      ::mount("gpl", hidden.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") != 0)
+    return io_error("cannot hide " + hidden);
+  mounts.cover_.reset(::open(hidden.c_str(), flags));
+  if (::mkdirat(mounts.cover_.get(), private_directory, 0700) != 0)
+    return io_error("cannot hide " + hidden);
+  return mounts;
 }
 
-Status run_with_job_mounts(const JobMounts& mounts, const std::function<void()>& work) {
-  return in_temporary_thread([&] {
-    Status entered = enter_job_mounts(mounts);
-    if (entered.ok()) work();
-    return entered;
-  });
+/// Returns "" for a path outside the hidden directory.
+std::string JobMounts::relative(const std::string& path) const {
+  return path.starts_with(hidden_ + "/") ? path.substr(hidden_.size() + 1) : "";
 }
 
-Fd mount_namespace_of(pid_t process) {
-  return Fd(::open(("/proc/" + std::to_string(process) + "/ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));
+Status JobMounts::add(const JobMount& mount) {
+  const std::string source = relative(mount.source);
+  const std::string target = relative(mount.path);
+  if (source.empty() || target.empty() || target.starts_with('.'))
+    return Error{Code::denied, "only directories in " + hidden_ + " can be mounted"};
+  return mount.kind == JobMount::Kind::overlay
+             ? mount_overlay(source, target)
+             : attach(source, target, mount.kind == JobMount::Kind::writable);
 }
 
-Status replace_job_mounts(int mount_namespace, const JobAccount& account,
-                          const MountedDirectories& before, const MountedDirectories& after) {
-  return in_temporary_thread([&]() -> Status {
-    const PrivilegeScope privileges(PrivilegeScope::Use::all);
-    const Result<std::vector<Fd>> trees = map_directories(account, after);
-    if (!trees.ok()) return trees.error();
-    if (::unshare(CLONE_FS) != 0 || ::setns(mount_namespace, CLONE_NEWNS) != 0)
-      return io_error("cannot enter the job's mount namespace");
-    ::umask(022);
-    // A mount that stays holds only files that this account was already given.
-    for (const JobMounts::Directory& each : before) detach_directory(each.path);
-    return attach_directories(trees.value(), after);
-  });
+/// Returns a detached mount.
+Result<Fd> JobMounts::map_directory(const std::string& path, bool is_writable) const {
+  const std::string shown = hidden_ + "/" + path;
+  const Fd source = open_beneath(on_disk_.get(), path);
+  if (!source.valid() && errno != ENOSYS)
+    return io_error("cannot open " + shown + " without following symbolic links");
+  Fd tree(::open_tree(source.get(), "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH));
+  mount_attr attributes = {};
+  attributes.attr_set = MOUNT_ATTR_IDMAP | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
+  if (!is_writable) attributes.attr_set |= MOUNT_ATTR_RDONLY;
+  attributes.propagation = MS_PRIVATE;
+  attributes.userns_fd = static_cast<unsigned>(mapping_.get());
+  if (!tree.valid() ||
+      ::mount_setattr(tree.get(), "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+    return io_error("cannot create an ID-mapped mount of " + shown +
+                    ", which needs Linux 5.12 and a file system such as ext4 or XFS");
+  return tree;
+}
+
+Status JobMounts::attach(const std::string& source, const std::string& target,
+                         bool is_writable) const {
+  const Result<Fd> tree = map_directory(source, is_writable);
+  if (!tree.ok()) return tree.error();
+  const Fd point = make_mount_point(cover_, target);
+  if (!point.valid() || ::move_mount(tree.value().get(), "", point.get(), "",
+                                     MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) != 0)
+    return io_error("cannot mount " + hidden_ + "/" + target);
+  return success();
+}
+
+/// Before Linux 6.15, the layers have to be attached while the overlay is created.
+Status JobMounts::mount_overlay(const std::string& lower, const std::string& upper) const {
+  const std::string lower_point = private_directory + std::string("/lower");
+  const std::string parent_point = private_directory + std::string("/parent");
+  Status mounted = attach(lower, lower_point, false);
+  if (mounted.ok()) mounted = attach(parent_of_path(upper), parent_point, true);
+  if (mounted.ok()) {
+    const Fd below = open_beneath(cover_.get(), lower_point);
+    const Fd parent = open_beneath(cover_.get(), parent_point);
+    const Fd target = make_mount_point(cover_, upper);
+    // The overlay writes with the IDs of its creator, and only the job's IDs are mapped.
+    access_files_as(job_.uid, job_.gid);
+    const bool is_mounted = mount_layers(below, parent, last_name(upper), target);
+    // An overlay that cannot use its scratch directory is mounted read-only.
+    if (!is_mounted ||
+        ::faccessat(open_beneath(cover_.get(), upper).get(), ".", W_OK, AT_EACCESS) != 0)
+      mounted = io_error("cannot mount an overlay on " + hidden_ + "/" + upper);
+    access_files_as(0, 0);
+    if (is_mounted && !mounted.ok()) detach(upper);
+  }
+  detach(lower_point);
+  detach(parent_point);
+  return mounted;
+}
+
+/// Also removes the directories of the tmpfs that this leaves empty.
+bool JobMounts::detach(const std::string& target) const {
+  const auto parent = [&](const std::string& path) {
+    return open_beneath(cover_.get(), parent_of_path(path), RESOLVE_NO_XDEV);
+  };
+  const Fd directory = parent(target);
+  if (!directory.valid() || !open_beneath(directory.get(), last_name(target)).valid() ||
+      ::umount2((path_of(directory) + "/" + last_name(target)).c_str(),
+                MNT_DETACH | UMOUNT_NOFOLLOW) != 0)
+    return false;
+  for (std::string path = target; !path.empty() && path != private_directory;
+       path = parent_of_path(path))
+    if (::unlinkat(parent(path).get(), last_name(path).c_str(), AT_REMOVEDIR) != 0) break;
+  return true;
+}
+
+void JobMounts::remove(const std::string& path) {
+  const std::string target = relative(path);
+  if (target.empty()) return;
+  Fd mount = open_beneath(cover_.get(), target);
+  struct statfs status = {};
+  if (!detach(target) || ::fstatfs(mount.get(), &status) != 0 ||
+      status.f_type != OVERLAYFS_SUPER_MAGIC)
+    return;
+  // Whoever closes an overlay last waits for a sync of the whole file system.
+  const Result<Pipe> closed = make_pipe();
+  if (closed.ok() && ::fork() == 0) {
+    close_descriptors_but({mount.get(), closed.value().read.get()});
+    (void)read_bytes(closed.value().read.get(), 1);
+    ::_exit(0);
+  }
+  mount.reset();
+}
+
+Status JobMounts::add_account_entries() const {
+  const std::string gid = std::to_string(job_.gid);
+  Status added = add_database_entry(
+      "/etc/passwd", hidden_ + "/.passwd",
+      {job_.name, "x", std::to_string(job_.uid), gid, "gpl job", job_.home, "/bin/sh"});
+  if (!added.ok()) return added;
+  return add_database_entry("/etc/group", hidden_ + "/.group", {job_.name, "x", gid, ""});
 }
 
 }  // namespace gpl::posix

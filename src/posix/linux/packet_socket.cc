@@ -10,6 +10,8 @@ bool make_packet_pair(int ends[2]) {
   return ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0;
 }
 
+Fd make_packet_socket() { return Fd(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0)); }
+
 bool send_packet(int socket, std::string_view bytes, Blocking blocking,
                  const std::vector<int>& descriptors) {
   return bytes.size() <= max_packet_bytes &&

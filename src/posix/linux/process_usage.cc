@@ -1,6 +1,7 @@
 #include "gpl/posix/process_usage.h"
 
 #include <fcntl.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -53,7 +54,13 @@ std::uint64_t count_oom_kills() {
   return text.ok() ? parse_counter(text.value(), "oom_kill").value_or(0) : 0;
 }
 
-OomScore::OomScore() : file_(::open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC)) {
+OomScore::OomScore() {
+  // The file belongs to root unless the process is dumpable. A job's supervisor must not stay so:
+  // between vfork and exec, it shares its memory with a process that the job could trace.
+  const bool is_supervisor = ::getuid() != ::geteuid();
+  if (is_supervisor) ::prctl(PR_SET_DUMPABLE, 1, 0, 0, 0);
+  file_.reset(::open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC));
+  if (is_supervisor) ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   own_ = number_in<int>(trimmed(read_bytes(file_.get(), 16).value_or(""))).value_or(0);
 }
 

@@ -200,8 +200,10 @@ std::map<std::uint64_t, std::string> sockets_of(const std::vector<pid_t>& proces
 }
 
 bool is_socket_at(const std::string& path, std::uint64_t inode) {
-  const PrivilegeScope privileges(PrivilegeScope::Use::all);  // the job may have another account
-  return socket_inode_at(path) == inode;
+  if (socket_inode_at(path) == inode) return true;
+  // The descriptors of another account are hidden, but its listeners are not.
+  return isolates_jobs() && inode != 0 &&
+         std::ranges::count(tcp_listeners(), inode, &TcpListener::inode) > 0;
 }
 
 }  // namespace gpl::posix

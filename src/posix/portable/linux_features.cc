@@ -1,5 +1,4 @@
-#include <cstdlib>
-
+#include "gpl/posix/descendants.h"
 #include "gpl/posix/file_events.h"
 #include "gpl/posix/file_holders.h"
 #include "gpl/posix/job_cgroup.h"
@@ -24,35 +23,32 @@ bool hide_device_nodes(const std::vector<std::string>&, const std::vector<std::s
   return false;
 }
 
-Status enter_job_mounts(const JobMounts&) { return check_view_support(); }
-Status run_with_job_mounts(const JobMounts&, const std::function<void()>&) {
-  return check_view_support();
+Result<JobMounts> JobMounts::enter(const std::string&, const JobAccount&, const JobAccount&) {
+  return check_view_support().error();
 }
-Fd mount_namespace_of(pid_t) { return {}; }
-Status replace_job_mounts(int, const JobAccount&, const std::vector<JobMounts::Directory>&,
-                          const std::vector<JobMounts::Directory>&) {
-  return check_view_support();
-}
+Status JobMounts::add(const JobMount&) { return check_view_support(); }
+void JobMounts::remove(const std::string&) {}
+Status JobMounts::add_account_entries() const { return check_view_support(); }
 
-bool is_privileged() { return false; }
 bool has_privileges(pid_t) { return false; }
 void drop_privileges() {}
-PrivilegeScope::PrivilegeScope(Use) { static_cast<void>(before_); }
-PrivilegeScope::~PrivilegeScope() {}
-AccountScope::AccountScope(const JobAccount&, PrivilegeScope::Use use) : privileges_(use) {
-  std::abort();
-}
-AccountScope::~AccountScope() = default;
+bool become_root() { return false; }
+std::optional<JobAccount> account_at_other_end(int) { return std::nullopt; }
+bool become_supervisor(const JobAccount&, const JobAccount&) { return false; }
+bool leave_worker_account() { return true; }
 
+void enter_supervisor_cgroup(const JobAccount&) {}
 std::optional<std::string> prepare_delegated_cgroup() { return std::nullopt; }
-std::unique_ptr<JobCgroup> JobCgroup::create(const std::string&, const ResourceLimits&) {
+std::unique_ptr<JobCgroup> JobCgroup::create(const std::string&, const ResourceLimits&, int) {
   return nullptr;
 }
 JobCgroup::~JobCgroup() = default;
 std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; }
 
 std::uint64_t count_oom_kills() { return 0; }
-std::vector<pid_t> descendants_holding(int, const std::string&) { return {}; }
+std::vector<pid_t> descendants_holding(int, const std::string&, pid_t) { return {}; }
+bool is_open_for_writing(int, const std::string&) { return false; }
+std::vector<pid_t> own_children() { return {}; }
 Fd watch_exit(pid_t) { return {}; }
 bool has_died_of_sigkill(int) { return false; }
 

@@ -46,6 +46,8 @@ bool make_packet_pair(int ends[2]) {
   return true;
 }
 
+Fd make_packet_socket() { return make_socket(AF_UNIX); }
+
 bool send_packet(int socket, std::string_view bytes, Blocking blocking,
                  const std::vector<int>& descriptors) {
   if (bytes.size() > max_packet_bytes) return false;

@@ -12,6 +12,7 @@
 
 #include "gpl/attempt/kept_output.h"
 #include "gpl/config/set_up_check.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
@@ -463,6 +464,10 @@ void tell_health(const StatusContext& context, ClientSession& session,
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : config::check_process(probe::current_user(), posix::wall_clock()))
     health.rows.push_back(std::move(row));
+  if (context.lender.isolation())
+    health.rows.push_back(context.lender.isolation()->finding());
+  else if (config::is_system_state(context.local.state_folder))
+    health.rows.push_back(config::warn_of_no_isolation());
   if (auto crash = probe::check_last_crash(context.local.state_folder, posix::wall_clock()))
     health.rows.push_back(*std::move(crash));
   session.answer(question, std::move(health));

@@ -82,7 +82,9 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
       then(starting_, attempt, [this, attempt](Starting& asked, Result<Isolation> account) {
         // An attempt that was stopped and assigned again may wait twice.
         if (asked.isolation) return;
-        if (!account.ok()) return fail_to_start(attempt, asked, "account", account.error());
+        if (!account.ok())
+          return give_back(attempt, "cannot find the job's account on " +
+                                        deps_.local.identity.name + ": " + account.error().message);
         asked.isolation = std::move(account).value();
         find_inputs(attempt, asked);
       }));

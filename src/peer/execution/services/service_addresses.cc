@@ -173,7 +173,7 @@ void ServiceAddresses::reconcile() {
   for (const auto& [key, service] : used) {
     if (Status opened = open(service); !opened.ok())
       local_.note("--service " + service.name + ": " + opened.error().message);
-    else if (posix::is_privileged())
+    else if (posix::isolates_jobs())
       admit_assigned_jobs(*state, key);
   }
   update_routes();

@@ -1,4 +1,4 @@
-#include "attempt/isolated_files.h"
+#include "attempt/isolation/isolated_files.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -9,7 +9,6 @@
 
 #include "attempt/attempt_launch.h"
 #include "gpl/artifact/unpacked_trees.h"
-#include "gpl/config/job_accounts.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 
@@ -35,19 +34,22 @@ Result<std::string> private_bytecode_cache(const std::string& shared, const JobA
 
 }  // namespace
 
-Result<posix::JobMounts> prepare_isolated_files(const AttemptOrder& order, AttemptSite& site,
-                                                const AttemptFolder& folder,
-                                                const Isolation& isolation,
-                                                const std::string& lower) {
+Result<std::vector<posix::JobMount>> prepare_isolated_files(const AttemptOrder& order,
+                                                            AttemptSite& site,
+                                                            const AttemptFolder& folder,
+                                                            const Isolation& isolation,
+                                                            const std::string& lower) {
   // Empty directories are reused, and a process of the previous owner may still have this one open.
   if ((order.description.tree.empty() || !lower.empty()) &&
       (!folder.remove_work().ok() || ::mkdirat(folder.descriptor(), "work", 0700) != 0))
     return posix::io_error("cannot create directory " + folder.work_path());
-  posix::JobMounts mounts = config::mounts_for(isolation);
-  if (lower.empty())
-    mounts.directories.push_back({folder.work_path(), true});
-  else
-    mounts.overlay = {lower, folder.path(), "work", AttemptFolder::overlay_name};
+  using Kind = posix::JobMount::Kind;
+  static_assert(std::string_view(posix::JobMount::overlay_scratch) == AttemptFolder::overlay_name);
+  const std::string work = folder.work_path();
+  std::vector<posix::JobMount> mounts = {
+      {lower.empty() ? Kind::writable : Kind::overlay, work, lower.empty() ? work : lower}};
+  for (const std::string& path : isolation.readable)
+    mounts.push_back({Kind::read_only, path, path});
 
   const Groundwork& python = groundwork_of(order, site);
   std::vector<std::string> helpers;  // command_of fills them
@@ -56,21 +58,16 @@ Result<posix::JobMounts> prepare_isolated_files(const AttemptOrder& order, Attem
   if (python.is_python3_alone) helpers.push_back(folder.path() + "/bin");
   for (const std::string& path : helpers) {
     if (Status made = posix::make_folders(path, 0700); !made.ok()) return made.error();
-    mounts.directories.push_back({path});
+    mounts.push_back({Kind::read_only, path, path});
   }
   const std::string& environment = order.allocation.environment;
   if (python.has_travelled && std::ranges::count(isolation.readable, environment) > 0) {
     const std::string shared = environment + artifact::UnpackedTrees::beside;
     const Result<std::string> cache = private_bytecode_cache(shared, isolation.account);
     if (!cache.ok()) return cache.error();
-    mounts.directories.push_back({shared, true, cache.value()});
+    mounts.push_back({Kind::writable, shared, cache.value()});
   }
   return mounts;
-}
-
-Status hand_over_temp_folder(const std::string& path, const JobAccount& account) {
-  if (::lchown(path.c_str(), account.uid, account.gid) == 0) return success();
-  return posix::io_error("cannot give " + path + " to the job's account");
 }
 
 }  // namespace gpl::attempt

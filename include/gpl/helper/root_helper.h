@@ -1,0 +1,23 @@
+#pragma once
+
+#include "gpl/helper/request.h"
+#include "gpl/posix/fd.h"
+
+/// The only part of the system worker that runs as root. It has no network socket, and does not
+/// trust the worker. See docs/internals/helper.md.
+namespace gpl::helper {
+
+/// Serves the socket of a Start request, in a process that is no longer privileged. Must not
+/// return.
+using ServeAsJob = void (*)(Role role, posix::Fd socket);
+
+/// Serves one connection of the peer or the keeper, until it is closed and all processes that it
+/// started have ended. SIGTERM is passed on to the connected process, which then ends its jobs.
+/// The process must be root's and single-threaded.
+Status serve_connection(posix::Fd connection, ServeAsJob serve);
+
+/// For a worker that holds the capabilities of the unit of gpl 0.2.0: forks a root process that
+/// does the work of gpl-helper.socket. That process exits after a minute without connections.
+Status fork_listener();
+
+}  // namespace gpl::helper
