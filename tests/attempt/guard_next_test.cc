@@ -52,6 +52,7 @@ struct Two {
     for (const RunnerEvent& event : runner.take_events()) {
       if (std::holds_alternative<SpawnFailed>(event)) told += "failed";
       if (std::holds_alternative<GuardLost>(event)) told += "lost";
+      if (std::holds_alternative<LeaseExpired>(event)) told += "expired ";
       if (std::holds_alternative<AllGone>(event)) told += "gone";
       if (const auto* ended = std::get_if<FirstProcessEnded>(&event))
         told += WIFEXITED(ended->wait_status)
@@ -170,6 +171,25 @@ TEST_CASE("a mark that cannot be written is a command that does not start") {
   REQUIRE(two.first->start(launch).ok());
   CHECK(Two::run_to_end(*two.first) == "failed");
   CHECK(Two::read(two.pipe.read).empty());
+}
+
+TEST_CASE("a guard ends its attempt at the end of the lease, whatever its parent does meanwhile") {
+  Two two;
+  Launch launch = two.launch("trap '' TERM; echo ready; " + two.wait_for_gate());
+  launch.lease = {(Two::now() + gpl::seconds(600)).since_boot_ms, 10'000};
+  REQUIRE(two.first->start(launch).ok());
+  CHECK(eventually([&] { return !Two::read(two.pipe.read).empty(); }));
+  two.first->renew({(Two::now() + gpl::milliseconds(100)).since_boot_ms, 10'000});
+  CHECK(Two::run_to_end(*two.first) == "expired killed gone");
+}
+
+TEST_CASE("a command whose lease is over does not start") {
+  Two two;
+  Launch launch = two.launch("echo never");
+  launch.lease = {Two::now().since_boot_ms, 0};
+  REQUIRE(two.first->start(launch).ok());
+  CHECK(Two::run_to_end(*two.first) == "expired failed");
+  CHECK(Two::read(two.marks.read).empty());
 }
 
 }  // TEST_SUITE("guard next")

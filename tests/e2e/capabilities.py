@@ -52,6 +52,8 @@ _PROBES = {
     "pidfd_exit_status": ("Linux 6.15", 'printf "%s\\n" 6.15 "$(uname -r)" | sort -CV'),
     "chroot": ("chroot", "chroot / true"),
     "device_nodes": ("device nodes", "mknod null c 1 3; echo > null"),
+    "fuse": ("FUSE mounts", "mkdir disk; unshare -m mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 "
+                            "none disk 9<>/dev/fuse"),
     "tmpfs": ("tmpfs mounts", "mkdir disk; mount -t tmpfs -o size=1m none disk; umount disk"),
     "xfs_loop_device": ("XFS on a loop device",
                         "mkdir disk; truncate -s 320M image; mkfs.xfs -q image; mount -o loop image disk; umount disk"),

@@ -1,12 +1,13 @@
 """A system worker in private namespaces, which leaves the machine's own files and accounts unchanged."""
 import contextlib
 import pathlib
+import shlex
 import subprocess
 
 import crashes
 import pytest
 from capabilities import require
-from conftest import PATH
+from conftest import PATH, ROOT
 from container import Container, first_child
 
 # Makes every directory that the installation changes private. $1 is an empty directory, $2 becomes /root/payload,
@@ -37,19 +38,61 @@ cat
 """
 
 
-class System(Container):
-    """Starts the installed system unit as systemd would, as far as its user, capabilities and paths go."""
+# Does the work of gpl-helper.socket. Its arguments are the socket's path and the command for each connection.
+LISTENER = """
+import os, shutil, signal, socket, sys
+listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+listener.bind(sys.argv[1])
+shutil.chown(sys.argv[1], "gpl")
+os.chmod(sys.argv[1], 0o600)
+listener.listen()
+if pid := os.fork():
+    sys.exit(print(pid))
+log = os.open("/run/helper.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+os.dup2(log, 1)
+os.dup2(log, 2)
+signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+while True:
+    with listener.accept()[0] as connection:
+        if os.fork() == 0:
+            os.dup2(connection.fileno(), 0)
+            os.execv(sys.argv[2], sys.argv[2:])
+"""
+# What the unit of gpl 0.2.0 grants.
+CAPABILITIES = "+chown,+dac_override,+fowner,+kill,+setgid,+setuid,+sys_admin,+sys_chroot,+sys_ptrace"
 
-    def start_worker(self, privileged=True):
-        text = self.output("cat /usr/lib/systemd/system/gpl-worker.service")
-        unit = dict(line.split("=", 1) for line in text.splitlines() if "=" in line and not line.startswith("#"))
+
+def read_unit(name):
+    text = (ROOT / "share/systemd/system" / name).read_text().replace("@GPL_PROGRAM@", "/usr/bin/gpl")
+    return dict(line.split("=", 1) for line in text.splitlines() if "=" in line and not line.startswith("#"))
+
+
+class System(Container):
+    """Starts the system units as systemd would, as far as their users, sockets and paths go."""
+
+    listener = None
+
+    def start_helper(self):
+        if not self.listener:
+            path = read_unit("gpl-helper.socket")["ListenSequentialPacket"]
+            self.listener = self.output(f"rm -f {path}; cd /; python3 -c {shlex.quote(LISTENER)} {path} "
+                                        + read_unit("gpl-helper@.service.in")["ExecStart"])
+
+    def stop_helper(self):
+        """Connections that are open stay so."""
+        if self.listener:
+            self.output(f"kill {self.listener}")
+        self.listener = None
+
+    def start_worker(self, helper=True, capabilities=False):
+        unit = read_unit("gpl-worker.service.in")
         owner = f"-o {unit['User']} -g {unit['Group']}"
         self.output(f"install -d {owner} -m {unit['RuntimeDirectoryMode']} /run/{unit['RuntimeDirectory']}\n"
                     f"install -d {owner} -m {unit['StateDirectoryMode']} /var/lib/{unit['StateDirectory']}\n"
                     f"install -d -o root -g root /etc/{unit['ConfigurationDirectory']}\n"
                     + unit["ExecStartPre"].removeprefix("+"))
-        capabilities = unit["AmbientCapabilities"].lower().replace("cap_", "+").replace(" ", ",")
-        grant = f"--inh-caps={capabilities} --ambient-caps={capabilities}" if privileged else ""
+        self.start_helper() if helper else self.stop_helper()
+        grant = f"--inh-caps={CAPABILITIES} --ambient-caps={CAPABILITIES}" if capabilities else ""
         self.output(f"cd /; setpriv --reuid={unit['User']} --regid={unit['Group']} --init-groups {grant} "
                     f"env HOME=/var/lib/gpl {unit['Environment']} {unit['ExecStart']} --detach")
 

@@ -5,7 +5,7 @@ import shlex
 
 import pytest
 from capabilities import needs
-from conftest import CASES, ROOT, Peer, eventually
+from conftest import CASES, Peer, eventually
 from ephemeral import Ephemeral, coordinate
 from machines import machines
 from members import ok
@@ -208,14 +208,13 @@ def test_hiding_stops_if_the_driver_cannot_work_with_it(gpl):
 
 @needs("device_nodes")
 def test_the_system_worker_tests_hiding_too(gpl, tmp_path):
-    unit = (ROOT / "share/systemd/system/gpl-worker.service.in").read_text().replace("@GPL_PROGRAM@", "/usr/bin/gpl")
     case = json.dumps({"driver": "550.54", "gpus": [card(0), card(1)]})
     fake = (CASES / "nvidia/fake_nvidia_smi.py").read_text()
     with private_system(tmp_path, gpl) as system:
-        system.output("install payload /usr/bin/gpl; mkdir -p /usr/lib/systemd/system\n"
+        system.output("install payload /usr/bin/gpl\n"
                       "useradd --system --user-group --home-dir /var/lib/gpl gpl" + DEVICES)
-        for path, text in [("lib/systemd/system/gpl-worker.service", unit), ("bin/case.json", case),
-                           ("bin/nvidia-smi", FAILS_ON_HIDDEN_NODES), ("bin/nvidia-smi.real", fake)]:
+        for path, text in [("bin/case.json", case), ("bin/nvidia-smi", FAILS_ON_HIDDEN_NODES),
+                           ("bin/nvidia-smi.real", fake)]:
             system.output(f"printf %s {shlex.quote(text)} > /usr/{path}; chmod 755 /usr/{path}")
         system.configure_worker()
         system.add_user("ana")

@@ -22,6 +22,7 @@ PAGES = [
     "gpl-invite.1", "gpl-join.1", "gpl-members.1", "gpl-revoke.1",
 ]
 SERVICES = ["lib/systemd/user/gpl-worker.service", "lib/systemd/system/gpl-worker.service",
+            "lib/systemd/system/gpl-helper@.service", "lib/systemd/system/gpl-helper.socket",
             "lib/sysusers.d/gpl.conf"]
 COMPLETIONS = {
     "bash": "share/bash-completion/completions/gpl",
@@ -62,9 +63,9 @@ def test_a_service_starts_the_installed_binary_and_leaves_jobs_to_the_keeper(pre
     assert "\nKillMode=process\n" in text
 
 
-@pytest.mark.parametrize("service", SERVICES[:2])
-def test_a_service_delegates_a_control_group_for_its_jobs(prefix, service):
-    assert "\nDelegateSubgroup=gpl-supervisor\n" in (prefix / service).read_text()
+def test_only_the_helper_is_privileged(prefix):
+    assert "Capabilities" not in (prefix / SERVICES[1]).read_text()
+    assert f"\nExecStart={prefix}/bin/gpl __helper\n" in (prefix / SERVICES[2]).read_text()
 
 
 @pytest.mark.usefixtures("prefix")

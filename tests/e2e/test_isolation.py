@@ -10,11 +10,9 @@ from system_worker import private_system
 
 @pytest.fixture(scope="module")
 def system(gpl, tmp_path_factory):
-    unit = (ROOT / "share/systemd/system/gpl-worker.service.in").read_text().replace("@GPL_PROGRAM@", "/usr/bin/gpl")
     with private_system(tmp_path_factory.mktemp("system"), gpl) as system:
-        system.output(f"""install payload /usr/bin/gpl; mkdir -p /usr/lib/systemd/system
-                          printf %s {shlex.quote(unit)} > /usr/lib/systemd/system/gpl-worker.service
-                          useradd --system --user-group --groups video --home-dir /var/lib/gpl gpl""")
+        system.output("install payload /usr/bin/gpl\n"
+                      "useradd --system --user-group --groups video --home-dir /var/lib/gpl gpl")
         system.configure_worker()
         system.add_user("ana")
         system.add_user("bob")
@@ -162,13 +160,49 @@ def test_the_table_runs_jobs_as_the_submitter(system):
     assert output(system, job("id -un > who", "--out who") + "; cat who") == "ana\n"
 
 
-@pytest.mark.parametrize("account, owner, message", [
-    ("root", "root", "cannot run jobs"), ("gpl", "root", "cannot run jobs"), ("bob", "gpl", "only root can write"),
+def test_a_private_directory_is_refused_with_the_name_of_the_account(system):
+    code, _, err = system.run(in_project("gpl run --no-stage -- true"), "ana")
+    assert code == 125 and "runs under the account gpl-" in err
+
+
+@pytest.mark.parametrize("line, owner, message", [
+    ("local:ana gpl", "root", "cannot run jobs"), ("local:ana bob", "gpl", "only root can write"),
+    ("ana ana", "root", "line 1"),
 ])
-def test_an_unsafe_table_fails_the_job(system, account, owner, message):
-    system.output(f"echo local:ana {account} > /etc/gpl-accounts; chown {owner} /etc/gpl-accounts")
-    code, out, err = system.run(in_project(job("id")), "ana")
-    assert (code, out) == (125, "") and message in err
+def test_a_job_waits_while_the_table_is_unusable(system, line, owner, message):
+    system.output(f"echo {line} > /etc/gpl-accounts; chown {owner} /etc/gpl-accounts")
+    number = output(system, job("id -un", verb="submit")).strip()
+    poll(lambda: message in system.output(f"gpl status {number}", "ana"), "the reason")
+    system.output("rm /etc/gpl-accounts")
+    assert output(system, f"gpl wait {number}; gpl logs {number}").startswith("gpl-")
+
+
+def test_the_helper_gives_a_hostile_worker_nothing(system):
+    listing = "find /srv/victim -printf '%p %u %m %C@\\n'"
+    before = system.output(f"mount -t tmpfs none /srv; mkdir -p /srv/victim/inner; chmod 700 /srv/victim; {listing}")
+    script = (ROOT / "tests/cases/helper/hostile_worker.py").read_text()
+    system.output(f"python3 -c {shlex.quote(script)}", "gpl")
+    assert system.output(listing) == before
+
+
+def test_a_killed_guard_leaves_no_process_and_the_job_cannot_kill_it(system):
+    number, guard = start(system, "setsid sleep 601 & kill -KILL $PPID; echo $PPID")
+    assert system.job(number)["state"] == "running"
+    system.output(f"kill -KILL {guard}")
+    assert system.run(f"gpl wait {number}", "ana")[0] == 125
+    assert system.run("pgrep -f '^sleep 60[01]'")[0] == 1
+
+
+def test_a_command_larger_than_a_packet_runs(system):
+    assert output(system, "gpl run -- sh -c 'echo $#' sh $(seq 30000)") == "30000\n"
+
+
+def test_sigterm_for_the_helper_stops_each_job_once(system):
+    number, guard = start(system, "trap 'echo SIGTERM; sleep 0.3; exit 0' TERM; echo $PPID; sleep 600 & wait; exit")
+    system.output(f"kill $(ps -o ppid= $(ps -o ppid= {guard}))")
+    assert system.run(f"gpl wait {number}", "ana")[0] == 125
+    assert output(system, f"gpl logs {number}").split()[1:] == ["SIGTERM"]
+    assert output(system, job("echo again")) == "again\n"
 
 
 def test_memory_is_enforced_by_default(system):
@@ -177,17 +211,18 @@ def test_memory_is_enforced_by_default(system):
     assert code == 137 and "out of memory" in err
 
 
-def test_a_worker_without_capabilities_runs_no_job(system):
+def test_jobs_wait_while_the_worker_has_no_helper(system):
     assert "separate account" in system.output("gpl doctor", "ana")
-    restart(system, privileged=False)
-    code, out, err = system.run(in_project(job("id")), "ana")
-    doctor = system.run("gpl doctor", "ana")
-    restart(system)
-    assert (code, out) == (125, "") and "systemctl restart" in err
-    assert doctor[0] == 1 and "lacks the capabilities" in doctor[1]
+    restart(system, helper=False)
+    number = output(system, job("id -un", verb="submit")).strip()
+    poll(lambda: "gpl-helper.socket" in system.output(f"gpl status {number}", "ana"), "the reason")
+    code, out, _ = system.run("gpl doctor", "ana")
+    assert code == 1 and "cannot connect to the root helper" in out
+    system.start_helper()
+    assert output(system, f"gpl wait {number}; gpl logs {number}").startswith("gpl-")
 
 
-def test_new_jobs_wait_for_a_keeper_that_can_isolate_them(system):
+def test_a_keeper_without_isolation_keeps_its_job_and_isolates_new_ones(system):
     system.output("gpl worker stop; echo 'isolate_jobs = false' | cat /etc/gpl/gpl.toml - > ~/new; "
                   "mv -f ~/new /etc/gpl/gpl.toml; flock ~/*/keeper.lock true", "gpl")
     system.start_worker()
@@ -197,3 +232,11 @@ def test_new_jobs_wait_for_a_keeper_that_can_isolate_them(system):
     new = output(system, job("id -un", verb="submit")).strip()
     assert account == "gpl\n" and system.job(old)["state"] == "running"
     assert output(system, f"gpl cancel --wait {old} >&2; gpl wait {new}; gpl logs {new}").startswith("gpl-")
+
+
+def test_with_the_capabilities_of_an_older_unit_the_worker_forks_the_helper_and_drops_them(system):
+    system.output("gpl worker stop; flock ~/*/keeper.lock true", "gpl")
+    system.start_worker(helper=False, capabilities=True)
+    assert output(system, job("id -un")).startswith("gpl-")
+    sets = system.output("for pid in $(pgrep -U gpl); do grep -h '^Cap[IPEA]' /proc/$pid/status || true; done").split()
+    assert len(sets) >= 16 and set(sets[1::2]) == {"0" * 16}
