@@ -423,9 +423,19 @@ if its configuration is invalid. The agent's file also sets the jobs' *PATH*.
 # ISOLATION
 
 The system worker runs each owner's jobs under a separate account without capabilities.
-This needs the capabilities of its unit, Linux 5.12, and _/var/lib/gpl_ on a file system
-with ID-mapped mounts, such as ext4 or XFS. Otherwise jobs fail to start, unless
-*isolate_jobs* is false in *gpl.toml*(5). See _docs/isolation.md_.
+This needs _gpl-helper.socket_, Linux 5.12, and _/var/lib/gpl_ on a file system with
+ID-mapped mounts, such as ext4 or XFS. Otherwise the worker takes no jobs, unless
+*isolate_jobs* is false in *gpl.toml*(5). It checks again every few seconds. See
+_docs/isolation.md_.
+
+Jobs run in an instance of _gpl-helper@.service_, the only part that runs as root. Settings
+that restrict all jobs together, such as *MemoryMax=* or *DeviceAllow=*, belong in that
+unit. Jobs get the worker's CPU affinity, niceness, umask and resource limits. A worker
+whose unit grants the capabilities of gpl 0.2.0 starts the helper itself and then drops
+them. Its jobs stay in its unit and get no cgroups.
+
+While a job runs under an existing account, the helper keeps a login session of that account
+open, so that a logout does not delete the job's shared memory.
 
 An owner gets a generated account unless _/etc/gpl-accounts_ has a line for them:
 
@@ -437,18 +447,18 @@ client that has run a job. Without the last three fields, the account must be in
 _/etc/passwd_. The accounts root and gpl are refused. *#* starts a comment.
 
 The table must be a regular file that the worker can read and only root can write to. Its
-limits are 1 MiB, and 4096 bytes per line. Changes apply to jobs that start afterwards. No
-job starts while the table is invalid.
+limits are 1 MiB, and 4096 bytes per line. Changes apply to jobs that start afterwards. While
+the table is invalid, the worker takes no jobs. If only one owner's account cannot be found,
+that owner's jobs wait.
 
 The owner of a job is a member, otherwise a client key, otherwise a user of one machine.
 Use the long form of a line for an account from LDAP. Overlays of large directories need
 Linux 5.19; older kernels copy the files. To move _/var/lib/gpl_ to another disk, use a
 bind mount instead of a symbolic link.
 
-With *isolate_jobs = false* in _/etc/gpl/gpl.toml_, the worker gives up its capabilities
-and runs all jobs as *gpl*. They can then read the key, and can turn isolation back on to
-obtain the capabilities. Also remove those with an empty *AmbientCapabilities=* in *sudo
-systemctl edit gpl-worker*.
+With *isolate_jobs = false* in _/etc/gpl/gpl.toml_, the worker runs all jobs as *gpl*,
+without cgroups. They can then read the key, and can use the helper to act as any job
+account. To prevent that, run *sudo systemctl mask --now gpl-helper.socket*.
 
 ## Limitations
 
@@ -471,11 +481,12 @@ A task's processes may together use the memory that its job requested with *--me
 Their number is limited by *--max-processes*. A task that exceeds a limit gets a warning on
 its standard error, or SIGKILL with *--limits enforce*.
 
-The worker enforces limits with cgroup v2 if its unit delegates one, which needs systemd
-254. Otherwise it samples the processes every 0.1 to 5 seconds, and counts shared pages
-once. If the machine runs out of memory, the kernel kills jobs before the worker.
+The system worker and the user unit enforce limits with cgroup v2. Other workers sample
+the processes every 0.1 to 5 seconds, and count shared pages once. If the machine runs out
+of memory, the kernel kills jobs before the worker.
 
-Under cgroup v2, a job cannot exceed the limit, and does not swap. Sampling counts
+Under cgroup v2, a job cannot exceed the limit, and does not swap. Its CPU weight is 100
+for each of its *--cpus*, up to 10,000. Sampling counts
 anonymous, shared and swapped memory. It misses files in _/dev/shm_ that no process has
 mapped. Each *gpl exec* command gets the task's limits separately. Local runs and conda
 activation scripts have no limits. A job's oom_score_adj is 500 above the worker's, within

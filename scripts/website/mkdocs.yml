@@ -66,6 +66,7 @@ nav:
       - docs/internals/scheduler.md
       - docs/internals/peer.md
       - docs/internals/keeper.md
+      - docs/internals/helper.md
       - docs/internals/leases.md
       - docs/internals/networking.md
       - docs/internals/encryption.md
