@@ -173,10 +173,6 @@ AttemptTrace AttemptFolder::read_trace() const {
   return trace_of(last);
 }
 
-Status AttemptFolder::sync_names() const {
-  return posix::sync_file(folder_.get()) ? success() : posix::io_error("cannot sync " + path_);
-}
-
 std::uint64_t AttemptFolder::output_bytes(const std::string& name) const {
   struct stat status;
   if (::fstatat(folder_.get(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return 0;
@@ -257,7 +253,7 @@ Status AttemptFolder::write_interrupted(const std::vector<std::string>& paths) c
   posix::Record record;
   for (const std::string& path : paths) record.add("path", path);
   return posix::replace_file_at(folder_.get(), "interrupted", record.encode(),
-                                posix::Durability::synced);
+                                posix::Durability::none);
 }
 
 Result<bool> AttemptFolder::set_aside_interrupted() const {

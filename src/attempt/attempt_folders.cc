@@ -140,10 +140,6 @@ std::vector<std::string> AttemptFolders::take_temp_folders() {
   return taken;
 }
 
-Status AttemptFolders::sync_names() const {
-  return posix::sync_file(folder_.get()) ? success() : posix::io_error("cannot sync " + path_);
-}
-
 Result<AttemptFolder> AttemptFolders::open_existing(const Fence& attempt) const {
   return AttemptFolder::open(path_of(AttemptFolder::name_of(attempt)));
 }

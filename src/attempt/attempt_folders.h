@@ -45,8 +45,6 @@ class AttemptFolders {
   /// A folder as `make` returns, of no attempt. Nothing when none can be made.
   std::optional<AttemptFolder> take_spare();
   void put_spare(AttemptFolder folder) { spares_.push_back(std::move(folder)); }
-  /// The names of attempts outlast a power failure.
-  Status sync_names() const;
 
   std::string path_of(const std::string& name) const { return path_ + "/" + name; }
   int descriptor() const { return folder_.get(); }

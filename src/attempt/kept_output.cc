@@ -274,21 +274,6 @@ bool KeptOutput::finish(Moment now, bool give_up) {
   return kept_[0].pending.empty() && kept_[1].pending.empty();
 }
 
-/// So that one commit of the file system's journal is for many files.
-void KeptOutput::begin_sync() const {
-  for (const Kept& kept : kept_)
-    if (kept.written > 0) posix::start_writeback(kept.file.get());
-}
-
-Status KeptOutput::sync() const {
-  for (const Kept& kept : kept_) {
-    if (kept.written > 0 && kept.file.valid() && !posix::sync_data(kept.file.get())) {
-      return posix::io_error("cannot sync an attempt's output");
-    }
-  }
-  return success();
-}
-
 std::optional<std::string> KeptOutput::take_note() { return std::exchange(note_, std::nullopt); }
 
 void KeptOutput::note(std::string text) {

@@ -20,10 +20,8 @@ constexpr std::pair<const char*, std::string_view> package_files[] = {
 #include "package_files.inc"
 };
 
-}  // namespace
-
-/// The link comes last: where it is, all is, also after a power loss.
-Status install_package(const std::string& site) {
+/// Replaces the files that differ. The link to this program comes last.
+Status write_package(const std::string& site, posix::Durability durability, bool keeps_link) {
   const std::string path = site + "/gpulayer";
   if (Status made = posix::make_folders(path, 0755); !made.ok()) return made;
   const Result<posix::Fd> opened = posix::open_folder(path);
@@ -33,11 +31,10 @@ Status install_package(const std::string& site) {
   for (const auto& [name, text] : package_files) {
     const Result<std::string> there = posix::read_file_at(folder, name, text.size());
     if (there.ok() && there.value() == text) continue;
-    if (Status put = posix::replace_file_at(folder, name, text, posix::Durability::synced);
-        !put.ok())
-      return put;
+    if (Status put = posix::replace_file_at(folder, name, text, durability); !put.ok()) return put;
     (void)!::fchmodat(folder, name, 0644, 0);
   }
+  if (keeps_link && ::faccessat(folder, "gpl", X_OK, 0) == 0) return success();
   const std::string program = posix::installed_program();
   ::unlinkat(folder, "gpl", 0);
   if (!program.empty() && ::symlinkat(program.c_str(), folder, "gpl") != 0)
@@ -45,11 +42,22 @@ Status install_package(const std::string& site) {
   return success();
 }
 
+}  // namespace
+
+Status install_package(const std::string& site) {
+  return write_package(site, posix::Durability::synced, false);
+}
+
+/// The keeper calls this and must not sync. Instead, each process compares the files once, which
+/// repairs them after a power loss.
 Result<std::string> package_site(const std::string& state_folder) {
+  static thread_local std::string compared;
   std::string site = state_folder + "/python/" GPL_PACKAGE_DIGEST;
-  if (::access((site + "/gpulayer/gpl").c_str(), X_OK) == 0) return site;
+  if (compared == site && ::access((site + "/gpulayer/gpl").c_str(), X_OK) == 0) return site;
   if (Status made = posix::make_folders(site, 0700); !made.ok()) return std::move(made).error();
-  if (Status put = install_package(site); !put.ok()) return std::move(put).error();
+  if (Status put = write_package(site, posix::Durability::none, true); !put.ok())
+    return std::move(put).error();
+  compared = site;
   return site;
 }
 

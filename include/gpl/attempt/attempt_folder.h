@@ -118,8 +118,6 @@ class AttemptFolder {
   Result<AttemptOrder> read_order() const;
   /// What is not known is empty.
   AttemptTrace read_trace() const;
-  /// The names in it outlast a power failure. Code::io.
-  Status sync_names() const;
   /// Bytes of `stdout` or `stderr`; 0 for a file that is not there.
   std::uint64_t output_bytes(const std::string& name) const;
 
@@ -131,6 +129,7 @@ class AttemptFolder {
   /// Nothing while it is not written, or when a power loss has taken its content.
   Result<std::optional<CollectedMark>> collected() const;
 
+  /// Does not sync: the keeper does that before it records the outcome.
   Status write_interrupted(const std::vector<std::string>& paths) const;
   /// Moves those files below `interrupted_directory`, where they remain output files, and removes
   /// the directories that this leaves empty. It may be repeated. Returns whether there are any.

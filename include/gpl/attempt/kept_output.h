@@ -97,10 +97,6 @@ class KeptOutput {
   /// The job has ended: reads what its pipes hold, whatever the cap. Returns false while the disk
   /// is too full for what somebody follows; with `give_up` that is skipped.
   bool finish(Moment now, bool give_up);
-  /// On disk, so that it outlasts a power failure.
-  Status sync() const;
-  /// Called for all that are to be synced, it makes that faster.
-  void begin_sync() const;
 
   std::uint64_t bytes(Stream stream) const { return of(stream).written; }
   /// What went wrong, once: for the peer's log.

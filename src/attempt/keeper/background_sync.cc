@@ -1,16 +1,11 @@
 #include "attempt/keeper/background_sync.h"
 
 #include <fcntl.h>
-#include <unistd.h>
 
-#include <csignal>
 #include <string>
 #include <utility>
 
 #include "gpl/attempt/attempt_folder.h"
-#include "gpl/posix/file.h"
-#include "gpl/posix/file_system.h"
-#include "gpl/posix/spawn.h"
 
 namespace gpl::attempt {
 
@@ -20,32 +15,14 @@ void BackgroundSync::remove(const Fence& attempt) {
 }
 
 void BackgroundSync::step(bool is_needed) {
-  if (family_.has(child_)) return;
   bool has_new_markers = false;
-  if (result_.valid()) {
+  if (const std::optional<SyncResult> result = process_.take_result()) {
     // After a failed sync the data may be lost, although a second sync would succeed.
-    has_new_markers = !posix::read_bytes(result_.get(), 1).value_or("").empty() && create_markers();
-    result_.reset();
+    has_new_markers = result->status.ok() && create_markers();
     syncing_.clear();
   }
-  if (has_new_markers || (is_needed && !waiting_.empty())) start();
-}
-
-void BackgroundSync::start() {
-  Result<posix::Pipe> pipe = posix::make_pipe();
-  if (!pipe.ok()) return;
-  const pid_t pid = ::fork();
-  if (pid < 0) return;  // the next step tries again
-  if (pid == 0) {
-    const int result = pipe.value().write.get();
-    // A shutdown sends SIGTERM to every process, and is when this one matters most.
-    ::signal(SIGTERM, SIG_IGN);
-    posix::close_descriptors_but({attempts_, result});
-    posix::set_process_title("gpl-sync");
-    ::_exit(posix::sync_file_system(attempts_) && posix::write_all(result, "1").ok() ? 0 : 1);
-  }
-  child_ = family_.add(pid);
-  result_ = std::move(pipe.value().read);
+  if (is_busy() || !(has_new_markers || (is_needed && !waiting_.empty()))) return;
+  process_.request({SyncRequest::Kind::file_system, {}});
   syncing_ = std::exchange(waiting_, {});
 }
 

@@ -22,6 +22,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_cgroup.h"
+#include "gpl/posix/file_system.h"
 #include "gpl/posix/loop_state.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/random.h"
@@ -147,7 +148,7 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
       copies_(attempts_, beginning_.folders,
               [this](const KeptAttempt& run) { ask_for_files(run); }),
       held_(options_.times),
-      ends_({beginning_, attempts_, copies_, held_, removal_, sync_,
+      ends_({beginning_, attempts_, copies_, held_, removal_, sync_, site_,
              [this](const wire::KeeperToPeer& news) { tell(news); },
              [this](const Fence& fence) { input_told_.erase(fence); }}) {
   posix::raise_open_files();
@@ -178,6 +179,7 @@ Status Keeper::run() {
   listener_.emplace(std::move(listener).value());
   peer_expected_until_ = Moment{posix::boot_clock().since_epoch_ms} + options_.peer_comes;
   stir();
+  const posix::SyncRule rule(posix::SyncRule::Syncs::forbidden);
   loop_.run();
   return success();
 }
@@ -265,7 +267,7 @@ void Keeper::tidy() {
   removal_.step();
   if (!attempts_.empty()) return;
   beginning_.folders.make_ahead();
-  beginning_.journal.tidy();
+  ends_.tidy_journal();
 }
 
 void Keeper::step_attempts() {

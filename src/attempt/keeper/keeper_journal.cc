@@ -5,19 +5,15 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
+#include <cstdio>
 #include <utility>
-
-#ifndef __clang_analyzer__  // it takes the library's check for null as a sign that there is one
-#define XXH_INLINE_ALL
-#endif
-#include <xxhash.h>
 
 #include "gpl/core/bytes.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/random.h"
+#include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
 
 namespace gpl::attempt {
@@ -25,18 +21,17 @@ namespace {
 
 constexpr std::string_view magic = "gplexit1";
 constexpr std::size_t number_bytes = 8;
-constexpr std::size_t length_bytes = 4;
-constexpr std::size_t head_bytes = length_bytes + number_bytes;
 constexpr std::size_t most_journal_bytes = std::size_t{256} * 1024 * 1024;
 constexpr std::size_t least_size = std::size_t{256} * 1024;
-constexpr std::size_t size_step = std::size_t{64} * 1024;
 constexpr std::size_t exit_bytes = 4096;  // of an attempt, reserved: more than its words ever take
 constexpr std::ptrdiff_t most_marks = 1024;
 constexpr const char* journal_file = "exits";
+constexpr const char* draft_file = "exits.part";
 
 enum Kind : char {
   ended = 'E',
   ended_without = 'N',
+  foreseen = 'F',
   taken = 'A',
   gone = 'D',
   marked = 'M',
@@ -101,51 +96,29 @@ void replay(std::string_view payload, Replayed& all) {
   }
 }
 
-Replayed replay_all(std::string_view bytes) {
+std::string foreseen_prefix(const std::string& boot) {
+  return static_cast<char>(Kind::foreseen) + boot + '\0';
+}
+
+Replayed replay_all(std::string_view bytes, const std::string& boot) {
+  const std::string prefix = foreseen_prefix(boot);
   Replayed all;
   if (!bytes.starts_with(magic) || bytes.size() < magic.size() + number_bytes) return all;
   all.checksum = read_u64(bytes, magic.size());
   all.end = magic.size() + number_bytes;
   while (const auto frame = read_frame(bytes.substr(all.end), all.checksum)) {
-    replay(frame->payload, all);
+    const bool is_foreseen =
+        frame->payload.starts_with(prefix) && frame->payload.size() > prefix.size();
+    replay(frame->payload.substr(is_foreseen ? prefix.size() : 0), all);
     all.checksum = frame->checksum;
     all.end += frame->bytes;
   }
   return all;
 }
 
-Status write_at(int file, std::string_view bytes, std::size_t at) {
-  while (!bytes.empty()) {
-    const ssize_t put = ::pwrite(file, bytes.data(), bytes.size(), static_cast<off_t>(at));
-    if (put < 0 && errno == EINTR) continue;
-    if (put <= 0)
-      return posix::io_error("cannot write the journal of attempt outcomes",
-                             put < 0 ? errno : ENOSPC);
-    bytes.remove_prefix(static_cast<std::size_t>(put));
-    at += static_cast<std::size_t>(put);
-  }
-  return success();
-}
-
 }  // namespace
 
-std::uint64_t append_frame(std::string& to, std::string_view payload, std::uint64_t seed) {
-  const std::uint64_t checksum = XXH64(payload.data(), payload.size(), seed);
-  append_le(to, payload.size(), length_bytes);
-  append_le(to, checksum, number_bytes);
-  to += payload;
-  return checksum;
-}
-
-std::optional<Frame> read_frame(std::string_view bytes, std::uint64_t seed) {
-  if (bytes.size() < head_bytes) return std::nullopt;
-  const std::uint64_t length = read_le(bytes, 0, length_bytes);
-  if (length == 0 || length > bytes.size() - head_bytes) return std::nullopt;
-  const std::string_view payload = bytes.substr(head_bytes, length);
-  const std::uint64_t checksum = read_u64(bytes, length_bytes);
-  if (XXH64(payload.data(), payload.size(), seed) != checksum) return std::nullopt;
-  return Frame{payload, checksum, head_bytes + payload.size()};
-}
+KeeperJournal::KeeperJournal(int attempts) : attempts_(attempts), boot_(probe::boot_id()) {}
 
 Result<KeeperJournal> KeeperJournal::open(int attempts) {
   KeeperJournal journal(attempts);
@@ -154,23 +127,23 @@ Result<KeeperJournal> KeeperJournal::open(int attempts) {
   if (!bytes.ok() && bytes.error().code != Code::not_found) return bytes.error();
   if (bytes.ok()) journal.load(bytes.value());
   if (!journal.stale_) return journal;
-  if (Status written = journal.write_anew(); !written.ok()) return std::move(written).error();
+  if (Status written = journal.keep({}); !written.ok()) return std::move(written).error();
   return journal;
 }
 
 void KeeperJournal::load(std::string_view bytes) {
-  Replayed all = replay_all(bytes);
+  Replayed all = replay_all(bytes, boot_);
   for (const auto& [fence, exit] : all.content.exits)
     kept_.emplace(fence, Kept{payload_of(exit), exit.acknowledged});
   marks_ = std::move(all.marks);
   content_ = std::move(all.content);
-  checksum_ = all.checksum;
-  end_ = all.end;
-  size_ = bytes.size();
-  file_.reset(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
+  file_ = {posix::Fd(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)),
+           all.checksum, all.end, bytes.size()};
   // The keeper before may have been killed before the name was synced.
-  stale_ = end_ == 0 || !file_.valid() || !posix::sync_file(attempts_);
-  if (size_ % size_step == 0 && bytes.find_first_not_of('\0', end_) == bytes.npos) return;
+  stale_ = file_.end == 0 || !file_.descriptor.valid() || !posix::sync_file(attempts_);
+  if (file_.size % JournalFile::size_step == 0 &&
+      bytes.find_first_not_of('\0', file_.end) == bytes.npos)
+    return;
   // Not synced: until it is on disk the damage is to be seen there.
   if (!std::exchange(marks_, {}).empty()) note(std::string(1, Kind::unmarked));
   behind_ = true;
@@ -180,41 +153,75 @@ KeeperJournal::Content KeeperJournal::take_content() { return std::exchange(cont
 
 Status KeeperJournal::reserve(std::size_t attempts) {
   reserved_ = attempts * exit_bytes;
-  return !stale_ && has_room(0) ? success() : write_anew();
+  if (stale_ && phase_ == Phase::idle) return write_draft();
+  if (draft_)
+    if (Status room = draft_->make_room(reserved_); !room.ok()) return room;
+  if (stale_ || file_.has_room(reserved_)) return success();
+  has_grown_ = true;
+  return file_.make_room(reserved_);
 }
 
-Status KeeperJournal::keep(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
-  std::string frames;
-  std::uint64_t checksum = checksum_;
+Status KeeperJournal::commit(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
   std::vector<std::string> payloads;
   for (const Exit& exit : exits) {
     payloads.push_back(payload_of(exit));
-    checksum = append_frame(frames, payloads.back(), checksum);
+    kept_.insert_or_assign(exit.ended.fence, Kept{payloads.back(), false});
   }
   for (Fence mark : marks) {
     TaskId& task = marks_[mark.placing()];
     mark.task = task = std::max(task, mark.task);
-    checksum = append_frame(frames, payload_of(Kind::marked, mark), checksum);
+    payloads.push_back(payload_of(Kind::marked, mark));
   }
+  std::size_t bytes = 0;
+  for (const std::string& payload : payloads) bytes += JournalFile::frame_bytes(payload);
   // What is reserved is for these.
-  const bool fits = !stale_ && end_ + frames.size() <= size_;
-  if (fits) {
-    Status written = append(frames, checksum);
-    if (written.ok() && !posix::sync_data(file_.get()))
-      written = posix::io_error("cannot sync the journal of attempt outcomes");
-    if (!written.ok()) {
-      stale_ = true;
-      return written;
-    }
+  if (stale_ || !file_.has_room(bytes)) return write_draft();
+  if (std::exchange(has_grown_, false) && write_draft().ok()) return success();
+  Status written = file_.append({payloads.begin(), payloads.end()});
+  stale_ = !written.ok();
+  if (written.ok()) phase_ = Phase::appended;
+  return written;
+}
+
+std::optional<SyncRequest> KeeperJournal::pending_sync() const {
+  switch (phase_) {
+    case Phase::appended:
+      return SyncRequest{SyncRequest::Kind::data, {journal_file}};
+    case Phase::drafted:
+      return SyncRequest{SyncRequest::Kind::data, {draft_file}};
+    case Phase::renamed:
+      return SyncRequest{SyncRequest::Kind::directory, {"."}};
+    case Phase::idle:
+      break;
   }
-  for (std::size_t i = 0; i < exits.size(); ++i)
-    kept_.insert_or_assign(exits[i].ended.fence, Kept{std::move(payloads[i]), false});
-  if (fits) return success();
-  return write_anew();
+  return std::nullopt;
+}
+
+Status KeeperJournal::synced(Status result) {
+  if (std::exchange(phase_, Phase::idle) != Phase::drafted) {
+    if (!result.ok()) stale_ = true;
+    return result;
+  }
+  if (result.ok()) result = install_draft();
+  draft_.reset();
+  if (result.ok()) return result;
+  behind_ = true;
+  ::unlinkat(attempts_, draft_file, 0);
+  return result;
+}
+
+Status KeeperJournal::keep(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
+  Status status = commit(exits, marks);
+  while (const std::optional<SyncRequest> request = pending_sync())
+    status = synced(perform_sync(attempts_, *request).status);
+  return status;
 }
 
 bool KeeperJournal::foresee(const Exit& exit) {
-  std::string payload = payload_of(exit);
+  // The sync of an earlier commit can take this frame to the disk before the attempt's output.
+  std::string payload = (exit.left_nothing ? "" : foreseen_prefix(boot_)) + payload_of(exit);
+  const std::size_t bytes = JournalFile::frame_bytes(payload) + reserved_;
+  if (!stale_ && !file_.has_room(bytes)) has_grown_ = file_.make_room(bytes).ok();
   if (!note(payload)) return false;
   kept_.insert_or_assign(exit.ended.fence, Kept{std::move(payload), false});  // if written anew
   return true;
@@ -231,32 +238,25 @@ void KeeperJournal::discarded(const Fence& attempt) {
 }
 
 void KeeperJournal::tidy() {
-  if (!stale_ && !behind_ && end_ <= size_ - size_ / 4) return;
+  if (phase_ != Phase::idle) return;
+  if (!stale_ && !behind_ && file_.has_room(file_.size / 4)) return;
   // On a full disk: again when there is more to say.
-  if (std::exchange(tidied_at_, end_) != end_) (void)write_anew();
+  if (std::exchange(tidied_at_, file_.end) != file_.end) (void)write_draft();
 }
 
 /// What need not be synced, nor said at all: it would only be said twice.
 bool KeeperJournal::note(std::string_view payload) {
-  std::string frame;
-  const std::uint64_t checksum = append_frame(frame, payload, checksum_);
-  if (stale_ || !has_room(frame.size())) {
-    behind_ = true;
+  const std::size_t bytes = JournalFile::frame_bytes(payload) + reserved_;
+  if (draft_ && !(draft_->make_room(bytes).ok() && draft_->append({payload}).ok())) draft_.reset();
+  if (stale_ || !file_.has_room(bytes)) {
+    behind_ = behind_ || !draft_;
     return false;
   }
-  stale_ = !append(frame, checksum).ok();
+  stale_ = !file_.append({payload}).ok();
   return !stale_;
 }
 
-Status KeeperJournal::append(const std::string& frames, std::uint64_t checksum) {
-  Status written = write_at(file_.get(), frames, end_);
-  if (!written.ok()) return written;
-  end_ += frames.size();
-  checksum_ = checksum;
-  return written;
-}
-
-Status KeeperJournal::write_anew() {
+Status KeeperJournal::write_draft() {
   std::string bytes(magic);
   std::uint64_t checksum = posix::some_number();
   append_le(bytes, checksum, number_bytes);
@@ -269,22 +269,33 @@ Status KeeperJournal::write_anew() {
     const Fence first{mark->first.epoch, mark->first.attempt, mark->second};
     checksum = append_frame(bytes, payload_of(Kind::marked, first), checksum);
   }
+  constexpr std::size_t step = JournalFile::size_step;
   const std::size_t end = bytes.size();
-  const std::size_t wanted = std::max(least_size, 2 * end + reserved_);
-  bytes.resize((wanted + size_step - 1) / size_step * size_step);
-  Status written =
-      posix::replace_file_at(attempts_, journal_file, bytes, posix::Durability::synced);
-  // It may have failed after the rename: then nobody would find what is added to the old one.
-  if (struct stat old; ::fstat(file_.get(), &old) != 0 || old.st_nlink == 0) stale_ = true;
-  if (!written.ok()) return written;
-  marks_.erase(marks_.begin(), latest);
-  file_.reset(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
-  if (!file_.valid()) return posix::io_error("cannot open the journal of attempt outcomes");
-  checksum_ = checksum;
-  end_ = end;
-  size_ = bytes.size();
-  stale_ = false;
+  bytes.resize((std::max(least_size, 2 * end + reserved_) + step - 1) / step * step);
+  posix::Fd draft(
+      ::openat(attempts_, draft_file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (!draft.valid()) return posix::io_error(std::string("cannot create ") + draft_file);
+  ::fchmod(draft.get(), 0600);  // whatever the umask says
+  if (const Status written = posix::write_all(draft.get(), bytes); !written.ok()) {
+    ::unlinkat(attempts_, draft_file, 0);
+    return Error{written.error().code, std::string(journal_file) + ": " + written.error().message};
+  }
+  draft_ = JournalFile{std::move(draft), checksum, end, bytes.size()};
+  phase_ = Phase::drafted;
   behind_ = false;
+  return success();
+}
+
+/// The sync process does not rename: it may outlive this keeper, and meet the next one's draft.
+Status KeeperJournal::install_draft() {
+  if (!draft_) return Error{Code::io, "cannot write the journal of attempt outcomes"};
+  if (::renameat(attempts_, draft_file, attempts_, journal_file) != 0)
+    return posix::io_error("cannot replace the journal of attempt outcomes");
+  file_ = std::move(*draft_);
+  marks_.erase(marks_.begin(), std::prev(marks_.end(), std::min(std::ssize(marks_), most_marks)));
+  phase_ = Phase::renamed;
+  stale_ = false;
+  has_grown_ = false;
   return success();
 }
 

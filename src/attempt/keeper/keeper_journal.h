@@ -9,29 +9,14 @@
 #include <string_view>
 #include <vector>
 
+#include "attempt/keeper/journal_file.h"
+#include "attempt/keeper/sync_process.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
-#include "gpl/posix/fd.h"
 
 namespace gpl::attempt {
-
-/// What the keeper writes in place goes into frames, each of
-///
-///   4 bytes  length of the payload, little endian; 0: here is the end
-///   8 bytes  XXH64 of the payload, little endian; its seed is the checksum of the frame before
-///            (of the first one: what the file says), so that no frame outlives one before it
-///   payload
-struct Frame {
-  std::string_view payload;
-  std::uint64_t checksum = 0;
-  std::size_t bytes = 0;  ///< with its head
-};
-/// Returns its checksum.
-std::uint64_t append_frame(std::string& to, std::string_view payload, std::uint64_t seed);
-/// Nothing where there is no whole frame.
-std::optional<Frame> read_frame(std::string_view bytes, std::uint64_t seed);
 
 /// How attempts ended, in the file STATE/attempts/exits. It is written ahead of its use, so that an
 /// exit is on disk after one write and one fdatasync, also when the disk is full.
@@ -41,13 +26,16 @@ std::optional<Frame> read_frame(std::string_view bytes, std::uint64_t seed);
 ///   frames      payload: one byte, and
 ///     'E'  job, task (8 bytes each, little endian), wire::encode of an EndedAttempt
 ///     'N'  the same of one that has left nothing
+///     'F'  a boot ID, a NUL and an 'E' payload: an exit whose output may not be synced yet. It
+///          counts only during that boot
 ///     'A'  epoch, attempt, task (8 bytes each): the leader has taken the outcome
 ///     'D'  epoch, attempt, task: the attempt is discarded
 ///     'M'  epoch, attempt, task: the mark of a placing (HeldAttempts)
 ///     'U'  nothing: no mark before it counts
 ///   zeros
 ///
-/// Exits and marks are synced before `keep` returns. The others outlive the keeper but not a power
+/// A commit makes exits and marks durable. The journal writes, and its owner performs the syncs
+/// that `pending_sync` names. The other frames outlive the keeper but not a power
 /// failure: then an outcome is told again, and acknowledged again. Frames that were not synced may
 /// be lost from any point on; what comes after the first one that is not whole is nothing. When
 /// there is no room left, the file is written anew (exits.part) without what was discarded, synced
@@ -78,8 +66,14 @@ class KeeperJournal {
 
   /// Room for the exits of so many attempts is kept from now on. Code::io when there is no space.
   Status reserve(std::size_t attempts);
-  /// On disk, synced, with one sync for all. After an error the file is written anew by the next.
-  /// No mark goes down.
+  /// Starts a commit, which is complete once no sync is pending. Requires that none is. After an
+  /// error the next commit rewrites the file. No mark goes down.
+  Status commit(const std::vector<Exit>& exits, const std::vector<Fence>& marks);
+  /// `reserve` and `tidy` can start a commit too.
+  std::optional<SyncRequest> pending_sync() const;
+  /// Takes the result of the pending sync. An error ends the commit.
+  Status synced(Status result);
+  /// A whole commit that syncs in the calling thread.
   Status keep(const std::vector<Exit>& exits, const std::vector<Fence>& marks = {});
   /// What is on disk is no higher.
   const std::map<PlacingName, TaskId>& marks() const { return marks_; }
@@ -88,7 +82,7 @@ class KeeperJournal {
   bool foresee(const Exit& exit);
   void acknowledged(const Fence& attempt);
   void discarded(const Fence& attempt);
-  /// Writes it anew where that will be due soon: for a moment when nobody waits.
+  /// Starts a rewrite if one will be due soon: for a moment when nobody waits.
   void tidy();
 
  private:
@@ -96,25 +90,27 @@ class KeeperJournal {
     std::string payload;
     bool acknowledged = false;
   };
-  explicit KeeperJournal(int attempts) : attempts_(attempts) {}
+  enum class Phase { idle, appended, drafted, renamed };
+
+  explicit KeeperJournal(int attempts);
   void load(std::string_view bytes);
-  bool has_room(std::size_t bytes) const { return end_ + bytes + reserved_ <= size_; }
-  Status append(const std::string& frames, std::uint64_t checksum);
   bool note(std::string_view payload);
-  Status write_anew();
+  Status write_draft();
+  Status install_draft();
 
   int attempts_;
-  posix::Fd file_;
+  std::string boot_;
+  JournalFile file_;
+  std::optional<JournalFile> draft_;  ///< exits.part; it gets the same notes until it is renamed
+  Phase phase_ = Phase::idle;
   std::map<Fence, Kept> kept_;
   std::map<PlacingName, TaskId> marks_;
   Content content_;
-  std::uint64_t checksum_ = 0;  ///< of the last frame
-  std::size_t end_ = 0;
-  std::size_t size_ = 0;
   std::size_t reserved_ = 0;
   std::size_t tidied_at_ = 0;
-  bool behind_ = false;  ///< something was not noted, for want of room
-  bool stale_ = true;    ///< not what is known here: it is written anew before anything is added
+  bool has_grown_ = false;  ///< in place of a rewrite, which the next commit makes up for
+  bool behind_ = false;     ///< something was not noted, for want of room
+  bool stale_ = true;       ///< not what is known here: it is written anew before anything is added
 };
 
 }  // namespace gpl::attempt

@@ -112,9 +112,9 @@ class Keeper {
   std::optional<Moment> wakes_at_;
   GuardFamily family_;
   BackgroundRemoval removal_;
-  BackgroundSync sync_{family_, beginning_.folders.descriptor()};
   WriteSignals write_signals_{loop_};
   AttemptSite site_;
+  BackgroundSync sync_{site_, beginning_.folders.descriptor()};
   Interpreters interpreters_{site_, beginning_.folders};
   HidingCheck hiding_check_{site_};
   PythonLookups pythons_{site_};

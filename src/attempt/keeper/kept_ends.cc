@@ -23,6 +23,8 @@ Clocks clocks_now() { return {Moment{posix::boot_clock().since_epoch_ms}, posix:
 }  // namespace
 
 Status KeptEnds::take_over() {
+  // The keeper is still small, and a job may later use up the limit on processes.
+  (void)syncs_.start();
   remove_leftovers();
   return restore();
 }
@@ -34,18 +36,17 @@ bool KeptEnds::step() {
   }
   step_inherited();
   const bool awaits_mark = !keeper_.held.awaiting_marks().empty();
-  if (awaits_mark && !keep_again_at_) keep_ends_at_ = Moment{};
-  const Moment now = clocks_now().now;
-  const bool is_due = keep_ends_at_ && *keep_ends_at_ <= now;
-  const bool is_due_again = keep_again_at_ && *keep_again_at_ <= now;
-  if (is_due) keep_ends();
-  if (is_due_again) keep_again();
-  return awaits_mark && (is_due || is_due_again);
+  has_finished_batch_ = false;
+  take_sync_result();
+  sync_journal();
+  if (!syncs_.is_busy()) start_batch();
+  return awaits_mark && has_finished_batch_;
 }
 
 std::optional<Moment> KeptEnds::wake_at(Moment now) const {
   std::optional<Moment> wake;
   if (!inherited_.empty()) wake = now + look_at_inherited_after;
+  if (syncs_.is_busy()) return wake;
   for (const std::optional<Moment>& at : {keep_again_at_, keep_ends_at_})
     if (at) wake = std::min(wake.value_or(*at), *at);
   return wake;
@@ -134,29 +135,90 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
     if (const auto usage = run->final_usage()) usage_[fence] = *usage;
   ended_.push_back(exit_of(job, keeper_.held.ended(clocks, fence, std::move(outcome))));
   if (!keep_ends_at_) keep_ends_at_ = clocks.now + keep_ends_within;
-  if (!others_follow || ended_.size() >= most_ends_together)
-    keep_ends_at_ = clocks.now;
-  else if (keeper_.beginning.journal.foresee(ended_.back()) && ended_.back().left_nothing)
+  if (!others_follow || ended_.size() >= most_ends_together) keep_ends_at_ = clocks.now;
+  if (others_follow && keeper_.beginning.journal.foresee(ended_.back()) &&
+      ended_.back().left_nothing)
     foreseen_.push_back(fence);
 }
 
-/// One sync keeps them all. What is not on disk is not told, but for what never ran.
-void KeptEnds::keep_ends() {
+void KeptEnds::start_batch() {
+  const Moment now = clocks_now().now;
+  const bool is_retry = keep_again_at_ && *keep_again_at_ <= now;
+  const bool needs_marks = !keep_again_at_ && !keeper_.held.awaiting_marks().empty();
+  if (!is_retry && !needs_marks && !(keep_ends_at_ && *keep_ends_at_ <= now)) return;
   keep_ends_at_.reset();
-  const std::vector<KeeperJournal::Exit> exits = std::exchange(ended_, {});
-  const Status written = write_exits(exits);
-  if (!written.ok()) {
-    keeper_.tell(wire::from_keeper::KeeperNote{written.error().message});
-    keep_again_at_ = clocks_now().now + keep_again_after;
+  batch_ = Batch{std::exchange(ended_, {}), is_retry};
+  if (is_retry) {
+    keep_again_at_.reset();
+    for (auto& [fence, exit] : std::exchange(unkept_, {})) batch_->exits.push_back(std::move(exit));
   }
-  for (const KeeperJournal::Exit& exit : exits) {
-    if (written.ok() || !exit.ended.started_at) {
+  for (const KeeperJournal::Exit& exit : batch_->exits) {
+    const Fence& fence = exit.ended.fence;
+    const KeptAttempt* run = find(fence);
+    if (run != nullptr ? run->has_written() : inherited_.contains(fence))
+      batch_->unsynced.push_back(AttemptFolder::name_of(fence));
+  }
+  continue_batch();
+}
+
+/// Requires that no sync is in progress.
+void KeptEnds::continue_batch() {
+  KeeperJournal& journal = keeper_.beginning.journal;
+  if (journal.pending_sync()) return sync_journal();
+  if (!batch_) return;
+  if (std::vector<std::string>& unsynced = batch_->unsynced; !unsynced.empty()) {
+    const auto first =
+        unsynced.end() - std::min<std::ptrdiff_t>(std::ssize(unsynced), SyncRequest::max_paths);
+    syncs_.request({SyncRequest::Kind::attempts, {first, unsynced.end()}});
+    unsynced.erase(first, unsynced.end());
+    return;
+  }
+  if (std::exchange(batch_->is_written, true)) return finish_batch(success());
+  batch_->marks = keeper_.held.next_marks();
+  const Status written = journal.commit(batch_->exits, batch_->marks);
+  written.ok() ? sync_journal() : finish_batch(written);
+}
+
+void KeptEnds::sync_journal() {
+  if (syncs_.is_busy()) return;
+  const std::optional<SyncRequest> request = keeper_.beginning.journal.pending_sync();
+  is_syncing_journal_ = request.has_value();
+  if (request) syncs_.request(*request);
+}
+
+void KeptEnds::take_sync_result() {
+  std::optional<SyncResult> result = syncs_.take_result();
+  if (!result) return;
+  if (!result->warning.empty()) keeper_.tell(wire::from_keeper::KeeperNote{result->warning});
+  const Status status = std::exchange(is_syncing_journal_, false)
+                            ? keeper_.beginning.journal.synced(result->status)
+                            : result->status;
+  if (!status.ok() && batch_) return finish_batch(status);
+  continue_batch();
+}
+
+/// An end that is not on disk is not reported, unless the attempt never ran.
+void KeptEnds::finish_batch(const Status& status) {
+  const Batch batch = *std::exchange(batch_, std::nullopt);
+  has_finished_batch_ = true;
+  if (status.ok()) {
+    keeper_.held.marked(batch.marks);
+  } else {
+    keep_again_at_ = keep_again_at_.value_or(clocks_now().now + keep_again_after);
+    if (!batch.is_retry) keeper_.tell(wire::from_keeper::KeeperNote{status.error().message});
+  }
+  for (const KeeperJournal::Exit& exit : batch.exits) {
+    if (status.ok() || !exit.ended.started_at) {
       settle(exit);
       tell_ended(exit.ended.fence);
     } else {
       unkept_.insert_or_assign(exit.ended.fence, exit);
     }
   }
+  if (status.ok() || !batch.is_retry) return;
+  // A task that cannot start here for want of a mark may start elsewhere.
+  for (const Fence& fence : keeper_.held.awaiting_marks())
+    if (KeptAttempt* run = find(fence)) run->end_as(failure_of(status.error()), {});
 }
 
 KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
@@ -173,37 +235,6 @@ KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
     exit.left_nothing = !inherited_.contains(exit.ended.fence);  // it never had a folder
   }
   return exit;
-}
-
-Status KeptEnds::write_exits(const std::vector<KeeperJournal::Exit>& exits) {
-  if (Status synced = sync_output(exits); !synced.ok()) return synced;
-  const std::vector<Fence> marks = keeper_.held.next_marks();
-  Status kept = keeper_.beginning.journal.keep(exits, marks);
-  if (kept.ok()) keeper_.held.marked(marks);
-  return kept;
-}
-
-/// With the names of the files.
-Status KeptEnds::sync_output(const std::vector<KeeperJournal::Exit>& exits) {
-  std::vector<const AttemptFolder*> folders;
-  std::vector<KeptAttempt*> wrote;
-  for (const KeeperJournal::Exit& exit : exits) {
-    const Fence& fence = exit.ended.fence;
-    if (KeptAttempt* run = find(fence)) {
-      if (run->has_written()) wrote.push_back(run);
-    } else if (const auto found = inherited_.find(fence); found != inherited_.end()) {
-      folders.push_back(&found->second.folder);
-    }
-  }
-  for (KeptAttempt* run : wrote) run->output().begin_sync();
-  for (KeptAttempt* run : wrote) {
-    if (Status synced = run->output().sync(); !synced.ok())
-      keeper_.tell(wire::from_keeper::KeeperNote{synced.error().message});
-    folders.push_back(&run->folder());
-  }
-  for (const AttemptFolder* folder : folders)
-    if (Status synced = folder->sync_names(); !synced.ok()) return synced;
-  return folders.empty() ? success() : keeper_.beginning.folders.sync_names();
 }
 
 void KeptEnds::settle(const KeeperJournal::Exit& exit) {
@@ -242,32 +273,21 @@ void KeptEnds::take_folder_back(KeptAttempt& run) {
   keeper_.beginning.folders.take_back(std::move(folder));
 }
 
+void KeptEnds::tidy_journal() {
+  if (syncs_.is_busy()) return;
+  keeper_.beginning.journal.tidy();
+  sync_journal();
+}
+
 void KeptEnds::tidy() {
+  sync_journal();  // admitting an attempt may have started a rewrite
   for (const std::unique_ptr<KeptAttempt>& run : std::exchange(emptied_, {}))
     take_folder_back(*run);
   // Until its end is told a folder may keep its name: most are taken by then, for one rename.
-  if (!ended_.empty()) return;
+  if ((batch_ || !ended_.empty()) && !has_finished_batch_) return;
   for (AttemptFolder& folder : keeper_.beginning.folders.put_aside()) {
     keeper_.removal.remove_temp_folder(folder.take_temp_folder());
     remove_folder(*AttemptFolder::fence_of(folder.name()));
-  }
-}
-
-/// What cannot begin here for want of a mark may elsewhere.
-void KeptEnds::keep_again() {
-  keep_again_at_.reset();
-  std::vector<KeeperJournal::Exit> again;
-  for (const auto& [fence, exit] : unkept_) again.push_back(exit);
-  if (const Status written = write_exits(again); !written.ok()) {
-    keep_again_at_ = clocks_now().now + keep_again_after;
-    for (const Fence& fence : keeper_.held.awaiting_marks())
-      if (KeptAttempt* run = find(fence)) run->end_as(failure_of(written.error()), {});
-    return;
-  }
-  unkept_.clear();
-  for (const KeeperJournal::Exit& exit : again) {
-    settle(exit);
-    tell_ended(exit.ended.fence);
   }
 }
 
@@ -305,7 +325,7 @@ void KeptEnds::step_inherited() {
   const char* why =
       keeper_.beginning.restarted ? "its machine was restarted" : "its keeper was killed";
   for (const auto& [fence, inherited] : inherited_) {
-    if (unkept_.contains(fence)) continue;
+    if (is_pending(fence)) continue;
     if (inherited.folder.try_lock()) {
       // macOS hides the environment of its system programs, so only a reboot is proof there.
       const bool is_gone =
@@ -344,6 +364,8 @@ void KeptEnds::tell_all() const {
     if (find(fence) == nullptr && !inherited_.contains(fence))
       keeper_.tell(wire::from_keeper::Running{fence, exit.job, exit.task, exit.ended.started_at});
   };
+  if (batch_)
+    for (const KeeperJournal::Exit& exit : batch_->exits) tell_running(exit);
   for (const KeeperJournal::Exit& exit : ended_) tell_running(exit);
   for (const auto& [fence, exit] : unkept_) tell_running(exit);
   for (const auto& [fence, kept] : kept_) {
@@ -372,9 +394,14 @@ bool KeptEnds::discard_ended(const Fence& fence) {
 }
 
 bool KeptEnds::has(const Fence& fence) const {
-  return inherited_.contains(fence) || kept_.contains(fence) || unkept_.contains(fence) ||
-         std::any_of(ended_.begin(), ended_.end(),
-                     [&](const KeeperJournal::Exit& exit) { return exit.ended.fence == fence; });
+  return inherited_.contains(fence) || kept_.contains(fence) || is_pending(fence);
+}
+
+/// Whether the attempt has an end that is not on disk yet.
+bool KeptEnds::is_pending(const Fence& fence) const {
+  const auto is_it = [&](const KeeperJournal::Exit& exit) { return exit.ended.fence == fence; };
+  return unkept_.contains(fence) || std::ranges::any_of(ended_, is_it) ||
+         (batch_ && std::ranges::any_of(batch_->exits, is_it));
 }
 
 std::optional<wire::from_keeper::Grew> KeptEnds::output_of(const Fence& fence) const {

@@ -11,6 +11,7 @@
 #include "attempt/keeper/background_sync.h"
 #include "attempt/keeper/keeper_journal.h"
 #include "attempt/keeper/private_copies.h"
+#include "attempt/keeper/sync_process.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/core/held_attempts.h"
 
@@ -27,6 +28,7 @@ struct KeeperBeginning {
 
 /// How a keeper's attempts have ended, those of the keeper before too: written to the journal, then
 /// told, and kept until the peer discards them. The marks of placings go with the same sync.
+/// One batch is synced at a time, by a SyncProcess. Ends that arrive meanwhile form the next.
 class KeptEnds {
  public:
   /// The keeper's; all of it outlives this.
@@ -37,11 +39,14 @@ class KeptEnds {
     HeldAttempts& held;
     BackgroundRemoval& removal;
     BackgroundSync& sync;
+    AttemptSite& site;
     std::function<void(const wire::KeeperToPeer&)> tell;
     std::function<void(const Fence&)> taken_out;
   };
   explicit KeptEnds(Around keeper)
-      : keeper_(std::move(keeper)), began_at_(keeper_.beginning.loop->now()) {}
+      : keeper_(std::move(keeper)),
+        began_at_(keeper_.beginning.loop->now()),
+        syncs_(keeper_.site, keeper_.beginning.folders.descriptor()) {}
 
   /// What the keeper before has left.
   Status take_over();
@@ -50,9 +55,13 @@ class KeptEnds {
   bool step();
   /// After that has gone out: folders in which nothing was left become spare ones.
   void tidy();
+  /// Compacts the journal if that will be due soon. Call it while no attempt waits.
+  void tidy_journal();
   std::optional<Moment> wake_at(Moment now) const;
   /// Not all ends are on disk yet.
-  bool is_busy() const { return !inherited_.empty() || !ended_.empty() || !unkept_.empty(); }
+  bool is_busy() const {
+    return !inherited_.empty() || !ended_.empty() || !unkept_.empty() || syncs_.is_busy();
+  }
   bool is_inherited(const Fence& fence) const { return inherited_.contains(fence); }
   /// It is inherited, or has ended.
   bool has(const Fence& fence) const;
@@ -86,17 +95,28 @@ class KeptEnds {
     bool restarts = false;  ///< its job has OnLoss::restart
   };
 
+  /// Ends and marks on their way to the disk: first the attempts' output, then the journal.
+  struct Batch {
+    std::vector<KeeperJournal::Exit> exits;
+    bool is_retry = false;
+    std::vector<std::string> unsynced = {};  ///< attempt directories
+    bool is_written = false;                 ///< to the journal
+    std::vector<Fence> marks = {};
+  };
+
   Status restore(const Fence& fence);
   Status restore_ended(const KeeperJournal::Exit& exit);
   Status restore();
-  void keep_ends();
+  void start_batch();
+  void continue_batch();
+  void finish_batch(const Status& status);
+  void take_sync_result();
+  void sync_journal();
+  bool is_pending(const Fence& fence) const;
   KeeperJournal::Exit exit_of(JobId job, EndedAttempt ended);
-  Status write_exits(const std::vector<KeeperJournal::Exit>& exits);
-  Status sync_output(const std::vector<KeeperJournal::Exit>& exits);
   void settle(const KeeperJournal::Exit& exit);
   void take_out(const Fence& fence);
   void take_folder_back(KeptAttempt& run);
-  void keep_again();
   void remove_folder(const Fence& fence);
   void tell_ended(const Fence& fence);
   void step_inherited();
@@ -105,6 +125,10 @@ class KeptEnds {
 
   Around keeper_;
   Moment began_at_;
+  SyncProcess syncs_;
+  bool is_syncing_journal_ = false;
+  std::optional<Batch> batch_;
+  bool has_finished_batch_ = false;  ///< in the last step
   std::map<Fence, Inherited> inherited_;
   std::map<Fence, Kept> kept_;
   std::map<Fence, wire::from_keeper::FinalUsage> usage_;  ///< until the end is first reported
