@@ -24,6 +24,7 @@
 #include "gpl/posix/job_files.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/record.h"
+#include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
 
@@ -332,6 +333,17 @@ Result<std::vector<std::string>> AttemptFolder::left_out() const {
 
 bool AttemptFolder::is_synced() const {
   return ::faccessat(folder_.get(), synced_name, F_OK, 0) == 0;
+}
+
+Status AttemptFolder::write_stopped() const {
+  return posix::replace_file_at(folder_.get(), "stopped", probe::boot_id(),
+                                posix::Durability::none);
+}
+
+bool AttemptFolder::has_intact_last_save() const {
+  constexpr std::size_t max_boot_id_bytes = 256;
+  const Result<std::string> boot = posix::read_file_at(folder_.get(), "stopped", max_boot_id_bytes);
+  return boot.ok() && (is_synced() || boot.value() == probe::boot_id());
 }
 
 Result<std::vector<artifact::Entry>> AttemptFolder::files() const {

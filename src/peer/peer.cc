@@ -20,6 +20,7 @@
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
 #include "peer/pools/departure.h"
+#include "peer/shutdown.h"
 #include "peer/storage/storage.h"
 
 namespace gpl::peer {
@@ -67,6 +68,7 @@ struct Peer::State {
   bool is_settling() const;
   void leave(const std::function<void(Status)>& done);
   void stop();
+  void terminate(std::function<bool()> is_shutting_down);
 
   PeerOptions options;
   posix::Fd lock;
@@ -83,6 +85,7 @@ struct Peer::State {
   std::optional<JobResults> results;
   std::unique_ptr<Execution> execution;
   std::optional<Departure> departure;
+  std::optional<Shutdown> shutdown;
   std::unique_ptr<RequestRouter> router;
   std::unique_ptr<Reception> reception;
   std::optional<NotificationInput> notifications;
@@ -220,6 +223,17 @@ void Peer::State::stop() {
   });
 }
 
+void Peer::State::terminate(std::function<bool()> is_shutting_down) {
+  const ClusterState* state = cluster->replicated().known_state();
+  if (storage->attempts().live().empty() &&
+      (state == nullptr || state->placed_on(local.identity.peer).empty()))
+    return stop();
+  storage->pool().ask(ticket, std::move(is_shutting_down), [this](bool shuts_down) {
+    if (!shuts_down) return stop();
+    shutdown.emplace(local, *cluster, *storage, *execution, [this] { stop(); });
+  });
+}
+
 Peer::Peer(std::unique_ptr<State> state) : state_(std::move(state)) { state_->ready = &ready; }
 Peer::~Peer() = default;
 
@@ -271,6 +285,9 @@ const std::optional<Error>& Peer::failure() const {
 }
 void Peer::hand_back(bool hits_jobs) { state_->departure->signalled(hits_jobs); }
 void Peer::stop() { state_->stop(); }
+void Peer::terminate(std::function<bool()> is_shutting_down) {
+  state_->terminate(std::move(is_shutting_down));
+}
 
 bool Peer::await_end(const std::string& state_folder, Duration at_most) {
   return lock(state_folder, at_most).ok();

@@ -20,6 +20,7 @@
 #include "gpl/startup/enrolment.h"
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
+#include "startup/service_manager.h"
 
 namespace gpl::startup {
 namespace {
@@ -80,6 +81,7 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   // Before the first thread: others must not be interrupted.
   std::optional<Moment> interrupted_at;
   bool restarts = false;
+  bool is_terminating = false;
   auto signals = posix::Signals::create(
       *loop.value(), {SIGINT, SIGTERM, SIGHUP, restart_signal}, [&](int number) {
         if (service.options.ephemeral && peer) {
@@ -90,8 +92,12 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
           return insists ? loop.value()->stop() : peer->hand_back(number == SIGTERM);
         }
         if (number == restart_signal && (!peer || service.told_to_end)) return;
+        // systemd can follow its SIGTERM with a SIGHUP, which must not cut a shutdown short.
+        if (is_terminating && number != SIGINT) return;
         restarts = number == restart_signal;
         service.told_to_end = true;
+        is_terminating = peer && number == SIGTERM;
+        if (is_terminating) return peer->terminate(is_system_shutting_down);
         peer ? peer->stop() : loop.value()->stop();
       });
   if (!signals.ok()) return failed(signals.error());

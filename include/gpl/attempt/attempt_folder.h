@@ -146,6 +146,10 @@ class AttemptFolder {
   /// Returns true if the keeper synced the attempt's data after it ended. Files that were not yet
   /// collected are then intact after a power loss.
   bool is_synced() const;
+  /// Records that the keeper stopped the attempt in an orderly way, although its outcome is Lost.
+  Status write_stopped() const;
+  /// Returns true if that is recorded, and no reboot can have damaged the files since.
+  bool has_intact_last_save() const;
   /// What is in `files`, ordered by path.
   Result<std::vector<artifact::Entry>> files() const;
   /// Swaps `work`, with what is staged in it, for the empty one of `to`, whose attempt has yet to

@@ -125,13 +125,16 @@ class Worker {
   void has(Moment now, const Fence& fence, std::optional<Instant> started_at);
   /// The attempt has ended. The keeper has that on disk, or never had the attempt. The end is
   /// reported only after `saved` if `left_something` is set, or if the attempt is due for
-  /// WorkerOutput::save: its job has a checkpoint, it started, and it was not lost. The next tasks
-  /// of its assignment continue meanwhile. An attempt that the state has dropped is forgotten
-  /// without waiting. After `keeper_lost`, both calls must be repeated.
+  /// WorkerOutput::save: its job has a checkpoint, it started, and it was not lost or
+  /// `has_last_save`. The next tasks of its assignment continue meanwhile. An attempt that the
+  /// state has dropped is forgotten without waiting. After `keeper_lost`, both calls must be
+  /// repeated.
   void ended(EndedAttempt ended, bool left_something = false);
   /// Call it after `ended` if the attempt failed to start for a reason that no other peer can
   /// avoid. The failure then counts, and is not reported as a refusal by this peer.
   void fails_everywhere(const Fence& fence);
+  /// Call it after `ended` if the attempt is lost, but was stopped in an orderly way.
+  void has_last_save(const Fence& fence) { known_[fence].has_last_save = true; }
   /// Everything that the attempt left is durable, or never will be. That includes its checkpoint:
   /// the attempt does not appear in WorkerOutput::save after this call.
   void saved(const Fence& fence, TaskResults results = {});
@@ -151,6 +154,9 @@ class Worker {
   /// Stops all attempts, starts no more, and has their tasks requeued. Only for an ephemeral
   /// worker.
   void hand_back(const HandBack& how) { hand_back_ = how; }
+
+  /// Starts no more tasks, and gives back those that have not started. The keeper stops the others.
+  void shut_down() { is_shutting_down_ = true; }
 
   /// The cluster was taken over in this epoch, without this peer. By the log that it had it may
   /// have run and forgotten what the cluster has placed on it before.
@@ -188,6 +194,7 @@ class Worker {
     enum class Save { not_asked, asked, over } save = Save::not_asked;
     bool left_something = false;
     bool fails_everywhere = false;
+    bool has_last_save = false;
     TaskResults results;
     // Only for a replica:
     bool is_ready = false;
@@ -251,6 +258,7 @@ class Worker {
   int unanswered_ = 0;             ///< asked since the last answer
   bool listed_ = false;            ///< all that the keeper has is known
   bool leaving_ = false;
+  bool is_shutting_down_ = false;
   bool is_urgent_ = false;  ///< a report of this look is
   bool is_saving_ = false;  ///< in this look, an assigned attempt awaits `saved`
   bool reporting_ = false;

@@ -71,6 +71,9 @@ class Peer {
   const std::optional<Error>& failure() const;
   /// The process is to end: gives up leadership and vote first, then stops the loop. Jobs go on.
   void stop();
+  /// Like `stop`, unless this peer has tasks and `is_shutting_down` returns true on another thread.
+  /// It then first stops the tasks as lost, and stores their last checkpoints.
+  void terminate(std::function<bool()> is_shutting_down);
   /// Makes an ephemeral worker requeue its jobs, leave the cluster and stop the loop. `hits_jobs`
   /// is as in EphemeralLife::signalled.
   void hand_back(bool hits_jobs);

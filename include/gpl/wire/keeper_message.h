@@ -174,6 +174,13 @@ struct Retire {
   friend bool operator==(const Retire&, const Retire&) = default;
 };
 
+/// The machine is shutting down. End every running attempt as lost, after its grace period, start
+/// no other, and exit once this peer has disconnected.
+struct ShutDown {
+  static constexpr FeatureLevel added_in = 4;
+  friend bool operator==(const ShutDown&, const ShutDown&) = default;
+};
+
 /// Requests the listening socket that a process of the attempt has on a port. Answered with
 /// ListenerFound.
 struct FindListener {
@@ -292,8 +299,8 @@ struct PeerToKeeperMessages
                    to_keeper::Current, to_keeper::OfferChanged, to_keeper::Watch, to_keeper::Follow,
                    to_keeper::Signal, to_keeper::Input, to_keeper::Exec, to_keeper::ExecSignal,
                    to_keeper::ExecTaken, to_keeper::Discard, to_keeper::Retire, to_keeper::Staged,
-                   to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener,
-                   to_keeper::Warn> {};
+                   to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener, to_keeper::Warn,
+                   to_keeper::ShutDown> {};
 using PeerToKeeper = OneOf<PeerToKeeperMessages>;
 struct KeeperToPeerMessages
     : Alternatives<KeeperHello, from_keeper::Grew, from_keeper::InputTaken, from_keeper::Ended,

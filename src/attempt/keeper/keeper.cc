@@ -211,7 +211,7 @@ bool Keeper::is_over() const {
     if (run->has_begun() || run->follows()) return false;
   const auto lives = [&](const auto& holder) { return family_.has(holder); };
   if (attempts_.empty() && std::any_of(site_.views.begin(), site_.views.end(), lives)) return false;
-  if (retiring_ || ending_) return true;
+  if (retiring_ || ending_) return !shuts_down_with_peer_;
   const Moment now{posix::boot_clock().since_epoch_ms};
   return !peer_ && now >= peer_expected_until_ && !removal_.is_busy();
 }
@@ -357,13 +357,14 @@ Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(AttemptOrder order,
 
 void Keeper::give_up_all() {
   ending_ = true;
-  queued_.clear();
+  if (!shuts_down_with_peer_) queued_.clear();
   for (auto& [fence, run] : attempts_)
     if (run->has_begun()) give_up(*run);
 }
 
 void Keeper::give_up(KeptAttempt& run) {
-  run.end_as(Lost{"its keeper was terminated (SIGTERM)"}, options_.times.grace);
+  run.give_up(shuts_down_with_peer_ ? "its machine was shut down"
+                                    : "its keeper was terminated (SIGTERM)");
 }
 
 /// Who may come in: this user and root.
@@ -405,6 +406,7 @@ void Keeper::step_links() {
 
 void Keeper::hang_up() {
   peer_.reset();
+  shuts_down_with_peer_ = false;
   peer_expected_until_ = Moment{posix::boot_clock().since_epoch_ms} + options_.peer_comes_back;
   watched_.clear();
   queued_.clear();
@@ -490,6 +492,10 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                             ? run->find_own_listener(said.port)
                             : wire::from_keeper::ListenerFound{said, "the job is not running"});
                  },
+                 [&](const to::ShutDown&) {
+                   shuts_down_with_peer_ = true;
+                   give_up_all();
+                 },
                  [&](const to::Retire&) { retiring_ = true; }},
       message);
 }
@@ -498,7 +504,7 @@ void Keeper::queue(const wire::to_keeper::Start& start) {
   const auto shared = std::make_shared<const wire::to_keeper::Start>(start);
   const auto add = [&](TaskId task) {
     const Fence fence{start.order.fence.epoch, start.order.fence.attempt, task};
-    if (!ending_ && !find(fence) && !ends_.has(fence))
+    if ((!ending_ || shuts_down_with_peer_) && !find(fence) && !ends_.has(fence))
       queued_.try_emplace(fence, QueuedTask{shared, start.followed});
   };
   add(start.order.fence.task);

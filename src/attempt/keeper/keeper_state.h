@@ -137,6 +137,7 @@ class Keeper {
   Moment overlays_from_;  ///< none is tried before
   bool retiring_ = false;
   bool ending_ = false;
+  bool shuts_down_with_peer_ = false;  ///< the peer still collects outcomes and recalls tasks
 };
 
 }  // namespace gpl::attempt

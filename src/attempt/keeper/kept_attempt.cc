@@ -44,6 +44,11 @@ void KeptAttempt::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_byt
   if (!input_ends_at_) input_ends_at_ = site().loop.now() + site().options.input_patience;
 }
 
+void KeptAttempt::give_up(std::string why) {
+  // An attempt that is being stopped already keeps its deadline.
+  if (!std::exchange(is_given_up_, true)) end_as(Lost{std::move(why)}, grace_period());
+}
+
 bool KeptAttempt::put_input(const wire::to_keeper::Input& input) {
   const bool taken = input_.put(input.offset, input.data, input.end);
   if (!input_.open()) input_watch_.reset();
@@ -290,6 +295,8 @@ bool KeptAttempt::take_rest(Moment now) {
   if (const std::string notice = take_kill_notice(); !notice.empty()) tell_user(notice);
   if (save_watch_) {
     record_unfinished_save();
+    if (const Status marked = is_given_up_ ? folder().write_stopped() : success(); !marked.ok())
+      note(marked.error().message);
     if (const std::string warning =
             restarted_logs_warning(visible_work_path(), *order().description.checkpoint);
         !warning.empty())
@@ -310,14 +317,14 @@ bool KeptAttempt::output_reports_sigkill() {
   });
 }
 
-/// The peer saves the last checkpoint, unless the attempt is lost.
+/// The peer saves the last checkpoint, unless the attempt is lost without having been given up.
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
   std::optional<Interruption> cause = interruption();
   if (!cause && std::holds_alternative<Exited>(outcome()) && exit_status(outcome()) != 0 &&
       (watch->has_seen_kill() || output_reports_sigkill()))
     cause = {Interruption::Kind::killed, site().loop.now(), {}};
-  if (!cause || std::holds_alternative<Lost>(outcome())) return;
+  if (!cause || (std::holds_alternative<Lost>(outcome()) && !is_given_up_)) return;
   const std::vector<std::string> paths = watch->unfinished_files(*cause);
   if (paths.empty()) return;
   Status recorded = folder().write_interrupted(paths);

@@ -28,6 +28,8 @@ class KeptAttempt : public AttemptRun {
   KeptAttempt(AttemptSite& site, AttemptOrder order, AttemptFolder folder, KeptOutput output,
               std::string temp_folder, std::unique_ptr<Runner> runner);
 
+  /// Ends it as lost, but with its whole grace period, so that its last save can be used.
+  void give_up(std::string why);
   bool put_input(const wire::to_keeper::Input& input);
   /// Whether somebody is attached, and what all of these have of its output.
   void follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes);
@@ -85,6 +87,7 @@ class KeptAttempt : public AttemptRun {
   bool wait_told_ = false;
   std::optional<Instant> started_at_;
   bool outcome_taken_ = false;
+  bool is_given_up_ = false;
   std::optional<Moment> give_up_at_;  ///< what of its output could not be kept by then
   std::map<std::uint64_t, std::unique_ptr<AttemptExec>> execs_;
   std::optional<Duration> execs_end_in_;

@@ -279,6 +279,11 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   check_cards(view, placed, row, is_new);
   consider_giving_back(view, placed, row);
   const JobRecord& job = *view.state.find_job(placed.job);
+  if (is_shutting_down_ && (!job.gang || may_return_nodes(job))) {
+    row.is_paused = true;
+    // Until the offer is recorded as closed, the scheduler would send the tasks here again.
+    row.is_returned = row.is_returned || !view.state.find_peer(self_)->offer.closed.empty();
+  }
   const bool has_checkpoint = job.description->checkpoint.has_value();
   const bool reports_results = job.feature_level() >= decltype(TasksEnd::results)::added_in;
   if (hand_back_ && !*placed.is_preempted && !is_service(*job.description)) {
@@ -413,7 +418,7 @@ bool Worker::awaits_saving(const Fence& fence, Known& known, bool has_checkpoint
   if (!known.ended || known.save == Known::Save::over) return false;
   // The checkpoint of a lost attempt may be torn.
   if (!has_checkpoint || !known.ended->started_at ||
-      std::holds_alternative<Lost>(known.ended->outcome))
+      (std::holds_alternative<Lost>(known.ended->outcome) && !known.has_last_save))
     return known.left_something;
   if (std::exchange(known.save, Known::Save::asked) == Known::Save::not_asked)
     output_.save.push_back(fence);

@@ -73,7 +73,8 @@ void Checkpoints::take(const Fence& attempt) {
   Saving& saving = saving_.at(attempt);
   // Whether its last save is whole is known only once the attempt has ended.
   if (!saving.has_ended &&
-      is_stopping(*state->find_job(saving.job)->description, *state->find_under_way(attempt)))
+      (is_shutting_down_ ||
+       is_stopping(*state->find_job(saving.job)->description, *state->find_under_way(attempt))))
     return save_after(attempt, save_again_after);
   saving.is_under_way = true;
   if (saving.disturbed == 0) {

@@ -47,6 +47,8 @@ class Checkpoints {
   void look();
   /// It has ended: `last_saved` is told when its last one is saved, or cannot be.
   void save_last(const Fence& attempt);
+  /// All attempts are being stopped, and may be saving: takes only last checkpoints from now on.
+  void shut_down() { is_shutting_down_ = true; }
   /// Why the last one of that job here was not saved; "": it was.
   std::string trouble_of(JobId job) const;
   /// By every peer.
@@ -77,6 +79,7 @@ class Checkpoints {
   Dependencies deps_;
   std::map<JobId, std::string> troubles_;
   std::map<Fence, Saving> saving_;
+  bool is_shutting_down_ = false;
   std::shared_ptr<std::atomic<bool>> interrupted_ = std::make_shared<std::atomic<bool>>(false);
   Ticket ticket_;
 };

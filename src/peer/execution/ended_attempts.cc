@@ -117,9 +117,15 @@ void EndedAttempts::drop_if_empty(const Fence& fence) {
 /// The checkpoint is taken from `work`. This repeats the condition under which Worker asks for one.
 bool EndedAttempts::awaits_checkpoint(const LocalAttempt& attempt, const JobRecord& job) const {
   return job.description->checkpoint && attempt.started_at &&
-         !std::holds_alternative<Lost>(*attempt.outcome) &&
          !checkpointed_.contains(attempt.fence) &&
-         deps_.replicated.known_state()->find_under_way(attempt.fence) != nullptr;
+         deps_.replicated.known_state()->find_under_way(attempt.fence) != nullptr &&
+         (!std::holds_alternative<Lost>(*attempt.outcome) || has_last_save(attempt.fence));
+}
+
+bool EndedAttempts::has_last_save(const Fence& fence) const {
+  const auto folder = attempt::AttemptFolder::open(
+      attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence));
+  return folder.ok() && folder.value().has_intact_last_save();
 }
 
 void EndedAttempts::checkpoint_saved(const Fence& fence) {

@@ -64,6 +64,8 @@ class EndedAttempts {
   void checkpoint_saved(const Fence& fence);
   /// Whether this or an earlier process has moved files out of the attempt's work directory.
   bool has_begun_collecting(const Fence& fence) const;
+  /// Whether a lost attempt was stopped in an orderly way, so that its checkpoint can be saved.
+  bool has_last_save(const Fence& fence) const;
   /// See Handover::Dependencies::finished.
   void handed_over(const Fence& fence, TaskResults results);
   /// An attached client has received all the job's output from this peer.

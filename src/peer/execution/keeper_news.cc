@@ -46,6 +46,9 @@ void KeeperNews::has_ended(const wire::from_keeper::Ended& ended) {
     return deps_.assignments.tell_worker().ended(ended.attempt);
   deps_.attempts.take(ended);  // who waits for it is told before the leader is
   if (!ended.forgotten) deps_.assignments.tell_worker().ended(ended.attempt, !ended.left_nothing);
+  if (!ended.forgotten && std::holds_alternative<Lost>(ended.attempt.outcome) &&
+      deps_.ended.has_last_save(fence))
+    deps_.assignments.tell_worker().has_last_save(fence);
   deps_.calls.take(ended);
   deps_.ended.look_at(fence);
 }

@@ -202,6 +202,7 @@ PeerOffer Lender::offer_now() const {
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
   if (isolation_ && offer.closed.empty() && !leaving_) offer.closed = isolation_->problem();
+  if (is_shutting_down_ && offer.closed.empty()) offer.closed = "shutting down";
   offer.is_leaving = leaving_ && !ephemeral_;
   if (leaving_ && (offer.closed.empty() || ephemeral_)) offer.closed = leaving_word;
   return offer;
@@ -217,6 +218,11 @@ void Lender::set_draining(bool draining, std::function<void(const Status&)> done
 }
 
 bool Lender::is_draining() const { return peer::is_draining(deps_.local.state_folder); }
+
+void Lender::shut_down() {
+  is_shutting_down_ = true;
+  if (probed_) tell();
+}
 
 void Lender::set_leaving(bool leaving) {
   leaving_ = leaving;

@@ -62,6 +62,8 @@ class Lender {
   std::optional<Moment> disk_full_since() const { return disk_full_since_; }
   /// Nothing new is taken, or again: the peer leaves its cluster.
   void set_leaving(bool leaving);
+  /// Closes the offer for the rest of this process's life.
+  void shut_down();
   /// Call it before `start`.
   void set_ephemeral(const EphemeralOffer& offer) { ephemeral_ = offer; }
   bool is_leaving() const { return leaving_; }
@@ -98,6 +100,7 @@ class Lender {
   std::int64_t stamp_ = 0;  ///< of the environments, when they were read
   std::optional<Moment> disk_full_since_;
   bool leaving_ = false;
+  bool is_shutting_down_ = false;
   bool are_limits_checked_ = false;
   bool are_cards_overdue_ = false;
   posix::Timer cards_overdue_;
