@@ -45,6 +45,7 @@ gpl_layer(doctor DEPENDS cli client peer views attempt config probe posix core)
 gpl_layer(web DEPENDS cli client views attempt net posix core)
 
 include(cmake/python_package.cmake)
+include(cmake/service_templates.cmake)
 include(cmake/web_assets.cmake)
 
 # Hashes, keys, compression, XML and HTTP, from static libraries: the binary is to need none.

@@ -25,10 +25,11 @@ enum class Takes {
   job,              ///< of the cluster
   job_and_command,  ///< one, and what runs in it
   stop_word,
-  peer_word,  ///< drain, resume
-  data_word,  ///< ls, rm, pin
-  key_word,   ///< show, new, set, derive and a role
-  pool_word,  ///< an action, then an engine or a pool
+  worker_word,  ///< also install and uninstall
+  peer_word,    ///< drain, resume
+  data_word,    ///< ls, rm, pin
+  key_word,     ///< show, new, set, derive and a role
+  pool_word,    ///< an action, then an engine or a pool
   member,
   refused_word,  ///< none, and the command reports one without repeating it
   shell,

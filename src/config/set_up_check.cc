@@ -189,7 +189,8 @@ Finding check_lingering(const probe::User& user, const std::string& root) {
       Level::warn, "lingering",
       "off. When the last session of " + user.name +
           " ends, systemd stops that user's services and their jobs. With KillUserProcesses=yes it "
-          "also kills the user's other processes. To prevent this, run: loginctl enable-linger " +
+          "also kills the user's other processes. To prevent this, run 'gpl worker install', "
+          "which also starts the worker at boot, or run: loginctl enable-linger " +
           user.name};
 }
 

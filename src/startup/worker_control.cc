@@ -15,9 +15,6 @@
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/migrate/format_1.h"
-#include "gpl/net/dialer.h"
-#include "gpl/net/listener.h"
-#include "gpl/peer/peer.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
@@ -28,32 +25,15 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "startup/daemon.h"
+#include "startup/worker_process.h"
 
 namespace gpl::startup {
 namespace {
 
-constexpr Duration stop_timeout = seconds(30);
+constexpr Duration restart_timeout = seconds(30);
 constexpr std::size_t max_file_bytes = std::size_t{16} << 20;
 /// Holds the path of the binary to restart with. The worker removes it just before it does so.
 constexpr const char* restart_request = "restart";
-
-/// The process that listens at the socket in the state directory, or 0.
-pid_t listening_peer(const std::string& state_directory) {
-  const Result<std::string> path = config::socket_path(state_directory, "peer.sock");
-  const auto loop = posix::Loop::create();
-  pid_t pid = 0;
-  if (!path.ok() || !loop.ok()) return pid;
-  const net::Dialer dialer = net::Dialer::unix_socket(
-      *loop.value(), path.value(), seconds(2), [&](const Result<posix::Fd>& socket) {
-        if (const auto who =
-                socket.ok() ? net::peer_credentials(socket.value().get()) : socket.error();
-            who.ok())
-          pid = who.value().pid;
-        loop.value()->stop();
-      });
-  loop.value()->run();
-  return pid;
-}
 
 Error no_worker() { return {Code::not_found, "you have no worker running on this machine"}; }
 
@@ -62,16 +42,6 @@ Error no_worker(const config::Folders& folders, const std::string& action) {
   if (!config::uses_system_worker(folders)) return no_worker();
   return {Code::not_found, no_worker().message + ". For the system worker, run 'sudo systemctl " +
                                action + " gpl-worker'"};
-}
-
-/// Requires pid > 0.
-Status stop_process(pid_t pid, const std::string& state_directory) {
-  if (::kill(pid, SIGTERM) != 0) return no_worker();
-  if (peer::Peer::await_end(state_directory, stop_timeout)) return success();
-  return Error{
-      Code::busy,
-      "the worker (process " + std::to_string(pid) +
-          ") has not exited within 30 s. You can kill it with SIGKILL; no jobs or data are lost"};
 }
 
 /// For files whose absence is not an error.
@@ -165,7 +135,7 @@ Status restart_in_place(pid_t pid, const config::Folders& folders, const std::st
   if (Status written = posix::replace_file_at(at, restart_request, binary); !written.ok())
     return written;
   const std::string log = posix::descriptor_path(pid, STDERR_FILENO);
-  const Instant deadline = posix::boot_clock() + stop_timeout;
+  const Instant deadline = posix::boot_clock() + restart_timeout;
   bool alive = ::kill(pid, restart_signal) == 0;
   while (alive && ::faccessat(at, restart_request, F_OK, 0) == 0 &&
          posix::boot_clock() < deadline) {

@@ -11,6 +11,7 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/startup/worker_control.h"
+#include "gpl/startup/worker_install.h"
 #include "gpl/startup/worker_start.h"
 
 namespace gpl::cmd {
@@ -75,10 +76,13 @@ constexpr const char* worker_help =
   gpl worker --ephemeral --join=login1   in a batch script; see also 'gpl pool'
 
 Usage: gpl worker [OPTIONS]
-       gpl worker stop|restart
+       gpl worker install [OPTIONS]
+       gpl worker stop|restart|uninstall
 
-  stop     stop the worker; running jobs continue and the queue is kept
-  restart  restart the worker with this gpl binary and the same options
+  install    run it under systemd or launchd, so that it returns after a reboot
+  stop       stop the worker; running jobs continue and the queue is kept
+  restart    restart the worker with this gpl binary and the same options
+  uninstall  stop the installed worker and undo 'install'
 
 A machine that already belongs to a cluster rejoins it. Jobs run as the user who
 starts the worker, except under the system worker. Options override
@@ -112,22 +116,33 @@ Result<bool> check_arguments(const std::vector<std::string>& arguments) {
   return startup::check_restart(options.value(), lends);
 }
 
+std::string action_fault(const ParsedOptions& options, bool lends) {
+  if (options.rest.empty()) return "";
+  const std::string& action = options.rest.front();
+  const bool installs = lends && (action == "install" || action == "uninstall");
+  if (options.rest.size() > 1 || (action != "stop" && action != "restart" && !installs))
+    return "unexpected argument: " + shell_words(options.rest) + ". Expected stop or restart" +
+           (lends ? ", or install or uninstall" : "");
+  if (action != "install") return options.values.empty() ? "" : action + " takes no options";
+  return options.has("ephemeral") ? "an --ephemeral worker cannot be installed" : "";
+}
+
+std::string coordinator_fault(const ParsedOptions& options) { return action_fault(options, false); }
+
 std::string worker_fault(const ParsedOptions& options) {
   for (const std::string name : {"ticket-file", "time-limit", "idle-timeout", "scratch-dir"})
     if (options.has(name) && !options.has("ephemeral")) return "--" + name + " needs --ephemeral";
   if (options.has("ephemeral") && options.has("detach") && std::getenv("SLURM_JOB_ID") != nullptr)
     return "--detach would let the Slurm job end before its worker. Use 'exec gpl worker "
            "--ephemeral', or '&' and 'wait'";
-  if (options.rest.empty()) return "";
-  const std::string& action = options.rest.front();
-  if (options.rest.size() > 1 || (action != "stop" && action != "restart"))
-    return "unexpected argument: " + shell_words(options.rest) + ". Expected stop or restart";
-  return options.values.empty() ? "" : action + " takes no options";
+  return action_fault(options, true);
 }
 
 int control(const ParsedOptions& options, bool lends) {
   if (options.has("ephemeral")) return startup::start_ephemeral(options);
   if (options.rest.empty()) return startup::start_worker(options, lends);
+  if (options.rest.front() == "install") return startup::install_worker(options, worker_rows);
+  if (options.rest.front() == "uninstall") return startup::uninstall_worker();
   return options.rest.front() == "stop" ? startup::stop_worker(!lends)
                                         : startup::restart_worker(check_arguments);
 }
@@ -182,7 +197,7 @@ const Command worker_command = {.name = "worker",
                                 .run = work,
                                 .options = worker_rows,
                                 .help = worker_help,
-                                .takes = Takes::stop_word,
+                                .takes = Takes::worker_word,
                                 .fault = worker_fault};
 
 const Command coordinator_command = {.name = "coordinator",
@@ -191,7 +206,7 @@ const Command coordinator_command = {.name = "coordinator",
                                      .options = coordinator_rows,
                                      .help = coordinator_help,
                                      .takes = Takes::stop_word,
-                                     .fault = worker_fault};
+                                     .fault = coordinator_fault};
 
 /// gpl keeper STATE_FOLDER: a peer starts it (gpl/attempt/keeper.h).
 const Command keeper_command = {.name = "keeper", .summary = "", .run = keep};

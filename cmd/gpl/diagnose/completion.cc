@@ -311,6 +311,9 @@ void add_words(Candidates& to, Takes takes, Words before) {
                             : add_peers(to);
     case Takes::function:
       return to.ask_shell("files");
+    case Takes::worker_word:
+      if (before.empty()) to.add_all({"install", "uninstall"});
+      [[fallthrough]];
     case Takes::stop_word:
       if (before.empty()) to.add_all({"stop", "restart"});
       return;

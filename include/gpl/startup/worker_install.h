@@ -1,0 +1,16 @@
+#pragma once
+
+#include <span>
+
+#include "gpl/cli/option_table.h"
+
+/// Has the user's service manager, systemd or launchd, run the worker.
+namespace gpl::startup {
+
+/// `gpl worker install`. Without options it takes those of the running worker, which it parses with
+/// `rows`. Returns the exit code.
+int install_worker(cli::ParsedOptions options, std::span<const cli::OptionRow> rows);
+/// `gpl worker uninstall`. Returns the exit code.
+int uninstall_worker();
+
+}  // namespace gpl::startup

@@ -1,0 +1,263 @@
+#include "gpl/startup/worker_install.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <utility>
+
+#include "gpl/cli/output.h"
+#include "gpl/cli/session.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/process_info.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/posix/this_process.h"
+#include "gpl/probe/machine.h"
+#include "startup/daemon.h"
+#include "startup/service_files.h"
+#include "startup/service_manager.h"
+#include "startup/worker_process.h"
+#include "startup/worker_settings.h"
+
+namespace gpl::startup {
+namespace {
+
+using ManagerCommand = std::vector<std::string>;
+
+/// The worker's place in a service manager.
+struct Registration {
+  bool is_systemd = true;
+  std::string path;
+  std::string host;  ///< set if other machines may see the same file
+  std::vector<ManagerCommand> enable;
+  ManagerCommand stop;  ///< fails if the manager does not know the worker
+  ManagerCommand start;
+  std::string log_hint;
+};
+
+Result<Registration> find_registration(const config::Folders& folders) {
+  const auto has = [](const char* program) {
+    return posix::find_program(posix::command_here({program})).failure.errno_value == 0;
+  };
+  Registration found;
+  if (has("systemctl")) {
+    const std::string root = std::filesystem::path(folders.configuration).parent_path();
+    if (config::may_be_shared(::access(root.c_str(), F_OK) == 0 ? root
+                                                                : root.substr(0, root.rfind('/'))))
+      found.host = probe::host_name();
+    const std::string unit =
+        found.host.empty() ? "gpl-worker.service" : "gpl-worker-" + found.host + ".service";
+    found.path = root + "/systemd/user/" + unit;
+    // By its path, because the manager's XDG_CONFIG_HOME may differ from this process's.
+    found.enable = {{"systemctl", "--user", "enable", "--force", found.path},
+                    {"systemctl", "--user", "daemon-reload"}};
+    found.stop = {"systemctl", "--user", "stop", unit};
+    found.start = {"systemctl", "--user", "start", unit};
+    found.log_hint = "'journalctl --user -u " + unit + "'";
+    return found;
+  }
+  if (!has("launchctl"))
+    return Error{Code::unsupported,
+                 "this machine has neither systemd nor launchd. Run 'gpl worker --detach' after "
+                 "each boot instead, for example from an @reboot line in your crontab"};
+  const char* home = std::getenv("HOME");
+  const std::string domain = "gui/" + std::to_string(::getuid());
+  found.is_systemd = false;
+  found.path = (home != nullptr ? home : probe::current_user().home) +
+               "/Library/LaunchAgents/gpl.worker.plist";
+  found.enable = {{"launchctl", "enable", domain + "/gpl.worker"}};
+  found.stop = {"launchctl", "bootout", domain + "/gpl.worker"};
+  found.start = {"launchctl", "bootstrap", domain, found.path};
+  found.log_hint = "~/Library/Logs/gpl-worker.log";
+  return found;
+}
+
+Status run_manager(const ManagerCommand& command) {
+  const ManagerResponse response = ask_manager(command);
+  return response.ok ? success() : Status(Error{Code::io, response.message});
+}
+
+Status check_manager(const Registration& registration) {
+  const Status reached =
+      run_manager(registration.is_systemd
+                      ? ManagerCommand{"systemctl", "--user", "show-environment"}
+                      : ManagerCommand{"launchctl", "print", "gui/" + std::to_string(::getuid())});
+  if (reached.ok()) return reached;
+  return Error{Code::io, reached.error().message +
+                             (registration.is_systemd
+                                  ? "\nyour service manager is unreachable. Log in as this user, "
+                                    "through ssh or at the console; su and sudo are not enough"
+                                  : "\nan agent needs a login at this Mac's screen")};
+}
+
+/// Relative paths in the options start from `directory`.
+Result<WorkerCommand> make_worker_command(const cli::ParsedOptions& options,
+                                          const std::string& directory) {
+  WorkerCommand command{posix::started_as(), {}, {}};
+  for (const auto& [name, values] : options.values) {
+    if (name == "detach") continue;
+    if (values.empty()) command.options.push_back("--" + name);
+    for (const std::string& value : values) {
+      std::string& option = command.options.emplace_back("--" + name);
+      if (value.empty()) continue;
+      option += '=';
+      option += name == "log" ? (std::filesystem::path(directory) / value).string() : value;
+    }
+  }
+  std::vector<std::string> texts = command.options;
+  texts.push_back(command.program);
+  for (const char* name :
+       {"PATH", "LANG", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "CUDA_VISIBLE_DEVICES"})
+    if (const char* value = std::getenv(name)) texts.push_back(command.environment[name] = value);
+  for (const std::string& text : texts)
+    if (printable(text) != text)
+      return Error{Code::invalid,
+                   "cannot put " + in_quotes(text) +
+                       " into a service file: it has control characters or is not UTF-8"};
+  return command;
+}
+
+/// Returns the options of the worker `pid`, and sets `directory` to its working directory.
+Result<cli::ParsedOptions> running_options(pid_t pid, std::span<const cli::OptionRow> rows,
+                                           std::string& directory) {
+  const Result<std::vector<std::string>> arguments = posix::process_arguments(pid);
+  if (!arguments.ok() || arguments.value().size() < 2)
+    return Error{Code::io,
+                 "cannot read the options of the running worker. Run 'gpl worker stop' first"};
+  if (arguments.value()[1] != "worker")
+    return Error{Code::busy, "a coordinator is running here. Run 'gpl coordinator stop' first"};
+  if (std::string own = posix::process_directory(pid); !own.empty()) directory = std::move(own);
+  return cli::parse_options(rows, {arguments.value().begin() + 2, arguments.value().end()});
+}
+
+Status write_service_file(const Registration& registration, const WorkerCommand& command) {
+  const std::filesystem::path path = registration.path;
+  if (Status made = posix::make_folders(path.parent_path(), 0755); !made.ok()) return made;
+  const Result<posix::Fd> directory = posix::open_folder(path.parent_path());
+  if (!directory.ok()) return directory.error();
+  const std::string text = registration.is_systemd ? format_user_unit(command, registration.host)
+                                                   : format_launchd_agent(command);
+  Status written = posix::replace_file_at(directory.value().get(), path.filename(), text,
+                                          posix::Durability::synced);
+  if (written.ok()) (void)::chmod(path.c_str(), 0644);  // systemd warns about a private unit
+  return written;
+}
+
+/// The keeper runs the jobs meanwhile.
+Status replace_worker(const Registration& registration, const std::string& state) {
+  constexpr Duration start_timeout = seconds(30);
+  (void)run_manager(registration.stop);
+  if (const pid_t pid = listening_peer(state); pid > 0)
+    if (Status stopped = stop_process(pid, state); !stopped.ok()) return stopped;
+  Status started = run_manager(registration.start);
+  const Instant deadline = posix::awake_clock() + start_timeout;
+  while (started.ok() && listening_peer(state) <= 0) {
+    if (posix::awake_clock() >= deadline)
+      started =
+          Error{Code::io, "the worker has not started within " + format_duration(start_timeout)};
+    ::usleep(50'000);
+  }
+  if (started.ok()) return started;
+  return Error{Code::io, started.error().message + "\nsee " + registration.log_hint +
+                             ". Running jobs are not affected"};
+}
+
+Status enable_lingering() {
+  const std::string user = probe::current_user().name;
+  if (::access(("/var/lib/systemd/linger/" + user).c_str(), F_OK) == 0) return success();
+  const Status enabled = run_manager({"loginctl", "--no-ask-password", "enable-linger"});
+  if (enabled.ok()) return enabled;
+  return Error{Code::denied,
+               enabled.error().message +
+                   "\nthe worker is running, but it and its jobs end at your last logout, and it "
+                   "does not start at boot. To complete the installation, have an administrator "
+                   "run: sudo " +
+                   shell_words({"loginctl", "enable-linger", user})};
+}
+
+Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows) {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const std::string& state = folders.value().state;
+  std::string directory = probe::working_folder();
+  if (const pid_t pid = options.values.empty() ? listening_peer(state) : 0; pid > 0) {
+    Result<cli::ParsedOptions> running = running_options(pid, rows, directory);
+    if (!running.ok()) return running.error();
+    options = std::move(running).value();
+  }
+  // With --join no key is created, so a missing one is an error.
+  const Result<Service> service =
+      options.has("join") ? make_service_with_key(options, true) : make_service(options, true);
+  if (!service.ok()) return service.error();
+  const Result<WorkerCommand> command = make_worker_command(options, directory);
+  if (!command.ok()) return command.error();
+  const Result<Registration> found = find_registration(folders.value());
+  if (!found.ok()) return found.error();
+  const Registration& registration = found.value();
+  if (Status reached = check_manager(registration); !reached.ok()) return reached;
+  if (Status written = write_service_file(registration, command.value()); !written.ok())
+    return written;
+  for (const ManagerCommand& each : registration.enable)
+    if (Status enabled = run_manager(each); !enabled.ok()) return enabled;
+  std::vector<std::string> shown = command.value().options;
+  shown.insert(shown.begin(), {"gpl", "worker"});
+  cli::complain("installed " + registration.path + ", which runs: " + shell_words(shown));
+  // A worker that is still searching for its cluster needs lingering too.
+  Status lingers = registration.is_systemd ? enable_lingering() : success();
+  if (Status replaced = replace_worker(registration, state); !replaced.ok()) return replaced;
+  if (lingers.ok())
+    cli::complain(std::string("the worker is running, and starts ") +
+                  (registration.is_systemd ? "at boot" : "when you log in") +
+                  ". 'gpl worker uninstall' undoes this");
+  return lingers;
+}
+
+Status uninstall() {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const Result<Registration> found = find_registration(folders.value());
+  if (!found.ok()) return found.error();
+  const Registration& registration = found.value();
+  if (::access(registration.path.c_str(), F_OK) != 0 && errno == ENOENT) {
+    cli::complain("nothing to uninstall: " + registration.path + " does not exist");
+    return success();
+  }
+  if (registration.is_systemd) {
+    if (Status reached = check_manager(registration); !reached.ok()) return reached;
+    (void)run_manager(registration.stop);
+    if (Status disabled = run_manager({"systemctl", "--user", "disable", registration.stop.back()});
+        !disabled.ok())
+      return disabled;
+  } else {
+    (void)run_manager(registration.stop);
+  }
+  if (::unlink(registration.path.c_str()) != 0 && errno != ENOENT)
+    return posix::io_error("cannot remove " + registration.path);
+  if (registration.is_systemd) (void)run_manager({"systemctl", "--user", "daemon-reload"});
+  cli::complain("removed " + registration.path +
+                " and stopped its worker. Running jobs continue; 'gpl worker --detach' reattaches "
+                "to them");
+  return success();
+}
+
+int exit_code_of(const Status& status) {
+  if (status.ok()) return 0;
+  cli::complain(status.error().message);
+  return status.error().code == Code::invalid ? cli::exit_usage : exit_no_service;
+}
+
+}  // namespace
+
+int install_worker(cli::ParsedOptions options, std::span<const cli::OptionRow> rows) {
+  return exit_code_of(install(std::move(options), rows));
+}
+
+int uninstall_worker() { return exit_code_of(uninstall()); }
+
+}  // namespace gpl::startup
