@@ -1029,6 +1029,10 @@ as lost otherwise.
 *19 warn* (attempt, text)
 	Level 4. Adds a line of gpl's own to the standard error of a running attempt.
 
+*20 shut down* ()
+	Level 4. The keeper stops every running attempt with its grace period and reports it as
+	lost. It starts no other attempt, and exits once the peer has disconnected.
+
 # MESSAGES FROM THE KEEPER
 
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_

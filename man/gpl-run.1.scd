@@ -787,7 +787,8 @@ run, so a file that needs one may appear modified.
 # CHECKPOINTS
 
 With *--checkpoint* _DIR_, the directory is copied to a second machine at each
-*--checkpoint-every* interval and when an attempt ends, unless the attempt is lost. Only
+*--checkpoint-every* interval and when an attempt ends, unless the attempt is lost. An
+attempt that is lost in an orderly shutdown is saved too; see *gpl-worker*(1). Only
 changes are transferred. The previous copy is kept until the new one is complete on both
 machines. An empty _DIR_ never replaces a checkpoint.
 
