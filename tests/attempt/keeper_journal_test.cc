@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "attempt/journal_content.h"
+#include "gpl/core/bytes.h"
 #include "temporary_folder.h"
 
 TEST_SUITE("keeper journal") {
@@ -237,6 +238,35 @@ TEST_CASE("after an error the journal is written anew by the next") {
   REQUIRE(::rmdir(limit_path.c_str()) == 0);
   REQUIRE(journal.keep({huge}).ok());
   CHECK(numbers_in(folder) == std::vector<std::uint64_t>{1, 2, 3});
+}
+
+TEST_CASE("what is noted while a rewrite is being synced is in both files") {
+  TemporaryFolder folder;
+  KeeperJournal journal = open_in(folder);
+  const ino_t first = inode_of(folder / "exits");
+  REQUIRE(journal.commit({exit_of(1, Lost{std::string(300'000, 'w')})}, {}).ok());
+  REQUIRE(journal.foresee(exit_of(2)));
+  CHECK(numbers_in(folder) == std::vector<std::uint64_t>{2});
+  while (journal.pending_sync()) REQUIRE(journal.synced(success()).ok());
+  CHECK(inode_of(folder / "exits") != first);
+  CHECK(numbers_in(folder) == std::vector<std::uint64_t>{1, 2});
+}
+
+TEST_CASE("an exit that was written ahead of its output does not count after a reboot") {
+  TemporaryFolder folder;
+  REQUIRE(open_in(folder).foresee(exit_of(1)));
+  REQUIRE(numbers_in(folder) == std::vector<std::uint64_t>{1});
+  constexpr std::size_t header_bytes = 16;
+  const std::string bytes = folder.read("exits");
+  const std::uint64_t seed = read_u64(bytes, 8);
+  std::string payload(
+      attempt::read_frame(std::string_view(bytes).substr(header_bytes), seed)->payload);
+  payload[1] ^= 1;  // in the boot ID
+  std::string rebooted = bytes.substr(0, header_bytes);
+  attempt::append_frame(rebooted, payload, seed);
+  rebooted.resize(bytes.size());
+  folder.write("exits", rebooted);
+  CHECK(numbers_in(folder).empty());
 }
 
 TEST_CASE("a mark is there for the next keeper, and never goes down") {

@@ -285,6 +285,8 @@ def test_values_that_are_known_are_offered(run):
     assert offered(run, "run", "--gpu=r") == {"--gpu=rocm": ""}
     assert offered(run, "run", "--framework", "tor").keys() == {"torch"}
     assert offered(run, "run", "--on-loss", "re").keys() == {"restart", "retry"}
+    assert offered(run, "worker", "").keys() == {"install", "restart", "stop", "uninstall"}
+    assert offered(run, "coordinator", "").keys() == {"restart", "stop"}
 
 
 def test_an_unknown_shell_is_a_usage_error(run):
