@@ -56,6 +56,7 @@ nav:
       - docs/fair-share.md
       - docs/isolation.md
       - docs/security.md
+      - docs/backup.md
       - docs/upgrading.md
   - Man pages: man  # pages.py replaces this with the list of pages.
   - Internals:

@@ -5,11 +5,13 @@
 
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 
 #include "gpl/cli/output.h"
 #include "gpl/client/job_words.h"
 #include "gpl/config/key_file.h"
 #include "gpl/core/text.h"
+#include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/error.h"
@@ -24,6 +26,14 @@
 
 namespace gpl::startup {
 namespace {
+
+/// The units do not restart the worker after this exit code.
+constexpr int exit_without_restart = 2;
+
+bool is_run_by_systemd() {
+  const char* pid = std::getenv("SYSTEMD_EXEC_PID");
+  return pid != nullptr && pid == std::to_string(::getpid());
+}
 
 std::string describe(const peer::Peer& peer, const Service& service) {
   using Begin = peer::Peer::Begin;
@@ -117,6 +127,10 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   if (!opened.ok()) {
     // With it every command would look for a cluster that never was.
     if (service.new_key) std::remove(config::key_file_path(service.folders.configuration).c_str());
+    if (is_run_by_systemd() && peer::find_copy_error(service.folders.state)) {
+      announcement.tell(opened.error().message, exit_without_restart);
+      return exit_without_restart;
+    }
     return failed(opened.error());
   }
   peer = std::move(opened).value();

@@ -6,10 +6,12 @@
 #include "gpl/client/text_table.h"
 #include "gpl/client/version_findings.h"
 #include "gpl/config/set_up_check.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/doctor/gpu_check.h"
 #include "gpl/doctor/gpu_check_report.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/peer/device_health.h"
+#include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/last_crash.h"
@@ -111,6 +113,14 @@ std::vector<Finding> check_remote_cluster(const config::Folders& folders, bool h
   return {{is_fatal ? Level::fail : Level::warn, "cluster", status.error().message}};
 }
 
+/// Only root and the user gpl can see the system worker's state directory.
+std::optional<Error> find_restored_state(const config::Folders& folders) {
+  if (config::uses_system_worker(folders))
+    return peer::find_copy_error(
+        config::find_state_folder(config::system_home, probe::this_machine(), false).path);
+  return peer::find_copy_error(folders.state);
+}
+
 /// What the peer says, and that it answers; of a machine without one what this process finds.
 std::vector<Finding> look(const client::Voice& voice) {
   std::vector<Finding> found;
@@ -147,6 +157,12 @@ std::vector<Finding> look(const client::Voice& voice) {
     add({config::check_disk(folders.value().state)});
     add(check_driver());
     add(config::check_process(probe::current_user(), posix::wall_clock()));
+    // The system worker runs no job as this user.
+    if (config::uses_system_worker(folders.value()))
+      std::erase_if(found, [](const Finding& row) {
+        return row.subject == "user" || row.subject == "lingering";
+      });
+    if (std::optional<Error> copy = find_restored_state(folders.value())) trouble = std::move(copy);
     if (auto crash = probe::check_last_crash(folders.value().state, posix::wall_clock()))
       add({*crash});
   }

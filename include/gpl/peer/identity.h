@@ -39,6 +39,8 @@ Result<PeerId> draw_peer_id();
 /// STATE/peer/inode names its own inode, which a copy of the folder has not: then Code::busy, with
 /// the ways out. Where there is no such file, or `is_new`, it is made. One that says "any" stays.
 Status check_not_copied(const std::string& state, bool is_new);
+/// Returns the error of `check_not_copied` for a copy, without changing anything.
+std::optional<Error> find_copy_error(const std::string& state);
 /// The static pair of this peer's handshakes: STATE/peer/static.key, mode 0600. One that is not
 /// there is made. Code::invalid for a damaged one.
 Result<auth::KeyPair> static_key(const std::string& state);

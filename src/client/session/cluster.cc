@@ -295,9 +295,10 @@ class Search {
     place.patience = own_patience;
     Found found = Session::connect(std::move(place), voice_);
     if (!is_nobody(found)) return found;
-    return Error{Code::not_found, "the system worker does not respond (" + found.error().message +
-                                      "). Start it with 'sudo systemctl start gpl-worker', or pass "
-                                      "--local to run without it"};
+    return Error{Code::not_found,
+                 "the system worker does not respond (" + found.error().message +
+                     "). Start it with 'sudo systemctl start gpl-worker', or pass "
+                     "--local to run without it. If it does not start, see 'sudo gpl doctor'"};
   }
 
   /// Null: there is no peer.

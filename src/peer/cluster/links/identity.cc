@@ -40,6 +40,15 @@ Result<posix::Record> read_record(const std::string& path, const Error& damaged)
   return record;
 }
 
+Error copy_error(const std::string& state) {
+  return {Code::busy,
+          state +
+              " is a copy of another peer's state directory. Using both could run jobs "
+              "twice. To join as a new peer, move the copy away and run 'gpl worker "
+              "--join'. If it is a restored backup, or the original is permanently gone, remove " +
+              folder_of(state) + "/inode and start again"};
+}
+
 }  // namespace
 
 Result<std::optional<Identity>> read_identity(const std::string& state) {
@@ -105,17 +114,22 @@ Status check_not_copied(const std::string& state, bool is_new) {
   if (text.value().starts_with("any")) return success();
   const std::uint64_t named = is_new ? 0 : number_of_hex(text.value());
   if (named == status.st_ino) return success();
-  if (named != 0)
-    return Error{Code::busy,
-                 state +
-                     " is a copy of another peer's state directory. Using both could run jobs "
-                     "twice. To join as a new peer, move the copy away and run 'gpl worker "
-                     "--join'. If the original is permanently gone, remove " +
-                     path + " and start again"};
+  if (named != 0) return copy_error(state);
   if (::ftruncate(file.get(), 0) != 0) return posix::io_error("cannot write " + path);
   // A peer starts on a full disk too: then the file stays empty until the next start.
   static_cast<void>(posix::write_all(file.get(), hex(status.st_ino)));
   return success();
+}
+
+std::optional<Error> find_copy_error(const std::string& state) {
+  const std::string path = folder_of(state) + "/inode";
+  const std::string text = posix::read_file_at(AT_FDCWD, path, most_identity_bytes).value_or("");
+  const std::uint64_t named = text.starts_with("any") ? 0 : number_of_hex(text);
+  struct stat status;
+  if (named == 0 || ::stat(path.c_str(), &status) != 0 || named == status.st_ino ||
+      !read_identity(state).value_or(std::nullopt))
+    return std::nullopt;
+  return copy_error(state);
 }
 
 Result<auth::KeyPair> static_key(const std::string& state) {
