@@ -1692,7 +1692,9 @@ failure?, replicas..., last lines...)
 *dependency* (job, after)
 	After: ok, any, fail, each@3.
 
-*submitter* (client, peer, uid, person@3)
+*submitter* (client, peer, uid, person@3, account@4)
+	_Account_ is the name of _uid_, if _peer_ is a system worker that shares its accounts.
+	Submitters with the same account and user ID are the same user.
 
 *roster* (version, members..., invitations..., key retired at?, first attempt)
 	Gangs from _first attempt_ on use ask gang key.

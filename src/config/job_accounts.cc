@@ -4,28 +4,34 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "gpl/config/system_worker.h"
+#include "gpl/config/user_accounts.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/privileges.h"
-#include "gpl/probe/machine.h"
+#include "gpl/probe/user_directory.h"
 
 namespace gpl::config {
 namespace {
 
-Result<AccountTable> read_account_table() {
+Result<std::string> read_account_file() {
   const std::string path = account_table_path;
   struct stat status;
   if (::lstat(path.c_str(), &status) != 0) {
-    if (errno == ENOENT) return AccountTable();
+    if (errno == ENOENT) return std::string();
     return posix::io_error("cannot read " + path);
   }
   if (!S_ISREG(status.st_mode) || status.st_uid != 0 || (status.st_mode & 0022U) != 0)
     return Error{Code::denied, path + " must be a regular file that only root can write to"};
-  const Result<std::string> text = posix::read_file_at(AT_FDCWD, path, max_account_table_bytes);
+  return posix::read_file_at(AT_FDCWD, path, max_account_table_bytes);
+}
+
+Result<AccountTable> read_account_table() {
+  const Result<std::string> text = read_account_file();
   return text.ok() ? parse_account_table(text.value()) : text.error();
 }
 
@@ -39,16 +45,32 @@ std::vector<gid_t> device_groups(const JobAccount& worker) {
 JobAccount own_account() { return {::geteuid(), ::getegid(), posix::supplementary_groups()}; }
 
 Result<JobAccount> complete_account(const JobAccount& row, const JobAccount& worker) {
-  const auto read = [](const char* path) {
-    return posix::read_file_at(AT_FDCWD, path, std::size_t{16} << 20U).value_or("");
-  };
-  Result<JobAccount> account =
-      row.uid != 0 ? row : find_listed_account(row.name, read("/etc/passwd"), read("/etc/group"));
+  Result<JobAccount> account = row.uid != 0 ? row : find_user_account(row.name);
   if (!account.ok()) return account;
   if (account.value().uid == worker.uid)
     return Error{Code::denied,
                  std::string(account_table_path) + ": the worker's own account cannot run jobs"};
   for (const gid_t group : device_groups(worker)) account.value().groups.push_back(group);
+  return account;
+}
+
+/// `user` is "NAME:UID". Another machine may have the account that this one lacks.
+Result<JobAccount> shared_account(std::string_view user, const JobAccount& worker) {
+  const std::vector<std::string_view> parts = split(user, ':');
+  const auto uid = parts.size() == 2 ? parse_ordinary_id(parts[1]) : std::nullopt;
+  if (!uid || !probe::is_valid_user_name(parts[0]))
+    return Error{Code::invalid, "invalid shared account " + in_quotes(user)};
+  const std::string name(parts[0]);
+  if (!is_personal_id(*uid))
+    return Error{Code::busy, "the user ID " + std::to_string(*uid) + " is a system account's here"};
+  Result<JobAccount> account = complete_account({.name = name}, worker);
+  if (!account.ok()) return account;
+  if (account.value().uid != *uid)
+    return Error{Code::busy, name + " has the user ID " + std::to_string(account.value().uid) +
+                                 " here, but submitted the job as " + std::to_string(*uid)};
+  // The job can run gpl even if its owner is in the group gpl only where they submit.
+  if (std::ranges::count(account.value().groups, worker.gid) == 0)
+    account.value().groups.push_back(worker.gid);
   return account;
 }
 
@@ -113,16 +135,37 @@ Result<std::string> reserve_account(const std::string& key) {
                                     std::string(system_home) + "/accounts"};
 }
 
+bool may_name_directory_user(const AccountTable& table) {
+  return std::ranges::any_of(table.rows, [](const auto& row) {
+    TextCursor owner(row.first);
+    return owner.take("local:") && !number_in<std::uint32_t>(owner.rest()) &&
+           !is_listed_user(owner.rest());
+  });
+}
+
+/// Returns the key of the row for a user of this machine, or "" if there is none.
+Result<std::string> find_local_row(const AccountTable& table, std::uint32_t uid) {
+  if (table.rows.empty()) return std::string();
+  if (std::string key = "local:" + std::to_string(uid); table.rows.contains(key)) return key;
+  Result<std::string> name = find_listed_user_name(uid);
+  if (!name.ok() && !may_name_directory_user(table)) return std::string();
+  if (!name.ok()) name = find_user_name(uid);
+  if (!name.ok()) return name;
+  return table.rows.contains("local:" + name.value()) ? "local:" + name.value() : "";
+}
+
 /// Returns the name under which `resolve_account` finds the owner's account.
 Result<std::string> name_of_owner(const Submitter& owner, PeerId self) {
   const Result<AccountTable> table = read_account_table();
   if (!table.ok()) return table.error();
-  const std::string key = owner_key(owner);
-  std::vector<std::string> names = {key};
-  if (!table.value().empty() && key.starts_with("user:") && owner.peer == self)
-    names = {"local:" + std::to_string(owner.uid), "local:" + probe::user_name(owner.uid)};
-  for (const std::string& name : names)
-    if (table.value().contains(name)) return name;
+  std::string key = owner_key(owner);
+  if (table.value().rows.contains(key)) return key;
+  if (!key.starts_with("user:")) return reserve_account(key);
+  if (owner.peer == self)
+    if (auto row = find_local_row(table.value(), owner.uid); !row.ok() || !row.value().empty())
+      return row;
+  if (table.value().is_shared && !owner.account->empty())
+    return "shared:" + *owner.account + ":" + std::to_string(owner.uid);
   return reserve_account(key);
 }
 
@@ -135,8 +178,10 @@ Result<JobAccount> resolve_account(std::string_view name, const JobAccount& work
       return reserved_account(first_reserved_id + *number, worker);
   const Result<AccountTable> table = read_account_table();
   if (!table.ok()) return table.error();
-  const auto row = table.value().find(std::string(name));
-  if (row != table.value().end()) return complete_account(row->second, worker);
+  if (TextCursor cursor(name); table.value().is_shared && cursor.take("shared:"))
+    return shared_account(cursor.rest(), worker);
+  const auto row = table.value().rows.find(std::string(name));
+  if (row != table.value().rows.end()) return complete_account(row->second, worker);
   return Error{Code::denied,
                std::string(account_table_path) + " has no line for " + in_quotes(name)};
 }
@@ -144,6 +189,14 @@ Result<JobAccount> resolve_account(std::string_view name, const JobAccount& work
 Status check_account_table() {
   const Result<AccountTable> table = read_account_table();
   return table.ok() ? success() : table.error();
+}
+
+Result<bool> shares_accounts() {
+  const Result<std::string> text = read_account_file();
+  if (!text.ok()) return text.error();
+  if (has_shared_accounts_line(text.value())) return true;
+  const Result<AccountTable> table = parse_account_table(text.value());
+  return table.ok() ? Result<bool>(false) : table.error();
 }
 
 Result<Isolation> isolation_for(const Submitter& owner, PeerId self) {

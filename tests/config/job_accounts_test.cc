@@ -3,6 +3,8 @@
 #include <doctest/doctest.h>
 
 #include "gpl/config/configuration.h"
+#include "gpl/config/user_accounts.h"
+#include "gpl/probe/user_directory.h"
 #include "temporary_folder.h"
 
 TEST_SUITE("job_accounts") {
@@ -11,8 +13,9 @@ TEST_CASE("an account table has short rows, long rows and comments") {
   const auto table = gpl::config::parse_account_table(
       "# lab\n\nlocal:ana\tana # local\r\nmember:Bob.B bob 5001 50,60 /home/bob");
   REQUIRE(table.ok());
-  CHECK(table.value() ==
-        gpl::config::AccountTable{{"local:ana", {.name = "ana"}},
+  CHECK(!table.value().is_shared);
+  CHECK(table.value().rows == std::map<std::string, gpl::JobAccount>{
+                                  {"local:ana", {.name = "ana"}},
                                   {"member:Bob.B", {5001, 50, {50, 60}, "bob", "/home/bob"}}});
 }
 
@@ -37,6 +40,33 @@ TEST_CASE("a listed account has its groups, but never an ID of root") {
   CHECK(find("ana").value() == gpl::JobAccount{7, 8, {8, 9}, "ana", "/home/ana"});
   CHECK(find("toor").error().code == gpl::Code::denied);
   CHECK(find("bob").error().code == gpl::Code::not_found);
+}
+
+TEST_CASE("only the exact line shares the accounts") {
+  CHECK(gpl::config::parse_account_table("local:a a\n shared-accounts # lab\n").value().is_shared);
+  CHECK(!gpl::config::parse_account_table("# shared-accounts\n").value().is_shared);
+  CHECK(!gpl::config::parse_account_table("shared-accounts no").ok());
+  CHECK(!gpl::config::parse_account_table("shared:a:1000 a").ok());
+  CHECK(gpl::config::has_shared_accounts_line("a typo\nshared-accounts"));
+  CHECK(!gpl::config::has_shared_accounts_line("shared-accounts no"));
+}
+
+TEST_CASE("system accounts, nobody and job accounts are not people") {
+  for (const std::uint32_t uid : {0U, 999U, 61'184U, 65'534U, 2'100'000'001U, 4'294'967'294U})
+    CHECK(!gpl::config::is_personal_id(uid, ""));
+  for (const std::uint32_t uid : {1000U, 60'001U, 65'536U, 1'500'000'000U})
+    CHECK(gpl::config::is_personal_id(uid, ""));
+  CHECK(gpl::config::is_personal_id(500, "#UID_MIN 9000\nUID_MIN\t 500\nSYS_UID_MIN 600\n"));
+  CHECK(!gpl::config::is_personal_id(1000, "UID_MIN 2000"));
+  CHECK(!gpl::config::is_personal_id(0, "UID_MIN 0"));
+}
+
+TEST_CASE("getent gets no name that it could take for an option or a user ID") {
+  for (const char* name : {"ana", "Ana.B-c_1@lab.example", "7up"})
+    CHECK(gpl::probe::is_valid_user_name(name));
+  for (const char* name : {"", "0", "+0", "-s", "a b", "a:b", "a\n", "../a"})
+    CHECK(!gpl::probe::is_valid_user_name(name));
+  CHECK(!gpl::probe::is_valid_user_name(std::string(65, 'a')));
 }
 
 TEST_CASE("the configuration sets the isolation and the limits of jobs") {

@@ -12,7 +12,9 @@
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  for (const auto& [owner, account] : gpl::config::parse_account_table(text).value_or({}))
+  const auto table = gpl::config::parse_account_table(text).value_or({});
+  if (table.is_shared && !gpl::config::has_shared_accounts_line(text)) std::abort();
+  for (const auto& [owner, account] : table.rows)
     if (!account.home.empty() && (account.uid == 0 || account.gid == 0)) std::abort();
   const auto listed = gpl::config::find_listed_account("a", text, text);
   if (listed.ok() && (listed.value().uid == 0 || listed.value().gid == 0)) std::abort();

@@ -143,6 +143,8 @@ struct Submitter {
   std::uint32_t uid = 0;
   /// The member whom the admitting peer authenticated; "" for the shared key and local accounts.
   Hint<3, std::string> person = {};
+  /// The name of `uid`, if `peer` is a system worker that shares its accounts and vouches for it.
+  Hint<4, std::string> account = {};
   friend auto operator<=>(const Submitter&, const Submitter&) = default;
 };
 

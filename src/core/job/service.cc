@@ -92,6 +92,7 @@ std::string service_variable(std::string_view name) {
 
 bool is_same_user(const Submitter& one, const Submitter& other) {
   if (!one.person->empty() && !other.person->empty()) return one.person == other.person;
+  if (!one.account->empty() && one.account == other.account && one.uid == other.uid) return true;
   // A device that becomes a member keeps the jobs that it submitted before.
   return one.client == other.client &&
          (!one.client.empty() || (one.peer == other.peer && one.uid == other.uid));

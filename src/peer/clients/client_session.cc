@@ -244,6 +244,7 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
 
 const std::string& ClientSession::user_name() {
   if (!submitter().person->empty()) return *submitter().person;
+  if (!caller_.user_name.empty()) return caller_.user_name;
   // An isolated job connects as its owner, whose name on another machine only that job records.
   const ClusterState* state = context_.replicated.state();
   const PeerId self = context_.local.identity.peer;

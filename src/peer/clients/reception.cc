@@ -42,6 +42,7 @@ void apply_roster(Caller& caller, const Roster& roster, const LocalPeer& local) 
   if (caller.rights == Caller::Rights::own) caller = with_owners_access(caller, roster);
   if (caller.rights == Caller::Rights::none) return;
   if (roster.is_worker(local.identity.peer)) {
+    caller.submitter.account->clear();  // only an administrator's machine vouches for a user
     caller.rights = caller.rights == Caller::Rights::all ? Caller::Rights::worker_account
                                                          : Caller::Rights::looking;
     return;
@@ -113,10 +114,16 @@ void Reception::accept(posix::Fd socket) {
     return;
   }
   const bool is_owner = uid == 0 || uid == ::geteuid();
-  begin_session({{"", context_.local.identity.peer, uid},
-                 is_owner ? Caller::Rights::all : Caller::Rights::own,
-                 false},
-                [&](ClientSession& session) { return session.adopt(std::move(socket)); });
+  Caller caller{{"", context_.local.identity.peer, uid},
+                is_owner ? Caller::Rights::all : Caller::Rights::own};
+  const auto begin = [this, held = std::make_shared<posix::Fd>(std::move(socket))](Caller known) {
+    begin_session(std::move(known),
+                  [&](ClientSession& session) { return session.adopt(std::move(*held)); });
+  };
+  if (is_owner || !config::is_system_state(context_.local.state_folder))
+    return begin(std::move(caller));
+  if (!local_users_) local_users_.emplace(context_.local.loop);
+  local_users_->identify(std::move(caller), begin);
 }
 
 void Reception::accept(net::SecureSocket socket) {

@@ -6,12 +6,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "gpl/net/listener.h"
 #include "peer/clients/client_session.h"
+#include "peer/clients/local_users.h"
 
 namespace gpl::peer {
 
@@ -44,6 +46,7 @@ class Reception {
   std::vector<std::uint64_t>
       waiting_;  ///< sessions that are paused until a lazy peer has caught up
   std::vector<net::Listener> listeners_;
+  std::optional<LocalUsers> local_users_;  ///< only the system worker needs its threads
   Ticket ticket_;
 };
 

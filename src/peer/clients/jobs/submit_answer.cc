@@ -168,6 +168,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
   void admit_job() {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
+    if (const auto& error = session().caller().submit_error) return refuse(*error);
     asked_.job.submitted_by = session().user_name();
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
     auto admitted = admit(*state, asked_, session().submitter(),

@@ -34,6 +34,8 @@ struct Caller {
   std::optional<RemoteIdentity> remote = {};  ///< absent on a Unix socket
   PeerId worker = {};                         ///< with Rights::worker
   wire::Refused refusal = {};                 ///< with Rights::none
+  std::string user_name = {};                 ///< of a user of the system worker, if it is known
+  std::optional<Error> submit_error = {};     ///< why this caller's jobs are refused
 };
 
 /// `self` is the peer to which the connection was made.

@@ -11,6 +11,7 @@
 #include <set>
 
 #include "gpl/attempt/kept_output.h"
+#include "gpl/config/job_accounts.h"
 #include "gpl/config/set_up_check.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/copies.h"
@@ -106,6 +107,7 @@ ListingContext listing_context(const StatusContext& context, bool details) {
                      names = std::map<std::uint32_t, std::string>()](const JobRecord& job) mutable {
     const Submitter& submitter = job.submitter;
     if (!submitter.person->empty()) return *submitter.person;
+    if (!submitter.account->empty()) return *submitter.account;
     if (!submitter.client.empty()) return "key " + submitter.client.substr(0, 4);
     std::string name = *job.description->submitted_by;
     // Older jobs have only a user ID, which may belong to someone else on this machine.
@@ -447,6 +449,14 @@ void tell_explanation(const StatusContext& context, ClientSession& session,
   session.answer(question, wire::Explained{std::move(explanation)});
 }
 
+static wire::HealthRow shared_accounts_row(const ClusterState& state) {
+  if (state.feature_level() >= decltype(Submitter::account)::added_in)
+    return {Finding::Level::ok, "accounts", "shared with the cluster's other system workers"};
+  return {Finding::Level::warn, "accounts",
+          "shared-accounts has no effect until all machines run gpl 0.3.0. 'gpl peers' lists their "
+          "versions"};
+}
+
 void tell_health(const StatusContext& context, ClientSession& session,
                  const OpenQuestion& question) {
   const auto fault = context.replicated.consensus().failure();
@@ -461,6 +471,10 @@ void tell_health(const StatusContext& context, ClientSession& session,
     for (wire::HealthRow& row :
          link_rows(*state, context.mesh, context.names, context.replicated.consensus().facts()))
       health.rows.push_back(std::move(row));
+  if (const ClusterState* state = context.replicated.known_state();
+      state != nullptr && config::is_system_state(context.local.state_folder) &&
+      config::shares_accounts().value_or(false))
+    health.rows.push_back(shared_accounts_row(*state));
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : config::check_process(probe::current_user(), posix::wall_clock()))
     health.rows.push_back(std::move(row));

@@ -75,7 +75,8 @@ void Preparation::find_account(const Fence& attempt, Starting& starting) {
   if (!deps_.starts.isolates_jobs() || starting.isolation) return find_inputs(attempt, starting);
   const JobRecord* job = deps_.replicated.known_job(starting.order.job);
   if (job == nullptr) return retries_.add(attempt);
-  accounts_.ask(
+  if (!accounts_) accounts_.emplace(account_threads_.emplace(deps_.local.loop, 2));
+  accounts_->ask(
       [owner = job->submitter, self = deps_.local.identity.peer] {
         return config::isolation_for(owner, self);
       },

@@ -92,8 +92,9 @@ class Preparation {
   void cancel_unwanted_inputs(JobId job);
 
   Dependencies deps_;
-  Strand accounts_{deps_.pool};         ///< a new owner's account is created once
-  std::map<Fence, Starting> starting_;  ///< by what was the first of its attempts
+  std::optional<Pool> account_threads_;  ///< a hung user directory must not occupy the peer's pool
+  std::optional<Strand> accounts_;       ///< a new owner's account is created once
+  std::map<Fence, Starting> starting_;   ///< by what was the first of its attempts
   std::optional<Strand> unpacking_;
   RetryQueue retries_{deps_.local.loop, [this](const Fence& attempt) { retry(attempt); }};
   Ticket ticket_;

@@ -158,7 +158,8 @@ void ServiceAddresses::admit_assigned_jobs(const ClusterState& state, const std:
         [this, key](const Result<Isolation>& account) {
           if (const auto forward = forwards_.find(key); forward != forwards_.end() && account.ok())
             forward->second.forwarder->listener().allow(account.value().account.uid);
-        });
+        },
+        Pool::Length::lengthy);
   }
 }
 
