@@ -16,6 +16,9 @@ TEST_CASE("each state has a phase, and unknown ones prove nothing") {
     return job.number == 3 && job.engine_id == "9" && job.phase == phase && job.status == status;
   };
   CHECK(is("PENDING|Resources|", pending, "pending (Resources)"));
+  for (const std::string reason : {"AssocMaxCpuPerNode", "QOSMaxGRESPerNode", "MaxMemPerLimit"})
+    CHECK(is("PENDING|" + reason + "|", stuck, "pending (" + reason + ")"));
+  CHECK(is("PENDING|QOSMaxNodePerUserLimit|", pending, "pending (QOSMaxNodePerUserLimit)"));
   CHECK(is("PENDING|PartitionTimeLimit|", stuck, "pending (PartitionTimeLimit)"));
   CHECK(is("RUNNING|None|n1", running, "running on n1"));
   CHECK(is("COMPLETING|None|n1", other, "completing"));

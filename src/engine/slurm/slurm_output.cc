@@ -18,7 +18,7 @@ void describe_slurm_job(SlurmJob& job, const std::string& reason) {
     const bool is_stuck =
         mentions_any(reason, {"partitiontimelimit", "partitionconfig", "badconstraints",
                               "invalidaccount", "invalidqos", "notallowed", "neversatisfied",
-                              "perjob", "qosmin", "requeued held"});
+                              "perjob", "pernode", "maxmemperlimit", "qosmin", "requeued held"});
     allocation.phase = is_stuck ? Phase::stuck : Phase::pending;
     if (!reason.empty() && reason != "None") allocation.status += " (" + reason + ")";
   } else if (job.state == "RUNNING") {
