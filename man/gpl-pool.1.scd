@@ -114,6 +114,9 @@ CPUs
 
 Memory
 	Request and limit from *--memory*. A pod without a request offers the memory of its node.
+	Since Kubernetes 1.28 with cgroup v2, reaching the limit kills the whole container. The
+	worker therefore kills its largest task with SIGKILL when less than 5% of the limit, and
+	less than 512 MiB, is left. It checks every 50 ms, so a faster task can still end the pod.
 
 GPUs
 	*--gpus* of *nvidia.com/gpu*, or of *--gpu-resource*, and a toleration for the taint of
@@ -127,6 +130,11 @@ Ticket
 
 Service account token
 	Not mounted.
+
+Annotations
+	*karpenter.sh/do-not-disrupt* is "true", and
+	*cluster-autoscaler.kubernetes.io/safe-to-evict* is "false". Autoscalers then do not evict
+	the worker to consolidate nodes.
 
 Grace period
 	120 seconds, in which an evicted worker hands back its jobs.

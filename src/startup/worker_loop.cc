@@ -23,6 +23,7 @@
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
 #include "startup/service_manager.h"
+#include "startup/pod_memory_watch.h"
 
 namespace gpl::startup {
 namespace {
@@ -136,6 +137,8 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   peer = std::move(opened).value();
   peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
   if (service.told_to_end) peer->stop();
+  std::optional<PodMemoryWatch> pod_memory;
+  if (service.options.ephemeral) pod_memory.emplace(*loop.value(), ::getppid());
   {
     const posix::SyncRule rule(posix::SyncRule::Syncs::forbidden);
     loop.value()->run();

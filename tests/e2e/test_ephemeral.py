@@ -37,6 +37,19 @@ def test_it_runs_jobs_leaves_when_idle_and_leaves_nothing_behind(site):
     assert status(login, job)["used"]["peak_memory_bytes"] > 0
 
 
+def test_in_a_pod_a_task_is_killed_before_the_memory_limit(site):
+    login, node = site
+    node.bash("mount -t tmpfs none /sys/fs/cgroup; cd /sys/fs/cgroup; echo 1 > memory.oom.group;"
+              "echo 1000000000 > memory.max; printf 'anon 1000\\nfile 990000000\\n' > memory.stat", check=True)
+    worker = Ephemeral(login, node)
+    large = ok(login, "submit", "--", "sh", "-c", "echo ready; exec sleep 600")
+    eventually(lambda: ok(login, "logs", large) == "ready")
+    node.bash("echo anon 990000000 > /sys/fs/cgroup/memory.stat", check=True)
+    assert login("wait", large).returncode == 137 and "Killed the largest task" in worker.said()
+    node.bash("echo anon 1000 > /sys/fs/cgroup/memory.stat", check=True)
+    ok(login, "run", "--", "true")
+
+
 def test_two_on_one_node_offer_only_their_allocations(site):
     login, node = site
     node.bash(f"mount -t tmpfs none /run/lock; install {CASES}/nvidia/fake_nvidia_smi.py {node.bin}/nvidia-smi")

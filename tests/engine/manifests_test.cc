@@ -35,6 +35,16 @@ TEST_CASE("the number of GPUs is unknown if the template requests other devices"
       job_for(R"({"containers":[{"resources":{"limits":{"amd.com/gpu":1}}}]})").value().size.gpus);
 }
 
+TEST_CASE("autoscalers may not evict a worker unless the template allows it") {
+  const std::string json =
+      job_for(R"({},"metadata":{"annotations":{"karpenter.sh/do-not-disrupt":"false"}})")
+          .value()
+          .json;
+  CHECK(json.find(R"("cluster-autoscaler.kubernetes.io/safe-to-evict":"false")") != json.npos);
+  CHECK(json.find(R"("karpenter.sh/do-not-disrupt":"false")") != json.npos);
+  CHECK(job_for("{}").value().json.find(R"("karpenter.sh/do-not-disrupt":"true")") != json.npos);
+}
+
 TEST_CASE("a malformed template is an error") {
   for (const char* spec :
        {"3", R"({"containers":"x"})", R"({"containers":[1]})", R"({"volumes":1})"})

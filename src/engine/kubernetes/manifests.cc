@@ -125,6 +125,10 @@ Result<JobManifest> build_job(const EngineOptions& options, std::uint64_t number
   // Admission controllers such as Kueue read the user's labels from the Job.
   pod["metadata"]["labels"].update(metadata["labels"]);
   metadata["labels"] = pod["metadata"]["labels"];
+  // Autoscalers evict pods to consolidate nodes. An idle worker leaves by itself.
+  Json& annotations = pod["metadata"]["annotations"];
+  annotations.emplace("karpenter.sh/do-not-disrupt", "true");
+  annotations.emplace("cluster-autoscaler.kubernetes.io/safe-to-evict", "false");
   Json& spec = pod["spec"];
   Json& worker = select_worker(spec);
   if (!kubernetes.image.empty()) worker["image"] = kubernetes.image;
