@@ -14,8 +14,8 @@ constexpr std::uint32_t longest_s = 7200;
 constexpr std::size_t most_places = 2 * most_mdns_addresses;
 
 constexpr std::array first_pauses = {seconds(1), seconds(3), seconds(9), seconds(27), seconds(60)};
-// Who asks has heard what was said since, and hears it again no earlier than this.
-constexpr Duration rest = milliseconds(500);
+// The shortest interval between two multicasts of a record on one link (RFC 6762 section 6).
+constexpr Duration rest = seconds(1);
 constexpr Duration shortest_pace = seconds(60);
 constexpr Duration longest_pace = seconds(1800);
 // What is said is true for so many paces: three of them may be lost.
@@ -197,6 +197,11 @@ void MdnsTalk::tick(Moment now) {
       link.next_turn = now + pause + milliseconds(static_cast<std::int64_t>(prng_.below(spread)));
     }
     if (!service_ || (!turn && (!link.answer_at || *link.answer_at > now))) continue;
+    if (link.told && now < *link.told + rest) {
+      link.answer_at = *link.told + rest;
+      link.asked_about_all = false;
+      continue;
+    }
     const auto ttl_s = static_cast<std::uint32_t>(pace().count_ms / 1000 * paces_true);
     packets_.push_back({index, mdns_answer({*service_, link.interface.addresses, ttl_s})});
     link.told = now;

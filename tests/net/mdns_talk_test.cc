@@ -238,6 +238,19 @@ TEST_CASE("the same instance on another machine is told, the own one by another 
   CHECK(hall.take_events(a) == Events{found("a1", {"10.0.0.2"})});
 }
 
+TEST_CASE("a record is sent at most once a second, however often it is asked for") {
+  Hall hall;
+  hall.add("a1");
+  for (int i = 0; i < 100; ++i) {
+    hall.say(mdns_question(0));
+    hall.pass(milliseconds(100));
+  }
+  const auto sent = hall.take_sent();
+  const auto answers = std::ranges::count_if(sent, [](const auto& each) { return !each.question; });
+  CHECK(answers >= 9);
+  CHECK(answers <= 11);
+}
+
 TEST_CASE("a question is answered by some of many, and by one if it is about that one") {
   Hall hall;
   for (int i = 0; i < 100; ++i) hall.add("p" + std::to_string(i));
@@ -256,7 +269,7 @@ TEST_CASE("a question is answered by some of many, and by one if it is about tha
   std::string about_one = mdns_question(0);
   about_one.replace(12, 1, std::string("\3p42\4", 5));
   hall.say(about_one);
-  hall.pass(milliseconds(700));
+  hall.pass(milliseconds(1200));
   const auto sent = hall.take_sent();
   CHECK(std::any_of(sent.begin(), sent.end(), [](const auto& each) { return each.from == 42; }));
 
