@@ -30,7 +30,17 @@ Conductor::Conductor(posix::Loop& loop, const wire::GangPlan& plan, Links& links
     : loop_(loop),
       plan_(plan),
       links_(links),
-      deadline_(loop.after(plan.gang.start_timeout, [this] { give_up(who_is_missing()); })) {}
+      deadline_(loop.after(plan.gang.start_timeout, [this] { give_up(timeout_message()); })) {
+  // The job counts as running meanwhile, and a blocked port would stay unnoticed for minutes.
+  constexpr Duration min_timeout_for_notice = seconds(10);
+  if (plan.gang.start_timeout < min_timeout_for_notice) return;
+  const Duration delay =
+      seconds(std::min<std::int64_t>(plan.gang.start_timeout.count_ms / 10'000, 30));
+  notice_ = loop.after(delay, [this, delay] {
+    if (deadline_.pending() && !is_decided_ && round_ == 0 && here_.size() < plan_.peers.size())
+      report_line("still waiting to start: " + who_is_missing(delay, ""));
+  });
+}
 
 void Conductor::tell_all(const wire::GangWord& word) {
   for (std::uint32_t node = 0; node < plan_.peers.size(); ++node)
@@ -108,7 +118,7 @@ void Conductor::take_end(std::uint32_t node, const wire::in_gang::Over& over) {
     has_restarted_ = true;
     has_any_ended_ = false;
     failures_.clear();
-    deadline_ = loop_.after(plan_.gang.start_timeout, [this] { give_up(who_is_missing()); });
+    deadline_ = loop_.after(plan_.gang.start_timeout, [this] { give_up(timeout_message()); });
     return offer_port();
   }
   failures_.push_back({node, over});
@@ -143,16 +153,20 @@ void Conductor::give_up(std::string why) {
   tell_all(wire::in_gang::Stop{W_EXITCODE(125, 0)});
 }
 
-std::string Conductor::who_is_missing() const {
+std::string Conductor::timeout_message() const {
+  return "the job did not start: " + who_is_missing(plan_.gang.start_timeout, " (--start-timeout)");
+}
+
+std::string Conductor::who_is_missing(Duration waited, const char* source) const {
   std::vector<std::string> names;
   for (std::uint32_t node = 1; node < plan_.peers.size(); ++node)
     if (round_ == 0 ? !here_.contains(node) : !sites_.contains(node))
       names.push_back(plan_.peers[node]);
-  return "the job did not start: " + in_words(names) + " did not " +
+  return in_words(names) + " did not " +
          (round_ == 0 ? "connect" : "reach " + net::to_text(master_)) + " within " +
-         format_duration(plan_.gang.start_timeout) +
-         " (--start-timeout). Files may still be transferring, or TCP ports 20000-29999 on " +
-         plan_.peers[0] + " may be blocked";
+         format_duration(waited) + source +
+         ". Files may still be transferring, or TCP ports 20000-29999 on " + plan_.peers[0] +
+         " may be blocked";
 }
 
 int Conductor::wait_status() const {

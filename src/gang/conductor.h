@@ -33,7 +33,8 @@ class Conductor {
   void take_site(std::uint32_t node, const std::optional<wire::NodeSite>& site);
   void take_end(std::uint32_t node, const wire::in_gang::Over& over);
   void give_up(std::string why);
-  std::string who_is_missing() const;
+  std::string timeout_message() const;
+  std::string who_is_missing(Duration waited, const char* source) const;
 
   posix::Loop& loop_;
   const wire::GangPlan& plan_;
@@ -52,6 +53,7 @@ class Conductor {
   std::vector<Failure> failures_;  ///< the cause comes first
   std::string words_;
   posix::Timer deadline_;
+  posix::Timer notice_;
   posix::Timer again_;
 };
 

@@ -252,6 +252,21 @@ def test_all_begin_together_however_long_one_stages_or_it_is_named(lab):
     assert last - first < first - began and done.stdout == ""
 
 
+def test_a_node_that_cannot_connect_is_named_long_before_the_timeout(lab):
+    rule = ("ipproto", "tcp", "dport", "20000-29999", "blackhole")
+    for machine in lab:
+        machine.command("ip", "rule", "add", *rule, check=True)
+    try:
+        with lab[0].start("run", "-q", "--nodes", "3", "--start-timeout", "19s", "--", "true") as client:
+            line = next(line for line in client.stderr if b"20000-29999" in line)
+            client.send_signal(signal.SIGINT)
+            client.communicate(timeout=60)
+        assert b"still waiting to start" in line
+    finally:
+        for machine in lab:
+            machine.command("ip", "rule", "del", *rule, check=True)
+
+
 def test_a_port_that_is_taken_meanwhile_and_retries_restart_all(lab):
     first = lab[0]
     (first.work / "r.py").write_text(RANK + f"""import socket
