@@ -1,6 +1,7 @@
 """The memory and process limits of a worker without a delegated cgroup."""
 import json
 import pathlib
+import re
 import subprocess
 
 import pytest
@@ -35,7 +36,8 @@ def test_processes_that_together_exceed_the_memory_are_killed(enforcing):
     outcome = last_outcome(enforcing)
     assert (outcome["kind"], outcome["signal"], outcome["reason"]) == ("signalled", 9, "out of memory")
     assert outcome["peak_memory_bytes"] > outcome["max_memory_bytes"] == 100 << 20
-    assert b"out of memory (peak " in enforcing("status", "last").stdout
+    text = enforcing("status", "last").stdout.decode()
+    assert re.search(r"out of memory \(peak (.*?),", text)[1] + " at peak" in text
 
 
 def test_shared_pages_count_once(enforcing):

@@ -27,6 +27,16 @@ std::string format_use(const std::string& used, const std::string& measure,
   return current.empty() ? text : text + "; " + current;
 }
 
+/// The samples usually miss the peak for which a job was killed, and its outcome shows that too.
+void adopt_peak_of_outcome(const wire::JobSummary& job, wire::JobResources& resources) {
+  const auto* killed = job.outcome ? std::get_if<Signalled>(&*job.outcome) : nullptr;
+  if (killed == nullptr || !*killed->exceeded || resources.machines.size() != 1) return;
+  const LimitExceeded& exceeded = **killed->exceeded;
+  if (exceeded.resource != LimitExceeded::Resource::memory) return;
+  std::optional<std::uint64_t>& peak = resources.machines.front().totals.peak_memory_bytes;
+  peak = job.tasks > 1 ? std::max(peak.value_or(0), exceeded.peak) : exceeded.peak;
+}
+
 }  // namespace
 
 std::vector<wire::JobResources> fetch_resources(Session& session,
@@ -40,6 +50,7 @@ std::vector<wire::JobResources> fetch_resources(Session& session,
   (void)ask_each(session, requests, [&](std::size_t index, const wire::Answer& response) {
     if (const auto* resources = std::get_if<wire::JobResources>(&response)) all[index] = *resources;
   });
+  for (std::size_t i = 0; i < jobs.size(); ++i) adopt_peak_of_outcome(jobs[i], all[i]);
   return all;
 }
 
