@@ -419,7 +419,10 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     order.job = place.run().job;
     order.description.spec.env = request.job.spec.env;
     ready = place.run().folder.write_order(order, {temp_folder, std::nullopt});
-    if (!ready.ok()) (void)runs.value().remove(order.job);
+    if (!ready.ok()) {
+      place.run().folder.close_order();
+      (void)runs.value().remove(order.job);
+    }
   }
   if (place.stopped_by() != 0) return interrupted_report(place.stopped_by());
   if (!ready.ok()) return std::move(ready).error();
@@ -445,6 +448,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     report.exit_status = attempt.exit_status();
     report.usage = attempt.usage();
     run.folder = attempt.take_folder();
+    run.folder.close_order();
     if (report.exit_status != 0 && request.job.spec.staging == StagingMode::copy)
       if (const std::string line =
               left_behind(attempt.last_words(), request.source, place.staged(), request.data);
