@@ -34,6 +34,8 @@ constexpr std::uint64_t fewest_open_files = 1024;
 /// 2024-01-01T00:00:00Z. gpl is younger: a clock that says less was never set.
 constexpr Instant no_earlier{1'704'067'200'000};
 
+constexpr const char* system_configuration = "/etc/gpl/gpl.toml";
+
 /// The path, or the folder above it that is there.
 std::string nearest_there(std::string path) {
   while (!path.empty() && path != "/" && ::access(path.c_str(), F_OK) != 0) {
@@ -76,6 +78,14 @@ std::string date_of(Instant at) {
   char text[64];
   if (::gmtime_r(&seconds, &parts) == nullptr) return "an invalid time";
   return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M UTC", &parts));
+}
+
+Finding check_system_configuration() {
+  const bool is_closed = ::access(system_configuration, R_OK) != 0 && errno == EACCES;
+  Finding found = is_closed ? Finding{Level::ok, "configuration", system_configuration}
+                            : check_configuration(system_configuration);
+  found.text.insert(0, "system worker: ");
+  return found;
 }
 
 }  // namespace
@@ -190,14 +200,18 @@ Finding check_lingering(const probe::User& user, const std::string& root) {
       "off. When the last session of " + user.name +
           " ends, systemd stops that user's services and their jobs. With KillUserProcesses=yes it "
           "also kills the user's other processes. To prevent this, run 'gpl worker install', "
-          "which also starts the worker at boot, or run: loginctl enable-linger " +
+          "which also starts the worker at boot. Or run the following, with sudo if access is "
+          "denied: loginctl enable-linger " +
           user.name};
 }
 
 std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
   std::vector<Finding> findings;
-  findings.push_back(check_configuration(folders.configuration + "/gpl.toml"));
   const bool is_system = uses_system_worker(folders);
+  // The user's own file then affects only this user's commands.
+  const std::string own = folders.configuration + "/gpl.toml";
+  if (!is_system || ::access(own.c_str(), F_OK) == 0) findings.push_back(check_configuration(own));
+  if (is_system && own != system_configuration) findings.push_back(check_system_configuration());
   const Result<std::optional<Membership>> member = read_membership(folders.state);
   const bool has_joined = member.ok() && member.value();
   if (!member.ok())

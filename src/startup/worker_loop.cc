@@ -10,6 +10,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/client/job_words.h"
 #include "gpl/config/key_file.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
@@ -59,7 +60,16 @@ std::string describe(const peer::Peer& peer, const Service& service) {
     line += "\nwarning: jobs run as root here, because root started this worker";
   if (const Status usable = posix::check_inspection_tools(); !usable.ok())
     line += "\nwarning: " + usable.error().message;
-  if (service.new_key)
+  if (service.new_key && config::is_system_state(service.folders.state))
+    line +=
+        "\nto add a machine that has the package, run there:"
+        "\n  sudo gpl leave"
+        "\n  ssh " +
+        printable(offer.name) +
+        " sudo -u gpl gpl key show | sudo -u gpl gpl key set"
+        "\n  echo GPL_WORKER_OPTIONS=--join | sudo tee /etc/default/gpl"
+        "\n  sudo systemctl restart gpl-worker";
+  else if (service.new_key)
     line +=
         "\nto add a machine, run here:  gpl key show | ssh HOST gpl key set"
         "\nthen on that machine:        gpl worker --join --detach";

@@ -151,7 +151,8 @@ int start_worker(const cli::ParsedOptions& options, bool lends) {
     // On macOS, looking up the account here could crash the name lookups of the forked worker.
     if (!posix::is_macos()) {
       const Finding lingering = config::check_lingering(probe::current_user(), "");
-      if (lingering.level != Finding::Level::ok) cli::complain(lingering.text);
+      if (lingering.level != Finding::Level::ok)
+        cli::complain("warning: lingering is " + lingering.text);
     }
     return detach(service.value().log_path,
                   [&](Announcement& announcement) { return serve(service.value(), announcement); });
