@@ -104,6 +104,12 @@ def test_a_jobs_memory_is_not_outside_use_but_that_of_a_foreign_process_is(clust
     assert "is busy" not in lab1.log.read_text()
 
 
+def test_offered_cards_are_named_by_index_while_the_others_work(cluster):
+    lab1 = gpu_node(cluster, 3)
+    cluster.add(options=["--offer", "cuda:1,cuda:2"], node=lab1)
+    assert ok(lab1, "run", "--gpus", "2", "--", "printenv", "CUDA_VISIBLE_DEVICES") == "1,2"
+
+
 def test_jobs_wait_for_a_failing_driver_only_if_its_cards_are_known_or_named(cluster):
     lab1 = add_gpu_node(cluster, 1, "sample_gpus = false\n")
     eventually((lab1.state() / "peer" / "gpus").exists)

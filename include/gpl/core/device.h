@@ -88,6 +88,8 @@ struct Accelerator {  // NOLINT(clang-analyzer-optin.performance.Padding): the o
   /// The quality of the connection to each card of this kind, by `index`. Higher is better, and 0
   /// or a missing entry is unknown.
   Hint<4, std::vector<std::uint32_t>> links = {};
+  /// Some cards before it are not offered, but all of them work, so `index` still selects it.
+  Hint<4, bool> has_certain_index = {};
   friend bool operator==(const Accelerator&, const Accelerator&) = default;
 };
 

@@ -33,6 +33,9 @@ struct DeviceEnvironment {
 /// Whether a job can open the device nodes of cards that it was not given.
 enum class OtherCards { accessible, hidden };
 
+/// Sets Accelerator::has_certain_index in the part of the machine's cards that a worker offers.
+void mark_certain_indexes(std::vector<Accelerator>& offered, const std::vector<Accelerator>& all);
+
 /// The variables that select `chosen`, and no other of `devices`, in each vendor's runtime.
 /// docs/gpu-devices.md lists them. A card is named by its index if all cards before it work and are
 /// not in MIG mode, and otherwise by its UUID. With the other cards hidden, runtimes count only the

@@ -56,16 +56,20 @@ Status check_choices(const std::vector<DeviceChoice>& chosen,
   return success();
 }
 
-// The number of leading cards whose index is certain. A runtime may skip any card after them.
+bool keeps_indexes(const Accelerator& card) {
+  return card.usable && card.mig_mode != true && !is_cut(card);
+}
+
+// The indexes below this number are certain. A runtime may skip any card from there on.
 int count_sure_indexes(const std::vector<const Accelerator*>& devices) {
   int count = 0;
-  for (const Accelerator* device : devices) {
-    if (!device->usable || device->mig_mode == true || is_cut(*device) || device->index != count)
-      break;
-    ++count;
+  auto rest = devices.begin();
+  for (; rest != devices.end(); ++rest) {
+    const Accelerator& device = **rest;
+    if (!keeps_indexes(device) || (device.index != count && !*device.has_certain_index)) break;
+    count = device.index + 1;
   }
   // One list cannot mix indexes and UUIDs, and a job may get any of the cards that can be named.
-  const auto rest = devices.begin() + count;
   const bool needs_index = std::any_of(devices.begin(), rest,
                                        [](const Accelerator* card) { return card->uuid.empty(); });
   const bool needs_uuid = std::any_of(rest, devices.end(), [](const Accelerator* card) {
@@ -194,6 +198,12 @@ std::string shown_name(const DeviceChoice& choice, const std::vector<Accelerator
   const Accelerator* device = find_device(devices, choice);
   const Partition* slice = device != nullptr ? find_slice(*device, choice) : nullptr;
   return id + " " + (slice != nullptr ? slice->profile : choice.slice);
+}
+
+void mark_certain_indexes(std::vector<Accelerator>& offered, const std::vector<Accelerator>& all) {
+  if (offered.size() == all.size()) return;
+  for (Accelerator& card : offered)
+    card.has_certain_index = card.index < count_sure_indexes(of_kind(card.kind, all));
 }
 
 Result<DeviceEnvironment> device_environment(const std::vector<DeviceChoice>& chosen,

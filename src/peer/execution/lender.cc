@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gpl/config/job_environment.h"
+#include "gpl/core/device_visibility.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -193,6 +194,9 @@ PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   deps_.cards.keep_offered(offer.accelerators);
+  // The cards outside an allocation belong to others, so a UUID is the safer name there.
+  if (lending_.devices && !deps_.local.is_ephemeral)
+    mark_certain_indexes(offer.accelerators, probed_->accelerators);
   offer.feature_level = std::min(offer.feature_level, configuration_.max_feature_level);
   offer.version = GPL_VERSION;
   offer.retiring_keeper = deps_.keeper.outdated();
