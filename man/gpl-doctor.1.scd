@@ -28,6 +28,10 @@ nothing. These findings concern other machines:
 	fails if the named peers are unreachable or this device is refused, for example after a
 	revocation. It is skipped for ssh:// addresses.
 
+Each installed container runtime has a finding: the result of its test, or the reason why
+it is not used. With a worker, these are the worker's results. See CONTAINERS in
+*gpl-run*(1).
+
 Without a peer, *gpl doctor* runs *nvidia-smi* itself, and gives each run 10 seconds. It
 warns if the driver needs more than 5 seconds, which is common without
 *nvidia-persistenced*.

@@ -125,7 +125,8 @@ integrated and exclusive GPUs, the contents and project settings of Python envir
 and the launchers accelerate and deepspeed. Each job records the level at which it was
 submitted.
 
-Level 4 adds faulty, busy and drained GPUs and their topology, waiting for a GPU driver,
+Level 4 adds singularity, Docker, tests of container runtimes,
+faulty, busy and drained GPUs and their topology, waiting for a GPU driver,
 unified memory in reservations, the places where a job fails, *--exclude*, the repair of
 copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume*, *--out*
 files in checkpoints, editable installs on the submitting machine, *gpl data prune*,
@@ -1961,8 +1962,9 @@ is paused, is removed, failures, round start, last event, last error, engine pro
 	not assigned there.
 
 *host facts* (name, os, arch, kernel, cpus, memory, libc, container runtimes...@3,
-emulated architectures...@3)
-	Runtimes: apptainer, podman.
+emulated architectures...@3, runtimes without cuda...@4)
+	Runtimes: apptainer, podman, singularity@4, docker@4. An older reader gets apptainer for
+	singularity, and podman for docker.
 
 *accelerator* (id, kind, vendor, name, index, uuid, memory?, memory used?, unified memory,
 compute capability?, driver, pci, mig mode?, partitions..., usable, problems...,

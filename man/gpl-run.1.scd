@@ -354,7 +354,7 @@ These options need a cluster. See *gpl-launcher*(5).
 	list, of up to 64 machines. An unknown name gets a warning.
 
 *--image* _IMAGE_
-	Run the command in a container, on a machine that has apptainer or podman. _IMAGE_ is a
+	Run the command in a container, on a machine that has a runtime for it. _IMAGE_ is a
 	name such as ubuntu:24.04, a docker://, oras:// or library:// URI, or a path, of at most
 	4096 bytes. A local file is uploaded once, as with *--data*. It cannot be combined with
 	*--nodes*, a batch script, *--environment*, *--framework* or *--integration*.
@@ -654,17 +654,19 @@ link, and files that pip installed, except scripts.
 
 # CONTAINERS
 
-The value of *--image* selects the runtime:
+A machine prefers apptainer, then singularity (SingularityCE 3.10 or newer), podman and
+Docker. *container_runtimes* in *gpl.toml*(5) changes the order, and turns Docker on for a
+worker. Below, apptainer also stands for singularity. The value of *--image* limits the
+choice:
 
 A name such as ubuntu:24.04, or a docker:// URI
-	apptainer, or else podman. The worker pulls and caches the image, which counts as run
-	time.
+	Any runtime. The worker pulls and caches the image, which counts as run time.
 
 An oras:// or library:// URI
 	The same, with apptainer only.
 
 localhost/NAME
-	podman, from the worker's own storage.
+	podman or Docker, from its own storage.
 
 A local file
 	apptainer. The file is uploaded once and cached, as with *--data*.
@@ -682,26 +684,66 @@ is *.gpl/image.sif* in the job's directory.
   read-only.
 - The job has its usual variables, but *PATH*, *LANG* and *LD_LIBRARY_PATH* are the
   image's unless *--env* sets them. apptainer does not let a job change *HOME*.
-- The container shares the worker's network and processes, so *{port}*, signals, limits
-  and measurements work as usual. An image adds no isolation.
+- The container shares the worker's network and, except under Docker, its processes. So
+  *{port}*, signals, limits and measurements work as usual. An image adds no isolation.
+- podman and Docker get only the job's GPUs, except under WSL2. apptainer has the same
+  device nodes as a job without an image.
 - *gpl exec* starts another container of the same image, with the same mounts. A
   *--notify* command runs outside the image.
 - Under podman the command runs as the container's root, which is the worker's account. A
   command that a signal kills is reported as exit code 128+N, and its resource use is
   known only from samples.
 - Rootless podman cannot run in a job's private mounts. A worker with *isolate_jobs*, or a
-  rootless one with *hide_other_gpus*, does not offer podman. Its apptainer needs user
-  namespaces.
+  rootless one with *hide_other_gpus*, offers neither podman nor Docker. Its apptainer
+  needs user namespaces.
 - podman that runs as root creates its own cgroup, outside the job's limits.
 
-The runtime inherits *APPTAINER\_\**, *CONTAINERS\_\**, *XDG\_\**, *REGISTRY_AUTH_FILE*
-and the proxy variables from the worker. An isolated job inherits only the proxy
+The runtime inherits *APPTAINER\_\**, *SINGULARITY\_\**, *CONTAINERS\_\**, *DOCKER\_\**,
+*XDG\_\**, *REGISTRY_AUTH_FILE* and the proxy variables from the worker.
+An isolated job inherits only the proxy
 variables. A job can add its own with *--env* and *--secret*.
 
 If the runtime cannot start the command, the job ends as *failed to start*, with the
 runtime's message. The exit code is 127 for a missing command, 126 for one that is not
 executable, and otherwise 125. With *--tty* or *gpl exec*, you get the runtime's own
 message and exit code instead.
+
+## Tests of the runtimes
+
+A worker tests its runtimes in the background when it starts, and repeats a failed test at
+intervals of up to 5 minutes. Until the first result, a job with an image can be assigned
+to the worker, but does not start. A local run tests only if it has an image. No test needs
+an image or a network, and each command gets 30 seconds.
+
+apptainer
+	Sets up an empty container. For NVIDIA cards, it does so again with *--nv*.
+
+podman
+	Runs *podman info*. For NVIDIA cards, an empty container must resolve the CDI devices.
+
+Docker
+	Runs *docker info*. For NVIDIA cards, *nvidia-container-runtime-hook* must be on the
+	*PATH*.
+
+A runtime that fails only the second test gets no job that may use NVIDIA cards. On a
+machine that also has other cards, name their kind with *--gpu*.
+
+## Docker
+
+- The daemon must run as root on the same machine. Docker Desktop, rootless Docker and a
+  remote *DOCKER_HOST* are refused.
+- The command has the user and the groups of the worker or the local run, and no
+  capabilities. The image's _/etc/passwd_ may not know that user.
+- The *gpl* binary is mounted as the container's process 1, so it must be the static build.
+  The daemon must be able to reach it and the job's directory, which NFS with root_squash
+  can prevent.
+- The container ends when the command does, and background processes get no extra time. It
+  also ends if the job's supervisor is killed. A SIGKILL just as the container is created
+  can leave it in the state "created", with a name that starts with "gpl-".
+- Only SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGURG and SIGXCPU
+  reach the command. A command that a signal kills is reported as exit code 128+N.
+- *gpl* does not measure the container's CPU and memory use. A worker that enforces limits
+  has Docker enforce them, and one that only warns does not warn.
 
 # STAGING
 

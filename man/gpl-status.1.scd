@@ -378,7 +378,8 @@ With _JOB_ and no filter, a job has the object *used*.
 	allows.
 
 *platform*, *container_runtimes*
-	A string such as "linux/x86_64", and a list that may have apptainer and podman.
+	A string such as "linux/x86_64", and a list that may have apptainer, singularity, podman
+	and docker.
 
 *labels*
 	An object with the peer's labels.

@@ -40,6 +40,12 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	Whether this worker may mount large job directories as overlays. See STAGING in
 	*gpl-run*(1). Default: true.
 
+*container_runtimes* = [_NAME_, ...]
+	The runtimes that *--image* may use on this machine, the preferred one first: "apptainer",
+	"singularity", "podman" or "docker". By default, a local run may use all four in that
+	order, and a worker the first three. The system worker never uses Docker. See CONTAINERS
+	in *gpl-run*(1).
+
 *sample_gpus* = *true*|*false*
 	Whether the worker measures the load of its GPUs. For NVIDIA cards, this keeps one
 	nvidia-smi running unless the machine is drained. If false, the worker checks its GPUs

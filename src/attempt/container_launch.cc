@@ -5,9 +5,12 @@
 #include <algorithm>
 #include <set>
 
+#include "gpl/attempt/docker_lifeline.h"
 #include "gpl/config/configuration.h"
 #include "gpl/core/container.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/this_process.h"
+#include "gpl/probe/container_gpus.h"
 #include "gpl/probe/container_runtimes.h"
 #include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
@@ -28,24 +31,40 @@ bool describes_host(std::string_view name) {
 
 /// A job's values of these would break the runtime itself.
 bool would_disturb_runtime(std::string_view name) {
-  return matches_any_glob(name, {"PATH", "HOME", "XDG_*_HOME", "XDG_RUNTIME_DIR", "CONTAINER_HOST",
-                                 "STORAGE_DRIVER", "LD_LIBRARY_PATH", "LD_PRELOAD"});
+  return matches_any_glob(
+      name, {"PATH", "HOME", "XDG_*_HOME", "XDG_RUNTIME_DIR", "CONTAINER_HOST", "STORAGE_DRIVER",
+             "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_API_VERSION", "DOCKER_TLS*",
+             "DOCKER_CERT_PATH", "LD_LIBRARY_PATH", "LD_PRELOAD"});
 }
 
 /// The worker's settings for the runtimes. An isolated job gets no credentials or directories.
 bool configures_runtime(std::string_view name, bool is_isolated) {
   if (matches_any_glob(name, {"PATH", "*_proxy", "*_PROXY", "SSL_CERT_*"})) return true;
-  return !is_isolated && matches_any_glob(name, {"HOME", "APPTAINER_*", "CONTAINERS_*", "XDG_*",
-                                                 "REGISTRY_AUTH_FILE", "DBUS_SESSION_BUS_ADDRESS"});
+  return !is_isolated &&
+         matches_any_glob(name, {"HOME", "APPTAINER_*", "SINGULARITY_*", "DOCKER_*", "CONTAINERS_*",
+                                 "XDG_*", "REGISTRY_AUTH_FILE", "DBUS_SESSION_BUS_ADDRESS"});
 }
 
-/// Both runtimes read this option as CSV, but podman before 4.1 accepts no quotes.
-std::string bind_mount_option(const std::string& path) {
-  if (path.find_first_of(",\"\n") == std::string::npos)
-    return "--mount=type=bind,source=" + path + ",destination=" + path;
+/// The runtimes read --mount as CSV, but podman before 4.1 accepts no quotes.
+std::string csv_field(const std::string& text) {
+  if (text.find_first_of(",\"\n") == std::string::npos) return text;
   std::string quoted;
-  for (const char c : path) quoted.append(c == '"' ? 2 : 1, c);
-  return "--mount=type=bind,\"source=" + quoted + "\",\"destination=" + quoted + "\"";
+  for (const char c : text) quoted.append(c == '"' ? 2 : 1, c);
+  return "\"" + quoted + "\"";
+}
+
+bool is_set_by_job(const AttemptOrder& order, const std::string& name) {
+  return std::ranges::count(order.description.spec.env, name, &EnvironmentVariable::name) > 0;
+}
+
+/// The line of the docker client or of the init that says why the command has not started.
+std::optional<std::string_view> find_docker_error(int exit_code, std::string_view errors) {
+  if (exit_code < 125 || exit_code > 127) return std::nullopt;
+  // The progress of a pull can come first.
+  for (const std::string_view line : split(errors, '\n'))
+    if (TextCursor text(line); text.take(container_init_prefix) || text.take("docker: "))
+      return text.rest();
+  return std::nullopt;
 }
 
 std::pair<std::string, std::string> split_variable(const std::string& entry) {
@@ -55,15 +74,22 @@ std::pair<std::string, std::string> split_variable(const std::string& entry) {
 
 }  // namespace
 
-Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, const HostFacts& host,
+std::string bind_mount_option(const std::string& source, const std::string& destination) {
+  return "--mount=type=bind," + csv_field("source=" + source) + "," +
+         csv_field("destination=" + destination);
+}
+
+Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, const PeerOffer& offer,
+                                                 const ResourceLimits& limits,
                                                  const posix::Command& command) {
   ContainerLaunch launch;
   launch.image_ = **order.description.requirement.image;
-  const std::optional<ContainerRuntime> runtime = choose_runtime(launch.image_, host);
+  const std::optional<ContainerRuntime> runtime =
+      choose_runtime(order.description.requirement, offer.host);
   launch.arguments_ = {runtime ? probe::find_container_runtime(*runtime) : ""};
   if (launch.arguments_.front().empty())
     return Error{Code::not_found,
-                 "cannot find the container runtime on " + host.name +
+                 "cannot find the container runtime on " + offer.name +
                      ". If the worker's PATH has changed, stop the worker, let its "
                      "jobs end, and start it again"};
   launch.runtime_ = *runtime;
@@ -78,72 +104,109 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   Variables inside = {{"PYTHONNOUSERSITE", "1"}};
   for (const std::string& entry : command.environment) {
     const auto [name, value] = split_variable(entry);
-    if (describes_host(name) &&
-        std::ranges::count(order.description.spec.env, name, &EnvironmentVariable::name) == 0)
-      continue;
-    inside[name] = value;
+    if (!describes_host(name) || is_set_by_job(order, name)) inside[name] = value;
   }
+  const Result<std::vector<std::string>> gpu_options = launch.pass_gpus(order, offer, inside);
+  if (!gpu_options.ok()) return gpu_options.error();
   for (const auto& [name, value] : inside)
     if (!would_disturb_runtime(name)) launch.environment_[name] = value;
-  std::erase_if(inside, [](const auto& each) { return each.first.starts_with("APPTAINER"); });
+  std::erase_if(inside, [&](const auto& each) {
+    return each.first.starts_with("APPTAINER") ||
+           (*runtime == ContainerRuntime::singularity && each.first.starts_with("SINGULARITY"));
+  });
 
-  std::optional<AcceleratorKind> gpus;
-  if (!order.allocation.devices.empty()) gpus = order.allocation.devices.front().device.kind;
   std::set<std::string> directories = {command.working_folder};
   const auto add_if_present = [&](const std::string& path) {
     if (path.size() > 1 && path.starts_with('/') && ::access(path.c_str(), F_OK) == 0)
       directories.insert(path);
   };
   add_if_present(inside["TMPDIR"]);
-  if (*runtime == ContainerRuntime::apptainer) {
-    launch.configure_apptainer(command.working_folder, inside, gpus);
+  launch.lifeline_directory_ =
+      directories.contains(inside["TMPDIR"]) ? inside["TMPDIR"] : command.working_folder;
+  if (is_apptainer_like(*runtime)) {
+    launch.configure_apptainer(command.working_folder, inside);
   } else {
-    launch.configure_podman(command.working_folder, inside, gpus);
+    *runtime == ContainerRuntime::podman ? launch.configure_podman()
+                                         : launch.configure_docker(limits);
+    launch.add_arguments({"--rm", "--interactive", "--network=host", "--uts=host",
+                          "--log-driver=none", "--security-opt=label=disable", "--workdir",
+                          command.working_folder});
+    // A name alone takes the value from the environment, which keeps secrets off the command line.
+    for (const auto& [name, value] : inside)
+      launch.add_arguments({"--env=" + name + (would_disturb_runtime(name) ? "=" + value : "")});
     add_if_present(inside["HOME"]);
-    add_if_present("/dev/shm");  // podman's own 64 MB are too small for data loaders
+    add_if_present("/dev/shm");  // the runtime's own 64 MB are too small for data loaders
   }
+  for (const std::string& option : gpu_options.value()) launch.add_arguments({option});
   for (const std::string& directory : directories)
-    launch.add_arguments({bind_mount_option(directory)});
+    launch.add_arguments({bind_mount_option(directory, directory)});
   return launch;
 }
 
-void ContainerLaunch::configure_apptainer(const std::string& directory, const Variables& inside,
-                                          std::optional<AcceleratorKind> gpus) {
-  // Without --no-eval, a shell would expand the values of variables.
-  add_arguments({"--silent", "--nocolor", "exec", "--cleanenv", "--no-eval", "--pwd", directory});
-  if (gpus == AcceleratorKind::cuda) add_arguments({"--nv"});
-  if (gpus == AcceleratorKind::rocm) add_arguments({"--rocm"});
-  // Only variables with this prefix override the image's own.
-  for (const auto& [name, value] : inside) environment_["APPTAINERENV_" + name] = value;
+/// Returns the runtime's options, and makes the variables match the cards that they pass.
+Result<std::vector<std::string>> ContainerLaunch::pass_gpus(const AttemptOrder& order,
+                                                            const PeerOffer& offer,
+                                                            Variables& inside) const {
+  std::vector<DeviceChoice> chosen;
+  for (const DeviceClaim& claim : order.allocation.devices) chosen.push_back(claim.device);
+  // CUDA images set this to "all", which NVIDIA's runtime obeys if it is Docker's default.
+  if (runtime_ == ContainerRuntime::docker &&
+      (chosen.empty() || chosen.front().kind != AcceleratorKind::cuda))
+    inside.try_emplace("NVIDIA_VISIBLE_DEVICES", "void");
+  if (chosen.empty()) return std::vector<std::string>();
+  probe::ContainerGpus gpus = probe::container_gpus(runtime_, chosen, offer.accelerators);
+  if (!gpus.others) return std::move(gpus.options);
+  const Result<DeviceEnvironment> variables =
+      device_environment(chosen, offer.accelerators, *gpus.others);
+  if (!variables.ok()) return variables.error();
+  for (const auto& [name, value] : variables.value().set)
+    if (!is_set_by_job(order, name)) inside[name] = value;
+  return std::move(gpus.options);
 }
 
-void ContainerLaunch::configure_podman(const std::string& directory, const Variables& inside,
-                                       std::optional<AcceleratorKind> gpus) {
+void ContainerLaunch::configure_apptainer(const std::string& directory, const Variables& inside) {
+  // Without --no-eval, a shell would expand the values of variables.
+  add_arguments({"--silent", "--nocolor", "exec", "--cleanenv", "--no-eval", "--pwd", directory});
+  // Only variables with this prefix override the image's own.
+  const std::string prefix =
+      runtime_ == ContainerRuntime::apptainer ? "APPTAINERENV_" : "SINGULARITYENV_";
+  for (const auto& [name, value] : inside) environment_[prefix + name] = value;
+}
+
+void ContainerLaunch::configure_podman() {
   // User 0 is the worker's account, which must own the output files. systemd would move a rootless
   // container out of the cgroup of the job or of its allocation.
-  add_arguments({"--log-level=error", "--cgroup-manager=cgroupfs", "run", "--rm", "--quiet",
-                 "--interactive", "--entrypoint=", "--user=0", "--group-add=keep-groups",
-                 "--network=host", "--pid=host",
+  add_arguments({"--log-level=error", "--cgroup-manager=cgroupfs", "run", "--quiet",
+                 "--entrypoint=", "--user=0", "--group-add=keep-groups", "--pid=host",
+                 "--cgroups=no-conmon", "--detach-keys="});
+  // The default is 2048 threads. With cgroup v1, rootless podman has none, and warns of the option.
+  if (::geteuid() == 0 || ::access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0)
+    add_arguments({"--pids-limit=0"});
+}
 
-                 "--uts=host", "--cgroups=no-conmon",
-
-                 "--log-driver=none", "--detach-keys=", "--security-opt=label=disable", "--workdir",
-                 directory});
-  // As without a container, variables select the job's cards.
-  if (gpus == AcceleratorKind::cuda) add_arguments({"--device=nvidia.com/gpu=all"});
-  if (gpus == AcceleratorKind::rocm) add_arguments({"--device=/dev/kfd"});
-  if (gpus == AcceleratorKind::rocm || gpus == AcceleratorKind::xpu)
-    add_arguments({"--device=/dev/dri"});
-  // A name alone takes the value from the environment, which keeps secrets off the command line.
-  for (const auto& [name, value] : inside)
-    add_arguments({"--env=" + name + (would_disturb_runtime(name) ? "=" + value : "")});
+void ContainerLaunch::configure_docker(const ResourceLimits& limits) {
+  // The job gets no more rights than its user has. Docker cannot turn its detach keys off.
+  add_arguments({"run", "--init=false", "--no-healthcheck", "--userns=host", "--cap-drop=ALL",
+                 "--security-opt=no-new-privileges", "--detach-keys=ctrl-^,ctrl-^,ctrl-^",
+                 "--user=" + std::to_string(::geteuid()) + ":" + std::to_string(::getegid())});
+  std::vector<gid_t> groups(static_cast<std::size_t>(std::max(::getgroups(0, nullptr), 0)));
+  if (::getgroups(static_cast<int>(groups.size()), groups.data()) < 0) groups.clear();
+  for (const gid_t group : groups) add_arguments({"--group-add=" + std::to_string(group)});
+  if (!limits.is_enforced) return;
+  constexpr std::uint64_t min_memory_bytes = std::uint64_t{6} << 20;  // Docker refuses less
+  if (limits.memory_bytes > 0)
+    add_arguments({"--memory=" + std::to_string(std::max(limits.memory_bytes, min_memory_bytes))});
+  if (limits.processes > 0) add_arguments({"--pids-limit=" + std::to_string(limits.processes)});
 }
 
 void ContainerLaunch::wrap(posix::Command& command, bool has_terminal) const {
   std::vector<std::string> prefix = arguments_;
-  if (has_terminal && runtime_ == ContainerRuntime::podman)
+  if (has_terminal && !is_apptainer_like(runtime_))
     prefix.insert(prefix.end(), {"--tty", "--env=TERM"});
   prefix.push_back(image_argument(image_, runtime_));
+  if (runtime_ == ContainerRuntime::docker)
+    prefix.insert(prefix.begin(), {posix::own_program(), "__docker", lifeline_directory_,
+                                   std::to_string(prefix.size())});
   command.argv.insert(command.argv.begin(), prefix.begin(), prefix.end());
   command.environment.clear();
   for (const auto& [name, value] : environment_)
@@ -155,7 +218,12 @@ std::optional<FailedToStart> ContainerLaunch::find_start_failure(int exit_code,
   const auto mentions = [&](std::string_view text) { return errors.find(text) != errors.npos; };
   TextCursor message(errors);
   int code = 125;
-  if (runtime_ == ContainerRuntime::podman) {
+  if (runtime_ == ContainerRuntime::docker) {
+    const std::optional<std::string_view> line = find_docker_error(exit_code, errors);
+    if (!line) return std::nullopt;
+    message = TextCursor(*line);
+    code = exit_code;
+  } else if (runtime_ == ContainerRuntime::podman) {
     // Warnings about cgroups can come first.
     if (mentions("OCI ")) message = TextCursor(split(trimmed(errors), '\n').back());
     const bool is_from_podman =

@@ -7,16 +7,22 @@
 #include <vector>
 
 #include "gpl/core/held_attempts.h"
+#include "gpl/core/peer_view.h"
 #include "gpl/posix/spawn.h"
 
 namespace gpl::attempt {
 
-/// Turns the commands of an attempt into commands of apptainer or podman. The container shares the
-/// host's network and process IDs, so supervision, ports and measurements need nothing special.
+/// The option of all runtimes for a bind mount.
+std::string bind_mount_option(const std::string& source, const std::string& destination);
+
+/// Turns the commands of an attempt into commands of a container runtime. The container shares the
+/// host's network. Except under Docker (docker_lifeline.h), its processes stay below the guard, so
+/// supervision and measurements need nothing special.
 class ContainerLaunch {
  public:
   /// Requires an image. `command` is what would run without it.
-  static Result<ContainerLaunch> prepare(const AttemptOrder& order, const HostFacts& host,
+  static Result<ContainerLaunch> prepare(const AttemptOrder& order, const PeerOffer& offer,
+                                         const ResourceLimits& limits,
                                          const posix::Command& command);
 
   /// Replaces the arguments and the environment.
@@ -27,10 +33,11 @@ class ContainerLaunch {
 
  private:
   using Variables = std::map<std::string, std::string>;
-  void configure_apptainer(const std::string& directory, const Variables& inside,
-                           std::optional<AcceleratorKind> gpus);
-  void configure_podman(const std::string& directory, const Variables& inside,
-                        std::optional<AcceleratorKind> gpus);
+  Result<std::vector<std::string>> pass_gpus(const AttemptOrder& order, const PeerOffer& offer,
+                                             Variables& inside) const;
+  void configure_apptainer(const std::string& directory, const Variables& inside);
+  void configure_podman();
+  void configure_docker(const ResourceLimits& limits);
   void add_arguments(std::initializer_list<std::string> more) {
     arguments_.insert(arguments_.end(), more);
   }
@@ -38,6 +45,7 @@ class ContainerLaunch {
   ContainerRuntime runtime_ = ContainerRuntime::apptainer;
   ContainerImage image_;
   std::vector<std::string> arguments_;  ///< those before the image
+  std::string lifeline_directory_;      ///< under Docker
   Variables environment_;               ///< of the runtime
 };
 

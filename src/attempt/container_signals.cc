@@ -14,7 +14,7 @@ namespace gpl::attempt {
 bool signal_container(int signal_number, bool only_first_group) {
   constexpr auto runtime_programs = std::to_array<std::string_view>(
       {"starter", "starter-suid", "squashfuse", "squashfuse_ll", "fuse-overlayfs", "fuse2fs",
-       "gocryptfs", "podman", "podman pause", "catatonit", "conmon", "crun", "runc"});
+       "gocryptfs", "podman", "podman pause", "catatonit", "conmon", "crun", "runc", "docker"});
   std::vector<pid_t> processes = posix::descendants(false);
   std::erase_if(processes, [&](pid_t pid) {
     return std::ranges::count(runtime_programs, std::string_view(posix::process_name(pid))) > 0;

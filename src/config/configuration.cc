@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "gpl/core/container.h"
 #include "gpl/core/device.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/toml_table.h"
@@ -136,6 +137,22 @@ void read_sampling(probe::TomlTable& table, Configuration& configuration) {
     table.refuse("gpu_idle_after", Code::invalid, "'gpu_idle_after': " + time.error().message);
 }
 
+void read_container_runtimes(probe::TomlTable& table, Configuration& configuration) {
+  const auto names = table.strings("container_runtimes", "for example, [\"podman\", \"docker\"]");
+  if (!names) return;
+  std::vector<ContainerRuntime>& runtimes = configuration.container_runtimes.emplace();
+  for (const std::string& name : *names) {
+    const auto* runtime = std::ranges::find(
+        all_container_runtimes, name, [](ContainerRuntime each) { return enumerator_name(each); });
+    if (runtime == all_container_runtimes.end())
+      table.refuse("container_runtimes", Code::invalid,
+                   "'container_runtimes' has the invalid entry " + in_quotes(name) +
+                       ". The runtimes are apptainer, singularity, podman and docker");
+    else if (std::ranges::count(runtimes, *runtime) == 0)
+      runtimes.push_back(*runtime);
+  }
+}
+
 void read_meeting(probe::TomlTable& table, Meeting& meeting) {
   if (auto peers = table.strings("peers", "for example, [\"lab1\", \"10.0.0.7:7457\"]"))
     meeting.peers = std::move(*peers);
@@ -202,6 +219,7 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   configuration.evict_inputs = table.boolean("evict_inputs").value_or(false);
   read_job_limits(table, configuration);
   read_sampling(table, configuration);
+  read_container_runtimes(table, configuration);
   read_devices(table, configuration);
   read_amounts(table, configuration.lending);
   read_hours(table, configuration.lending);

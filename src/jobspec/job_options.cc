@@ -187,7 +187,7 @@ constexpr JobOption declared_options[] = {
      everywhere,
      Requires::nothing},
     {{"image", Kind::value, "IMAGE", "Resources:",
-      "run in a container, with the machine's apptainer or podman. IMAGE is a name such as "
+      "run in a container, with apptainer, singularity, podman or Docker. IMAGE is a name such as "
       "ubuntu:24.04, or a .sif file, which is uploaded once"},
      Type::path,
      in_run | in_submit | in_serve | in_file,

@@ -2,6 +2,9 @@
 
 #include <unistd.h>
 
+#include <filesystem>
+#include <system_error>
+
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
 #include "probe/devices/probe_process.h"
@@ -16,14 +19,25 @@ std::string find_container_runtime(ContainerRuntime runtime) {
 
 std::vector<ContainerRuntime> find_container_runtimes() {
   std::vector<ContainerRuntime> found;
-  for (const ContainerRuntime runtime : {ContainerRuntime::apptainer, ContainerRuntime::podman})
-    if (!find_container_runtime(runtime).empty()) found.push_back(runtime);
+  std::string previous;
+  for (const ContainerRuntime runtime : all_container_runtimes) {
+    std::string path = find_container_runtime(runtime);
+    std::error_code ignored;
+    const bool is_alias = runtime == ContainerRuntime::singularity &&
+                          std::filesystem::equivalent(path, previous, ignored);
+    if (!path.empty() && !is_alias) found.push_back(runtime);
+    previous = std::move(path);
+  }
   return found;
 }
 
 bool uses_rootless_podman(const Requirement& requirement, const HostFacts& host) {
-  return *requirement.image && ::geteuid() != 0 &&
-         choose_runtime(**requirement.image, host) == ContainerRuntime::podman;
+  return choose_runtime(requirement, host) == ContainerRuntime::podman && ::geteuid() != 0;
+}
+
+bool needs_host_mounts(const Requirement& requirement, const HostFacts& host) {
+  return uses_rootless_podman(requirement, host) ||
+         choose_runtime(requirement, host) == ContainerRuntime::docker;
 }
 
 void start_podman_namespaces() {

@@ -151,6 +151,7 @@ class Place:
             "XDG_CONFIG_HOME": str(self.config),
             "XDG_STATE_HOME": str(self.state),
             "TMPDIR": str(self.tmp),
+            "DOCKER_HOST": f"unix://{base}/no-docker.sock",  # never the machine's own daemon
             "GPL_CRASH_LOG": str(crashes.log()),
         }
 

@@ -3,9 +3,12 @@ import json
 
 import pytest
 from cluster import Cluster, Node
+from conftest import Peer, eventually
 from fake_gpus import FakeGpus
-from members import ok
+from members import ok, refused
 
+LOOPBACK = 'mdns = false\nlisten = "127.0.0.1:0"\n'
+NO_NAMESPACES = '#!/bin/sh\necho "ERROR  : cannot write setgroups: Permission denied" >&2; exit 1\n'
 STAND_IN = """#!/usr/bin/python3
 import json, os, sys
 if sys.argv[-1] == "missing":
@@ -27,6 +30,12 @@ def install(place, *runtimes):
         (place.bin / name).write_text(STAND_IN)
         (place.bin / name).chmod(0o755)
     place.env["PATH"] = str(place.bin)
+
+
+def runtime_rows(place):
+    rows = json.loads(place("doctor", "--json").stdout)["rows"]
+    return {row["subject"]: row["text"] for row in rows
+            if row["subject"] in ("apptainer", "singularity", "podman", "docker")}
 
 
 def test_an_image_goes_to_the_machine_with_its_runtime_and_explain_names_the_lack(gpl, run):
@@ -55,7 +64,8 @@ def test_an_image_goes_to_the_machine_with_its_runtime_and_explain_names_the_lac
 
 @pytest.mark.parametrize("runtime, image, gpu_option", [
     ("apptainer", "docker://pytorch/pytorch:2", "--nv"),
-    ("podman", "docker.io/pytorch/pytorch:2", "--device=nvidia.com/gpu=all")])
+    ("singularity", "docker://pytorch/pytorch:2", "--nv"),
+    ("podman", "docker.io/pytorch/pytorch:2", "--device=nvidia.com/gpu=0")])
 def test_a_local_run_gets_its_gpu_and_keeps_secrets_off_the_command_line(run, runtime, image, gpu_option):
     install(run, runtime)
     FakeGpus(run, 1)
@@ -64,6 +74,57 @@ def test_a_local_run_gets_its_gpu_and_keeps_secrets_off_the_command_line(run, ru
                          "--", "train"))
     assert seen["arguments"][-2:] == [image, "train"] and gpu_option in seen["arguments"]
     assert "hidden" not in str(seen["arguments"]) and "hidden" in seen["variables"].values()
+
+
+def test_a_local_run_passes_over_a_broken_runtime_and_doctor_reports_each(run):
+    install(run, "apptainer", "singularity", "podman")
+    (run.bin / "apptainer").write_text(NO_NAMESPACES)
+    assert "SINGULARITYENV_GPL_JOB_ID" in json.loads(ok(run, "run", "--image", "tools", "--", "train"))["variables"]
+    run.write_config('container_runtimes = ["apptainer", "podman"]\n')
+    assert runtime_rows(run) == {"apptainer": "cannot run containers: cannot write setgroups: Permission denied",
+                                 "singularity": "not used: container_runtimes in gpl.toml does not list it",
+                                 "podman": "works"}
+    assert "cannot write setgroups" in refused(run, "run", "--image", "oras://tools", "--", "train", code=125)
+    run.write_config('container_runtimes = ["lxc"]\n')
+    assert b"invalid entry 'lxc'" in run("doctor").stdout
+
+
+def test_a_worker_starts_before_its_runtimes_are_tested_and_only_jobs_with_an_image_wait(run):
+    install(run, "apptainer", "podman")
+    gate = run.base / "gate"
+    wait = f"until [ -e {gate} ]; do /bin/sleep 0.05; done\n"
+    (run.bin / "apptainer").write_text(NO_NAMESPACES.replace("echo", wait + "echo"))
+    peer = Peer(run).start()
+    ok(run, "run", "--", "hostname")
+    job = ok(run, "submit", "--image", "tools", "--", "train")
+    assert "in progress" in runtime_rows(run)["apptainer"]
+    gate.touch()
+    ok(run, "wait", job)
+    assert json.loads(ok(run, "logs", job))["arguments"][-2] == "docker.io/library/tools"
+    assert "cannot write setgroups" in runtime_rows(run)["apptainer"]
+    peer.end()
+
+
+def test_a_runtime_without_gpu_support_gets_only_other_jobs(run):
+    install(run, "podman")
+    FakeGpus(run, 1)
+    (run.bin / "podman").write_text(
+        '#!/bin/sh\ncase "$*" in *nvidia.com*) echo "Error: unresolvable CDI devices" >&2; exit 126;; esac\n')
+    peer = Peer(run).start()
+    eventually(lambda: "not with NVIDIA GPUs: unresolvable CDI devices" in runtime_rows(run)["podman"])
+    ok(run, "run", "--image", "tools", "--", "train")
+    assert "podman cannot pass NVIDIA GPUs" in refused(run, "run", "--gpus", "1", "--image", "tools", "--", "train",
+                                                       code=125)
+    peer.end()
+
+
+def test_podman_gets_only_the_card_of_the_job(run):
+    install(run, "podman")
+    FakeGpus(run, 2)
+    run.env["CUDA_VISIBLE_DEVICES"] = "1"
+    seen = json.loads(ok(run, "run", "--gpus", "1", "--image", "tools", "--", "train"))
+    assert [each for each in seen["arguments"] if each.startswith("--device")] == ["--device=nvidia.com/gpu=1"]
+    assert (seen["variables"]["CUDA_VISIBLE_DEVICES"], seen["variables"]["GPL_GPUS"]) == ("0", "cuda:1")
 
 
 @pytest.mark.parametrize("options, code, message", [

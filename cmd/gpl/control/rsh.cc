@@ -7,6 +7,7 @@
 #include <csignal>
 
 #include "commands.h"
+#include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/terminal.h"
 #include "gpl/gang/batch_script.h"
 #include "gpl/gang/roles.h"
@@ -89,6 +90,26 @@ int play_batch_script(Call& call) {
                    exit_failed);
 }
 
+/// DIRECTORY COUNT DOCKER_ARG... COMMAND..., with COUNT arguments from the client to the image
+int play_docker_client(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  const std::size_t count = words.size() > 2 ? number_in<std::size_t>(words[1]).value_or(0) : 0;
+  if (count < 2 || count >= words.size() - 2) return exit_usage;
+  const auto command = words.begin() + 2 + static_cast<std::ptrdiff_t>(count);
+  return end_alike(
+      "--image",
+      attempt::be_docker_client(words[0], {words.begin() + 2, command}, {command, words.end()}),
+      exit_failed);
+}
+
+/// LIFELINE UMASK COMMAND...
+int play_container_init(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.size() < 3) return exit_usage;
+  return attempt::be_container_init(words[0], number_in<std::uint32_t>(words[1]).value_or(022),
+                                    {words.begin() + 2, words.end()});
+}
+
 }  // namespace
 
 std::optional<int> run_for_launcher(std::string_view called, std::vector<std::string> words) {
@@ -125,6 +146,9 @@ const Command rsh_command = {.name = "rsh",
 
 const Command terminal_command = {.name = "__terminal", .summary = "", .run = play_terminal};
 const Command batch_command = {.name = "__batch", .summary = "", .run = play_batch_script};
+const Command docker_command = {.name = "__docker", .summary = "", .run = play_docker_client};
+const Command container_init_command = {
+    .name = "__init", .summary = "", .run = play_container_init};
 const Command node_command = {.name = "__node", .summary = "", .run = play_node};
 
 }  // namespace gpl::cmd

@@ -5,6 +5,7 @@
 #include "commands.h"
 #include "gpl/client/text_table.h"
 #include "gpl/client/version_findings.h"
+#include "gpl/config/runtime_choice.h"
 #include "gpl/config/set_up_check.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/doctor/gpu_check.h"
@@ -16,6 +17,7 @@
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
+#include "gpl/probe/runtime_check.h"
 #include "gpl/views/json.h"
 
 namespace gpl::cmd {
@@ -44,10 +46,11 @@ constexpr const char* doctor_help_head =
 
 Usage: gpl doctor [OPTIONS]
 
-Checks the configuration, cluster key, state directory, disk, clock and GPU
-driver. If a worker runs here, also checks its job supervisor (the keeper) and
-write-ahead log, and the links and gpl versions in its cluster. Otherwise checks
-that the cluster responds. Reports a recent crash. Nothing is changed.
+Checks the configuration, cluster key, state directory, disk, clock, GPU driver
+and container runtimes. If a worker runs here, also checks its job supervisor
+(the keeper) and write-ahead log, and the links and gpl versions in its cluster.
+Otherwise checks that the cluster responds. Reports a recent crash. Nothing is
+changed.
 
 With --gpus, it runs jobs instead. They check that each free GPU is the one that
 its job sees, and compute on it with each installed framework. The results are
@@ -90,6 +93,20 @@ std::vector<Finding> check_driver() {
   found.push_back({Level::warn, "nvidia-smi",
                    "slow: gpl waited " + format_short(elapsed) +
                        " for it. Run nvidia-persistenced, which keeps the driver initialized"});
+  return found;
+}
+
+/// The runtimes of local runs.
+std::vector<Finding> check_runtimes(const config::Configuration& configuration) {
+  config::RuntimeChoice choice =
+      config::choose_runtimes(configuration, config::RuntimeUser::local_run);
+  std::vector<Finding> found = std::move(choice.excluded);
+  for (const ContainerRuntime runtime : choice.allowed) {
+    found.push_back(probe::finding_of(probe::check_runtime(runtime, true)));
+    // Many machines have a Docker that is not meant for their users.
+    if (runtime == ContainerRuntime::docker && !configuration.container_runtimes)
+      found.back().level = Level::ok;
+  }
   return found;
 }
 
@@ -156,6 +173,7 @@ std::vector<Finding> look(const client::Voice& voice) {
   if (!answers) {
     add({config::check_disk(folders.value().state)});
     add(check_driver());
+    add(check_runtimes(own_configuration(folders.value()).value_or({})));
     add(config::check_process(probe::current_user(), posix::wall_clock()));
     // The system worker runs no job as this user.
     if (config::uses_system_worker(folders.value()))

@@ -71,6 +71,8 @@ struct Configuration {
   bool sample_gpus = true;
   Duration gpu_idle_after = seconds(60);  ///< a held GPU that is unused for this long is flagged
   BusyGpus busy_gpus = BusyGpus::automatic;
+  /// The runtimes that --image may use, the preferred one first.
+  std::optional<std::vector<ContainerRuntime>> container_runtimes;
   bool has_devices = false;  ///< the file sets `devices`, even if to all of them
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -26,11 +27,26 @@ struct ContainerImage {
 
 Status validate(const ContainerImage& image);
 
-/// The runtimes that can run the image, the preferred one first.
-std::vector<ContainerRuntime> runtimes_for(const ContainerImage& image);
-std::optional<ContainerRuntime> choose_runtime(const ContainerImage& image, const HostFacts& host);
+/// In the default order of preference.
+inline constexpr std::array all_container_runtimes = {
+    ContainerRuntime::apptainer, ContainerRuntime::singularity, ContainerRuntime::podman,
+    ContainerRuntime::docker};
 
-/// The argument that names the image to a runtime. Both resolve short names as Docker does.
+/// singularity is apptainer's predecessor, and has the same options.
+inline bool is_apptainer_like(ContainerRuntime runtime) {
+  return runtime == ContainerRuntime::apptainer || runtime == ContainerRuntime::singularity;
+}
+
+bool can_run(ContainerRuntime runtime, const ContainerImage& image);
+
+struct Requirement;
+/// Whether the job may be given NVIDIA cards.
+bool may_use_cuda(const Requirement& requirement);
+/// The first of the host's runtimes that suits the job. Nothing also for a job without an image.
+std::optional<ContainerRuntime> choose_runtime(const Requirement& requirement,
+                                               const HostFacts& host);
+
+/// The argument that names the image to a runtime. All resolve short names as Docker does.
 std::string image_argument(const ContainerImage& image, ContainerRuntime runtime);
 
 }  // namespace gpl

@@ -115,7 +115,18 @@ inline bool is_busy(const Accelerator& device) {
 std::string_view withdrawal_name(const Accelerator& device);
 
 /// The names are those of the programs, and appear in JSON output.
-enum class ContainerRuntime : std::uint8_t { apptainer = 0, podman = 1 };
+enum class ContainerRuntime : std::uint8_t {
+  apptainer = 0,
+  podman = 1,
+  singularity = 2,
+  docker = 3
+};
+template <>
+inline constexpr AddedEnumerator<ContainerRuntime> added<ContainerRuntime::singularity> = {
+    4, ContainerRuntime::apptainer, true};
+template <>
+inline constexpr AddedEnumerator<ContainerRuntime> added<ContainerRuntime::docker> = {
+    4, ContainerRuntime::podman, true};
 
 /// The machine around them.
 struct HostFacts {
@@ -126,9 +137,11 @@ struct HostFacts {
   int cpus = 0;                    ///< that this process may use
   std::uint64_t memory_bytes = 0;  ///< 0: unknown (no /proc)
   std::string libc = {};  ///< the version of its GNU C library, "2.36"; "": unknown, or another one
-  Hint<3, std::vector<ContainerRuntime>> container_runtimes = {};
+  Hint<3, std::vector<ContainerRuntime>> container_runtimes = {};  ///< the preferred one first
   /// The kernel starts an emulator for programs of these architectures.
   Hint<3, std::vector<std::string>> emulated_architectures = {};
+  /// Those of `container_runtimes` that cannot pass this machine's NVIDIA cards to a container.
+  Hint<4, std::vector<ContainerRuntime>> runtimes_without_cuda = {};
   friend bool operator==(const HostFacts&, const HostFacts&) = default;
 };
 

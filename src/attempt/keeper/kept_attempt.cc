@@ -18,6 +18,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/tcp_sockets.h"
+#include "gpl/attempt/docker_lifeline.h"
 
 namespace gpl::attempt {
 namespace {
@@ -219,7 +220,7 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   add_tree_of(ended() ? 0 : pid());
   for (const auto& [number, exec] : execs_) add_tree_of(exec->pid());
   auto found =
-      find_listener(space() ? sockets_in(*space(), processes) : posix::sockets_of(processes),
+      find_listener(space() ? sockets_in(*space(), processes) : posix::sockets_of(with_docker_processes(processes)),
                     wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
   found.request = {order().fence, wanted_port};
   if (found.is_exposed && exposed_ports_.insert(found.port).second)

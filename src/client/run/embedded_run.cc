@@ -23,6 +23,7 @@
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/config/job_environment.h"
+#include "gpl/config/runtime_choice.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
@@ -34,9 +35,12 @@
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
+#include "gpl/probe/runtime_check.h"
 
 namespace gpl::client {
 namespace {
+
+constexpr const char* runtime_problem = "container runtime";
 
 // An environment named as a folder is known by its root, without links.
 Requirement with_real_environment(Requirement requirement) {
@@ -50,6 +54,22 @@ bool asks_about_devices(const Requirement& requirement) {
   return requirement.gpus > 0 ||
          std::any_of(requirement.frameworks.begin(), requirement.frameworks.end(),
                      [](const FrameworkWish& wish) { return wish.backend.has_value(); });
+}
+
+/// Tests the runtimes until one suits the job. The reasons against the others become problems.
+void find_runtime(const Requirement& requirement, const config::Configuration& configuration,
+                  PeerOffer& offer) {
+  config::RuntimeChoice choice =
+      config::choose_runtimes(configuration, config::RuntimeUser::local_run);
+  offer.host.container_runtimes = choice.allowed;
+  while (const auto runtime = choose_runtime(requirement, offer.host)) {
+    const probe::RuntimeCheck check = probe::check_runtime(*runtime, may_use_cuda(requirement));
+    if (check.has_passed()) return;
+    probe::apply_check(check, offer.host);
+    choice.excluded.push_back(probe::finding_of(check));
+  }
+  for (const Finding& each : choice.excluded)
+    offer.problems.push_back({runtime_problem, std::nullopt, each.subject + ": " + each.text});
 }
 
 /// This machine. Looks only at what the requirement asks about: devices take a vendor's tool,
@@ -67,6 +87,7 @@ PeerOffer offer_for(const Requirement& requirement, const config::Configuration&
              *requirement.image) {
     offer.host = probe::host_facts(probe::SystemRoot());
   }
+  if (*requirement.image) find_runtime(requirement, configuration, offer);
   // A refusal names one that can drive the GPU.
   if (requirement.wants_environment() || (requirement.python && requirement.gpus > 0 &&
                                           !requirement.python->environment.frameworks.empty())) {
@@ -108,6 +129,8 @@ Status admit(AttemptOrder& order, const PeerOffer& here, const LocalCards& cards
   if (requirement.gpus > 0 && !cards.visible().empty())
     text += ". CUDA_VISIBLE_DEVICES is " + in_quotes(cards.visible()) +
             ", so gpl uses no other NVIDIA GPU";
+  for (const ProbeProblem& problem : here.problems)
+    if (problem.source == runtime_problem) text += "\n" + problem.message;
   if (!explanation.nearest.empty()) text += "\nclosest match: " + explanation.nearest;
   return Error{Code::unsupported, std::move(text)};
 }

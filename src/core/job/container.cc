@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/requirement.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -35,16 +36,25 @@ Status validate(const ContainerImage& image) {
       "URI");
 }
 
-std::vector<ContainerRuntime> runtimes_for(const ContainerImage& image) {
+bool can_run(ContainerRuntime runtime, const ContainerImage& image) {
   if (image.reference.starts_with('/') || is_apptainer_uri(image.reference))
-    return {ContainerRuntime::apptainer};
-  if (image.reference.starts_with("localhost/")) return {ContainerRuntime::podman};
-  return {ContainerRuntime::apptainer, ContainerRuntime::podman};
+    return is_apptainer_like(runtime);
+  return !image.reference.starts_with("localhost/") || !is_apptainer_like(runtime);
 }
 
-std::optional<ContainerRuntime> choose_runtime(const ContainerImage& image, const HostFacts& host) {
-  for (const ContainerRuntime runtime : runtimes_for(image))
-    if (std::ranges::count(*host.container_runtimes, runtime) > 0) return runtime;
+bool may_use_cuda(const Requirement& requirement) {
+  return requirement.gpus > 0 &&
+         requirement.kind.value_or(AcceleratorKind::cuda) == AcceleratorKind::cuda;
+}
+
+std::optional<ContainerRuntime> choose_runtime(const Requirement& requirement,
+                                               const HostFacts& host) {
+  if (!*requirement.image) return std::nullopt;
+  for (const ContainerRuntime runtime : *host.container_runtimes)
+    if (can_run(runtime, **requirement.image) &&
+        (!may_use_cuda(requirement) ||
+         std::ranges::count(*host.runtimes_without_cuda, runtime) == 0))
+      return runtime;
   return std::nullopt;
 }
 
@@ -54,7 +64,7 @@ std::string image_argument(const ContainerImage& image, ContainerRuntime runtime
   TextCursor cursor(image.reference);
   cursor.take("docker://");
   const std::string name(cursor.rest());
-  if (runtime == ContainerRuntime::apptainer) return "docker://" + name;
+  if (is_apptainer_like(runtime)) return "docker://" + name;
   const std::size_t slash = name.find('/');
   if (slash == std::string::npos) return "docker.io/library/" + name;
   const bool has_registry = name.find_first_of(".:") < slash || name.starts_with("localhost/");

@@ -21,6 +21,29 @@ bool runs_emulated(const Requirement& requirement, const Platform& needed, const
          std::ranges::count(*host.emulated_architectures, needed.arch) > 0;
 }
 
+Reason lack_of_runtime(const ContainerImage& image, const HostFacts& host) {
+  const auto suiting = [&](std::vector<ContainerRuntime> runtimes) {
+    std::erase_if(runtimes, [&](ContainerRuntime each) { return !can_run(each, image); });
+    return runtimes;
+  };
+  Reason reason{.code = ReasonCode::container_runtime, .subject = "image"};
+  // The message names one runtime of each family.
+  reason.asked =
+      format_runtimes(suiting({ContainerRuntime::apptainer, ContainerRuntime::podman}), " or ");
+  reason.has = format_runtimes(*host.container_runtimes, ", ");
+  if (const auto without_cuda = suiting(*host.container_runtimes); !without_cuda.empty()) {
+    reason.text = "the machine's " + format_runtimes(without_cuda, " and ") +
+                  " cannot pass NVIDIA GPUs to a container";
+    reason.remedies = {{"its runtime is set up for GPUs", "'gpl doctor' there has the reason", 20}};
+    return reason;
+  }
+  reason.text = "the image needs " + reason.asked + ", but the machine has " +
+                (reason.has.empty() ? "no container runtime" : "only " + reason.has);
+  reason.remedies = {{reason.asked + " is installed on gpl's PATH there",
+                      "'gpl doctor' there lists the runtimes that are installed but unused", 20}};
+  return reason;
+}
+
 }  // namespace
 
 void judge_platform(const Requirement& requirement, const HostFacts& host,
@@ -43,16 +66,8 @@ void judge_platform(const Requirement& requirement, const HostFacts& host,
     }
     reasons.push_back(std::move(reason));
   }
-  if (image == nullptr || choose_runtime(*image, host)) return;
-  const std::string asked = format_runtimes(runtimes_for(*image), " or ");
-  const std::string has = format_runtimes(*host.container_runtimes, ", ");
-  reasons.push_back({.code = ReasonCode::container_runtime,
-                     .text = "the image needs " + asked + ", but the machine has " +
-                             (has.empty() ? "no container runtime" : "only " + has),
-                     .subject = "image",
-                     .asked = asked,
-                     .has = has,
-                     .remedies = {{asked + " is installed on gpl's PATH there", "", 20}}});
+  if (image != nullptr && !choose_runtime(requirement, host))
+    reasons.push_back(lack_of_runtime(*image, host));
 }
 
 }  // namespace gpl

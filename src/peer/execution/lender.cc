@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gpl/config/job_environment.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/device_visibility.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
@@ -43,6 +44,7 @@ struct ProbedMachine {
   PeerOffer offer;
   std::int64_t stamp = 0;  ///< of its environments
   std::vector<EnvironmentVariable> job_variables;
+  config::RuntimeChoice runtimes;
 };
 
 }  // namespace
@@ -76,21 +78,26 @@ void Lender::probe_machine() {
   deps_.pool.ask(
       ticket_,
       [configured = configuration_, added = added_roots_, lending = lending_,
-       is_ephemeral = deps_.local.is_ephemeral] {
+       is_ephemeral = deps_.local.is_ephemeral,
+       user = config::is_system_state(deps_.local.state_folder) ? config::RuntimeUser::system_worker
+                                                                : config::RuntimeUser::worker] {
         config::Configuration configuration = configured;
         for (const std::string& root : added)
           if (::access(root.c_str(), F_OK) == 0) configuration.environments.push_back(root);
         PeerOffer offer = probe_offer(configuration, lending);
         const std::int64_t stamp = probe::stamp_of(offer.environments);
         return ProbedMachine{std::move(offer), stamp,
-                             config::worker_variables(configuration, is_ephemeral)};
+                             config::worker_variables(configuration, is_ephemeral),
+                             config::choose_runtimes(configuration, user)};
       },
       [this, asked = added_roots_](ProbedMachine found) {
         probing_ = false;
         // It lacks one that was added meanwhile, and would take that back.
         if (asked != added_roots_) return probe_machine();
         stamp_ = found.stamp;
-        if (machine_ == found.offer && job_variables_ == found.job_variables) return;
+        const bool has_other_runtimes = runtimes_.set_choice(std::move(found.runtimes));
+        if (!has_other_runtimes && machine_ == found.offer && job_variables_ == found.job_variables)
+          return;
         machine_ = std::move(found.offer);
         job_variables_ = std::move(found.job_variables);
         compose();
@@ -158,6 +165,7 @@ void Lender::compose() {
   if (!machine_ || (!probed_ && !cards.is_probed() && !may_offer_without_cards())) return;
   if (isolation_ && !isolation_->is_checked()) return;
   PeerOffer whole = *machine_;
+  runtimes_.describe(whole.host);
   whole.accelerators = cards.all();
   whole.problems.insert(whole.problems.begin(), cards.problems().begin(), cards.problems().end());
   whole.awaits_gpus = cards.awaits_gpus();

@@ -18,6 +18,7 @@
 #include "peer/execution/isolation_watch.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/neighbours.h"
+#include "peer/execution/runtime_checks.h"
 #include "peer/storage/data_sets.h"
 
 namespace gpl::peer {
@@ -74,6 +75,7 @@ class Lender {
   const Lending& lending() const { return lending_; }
   /// Nothing unless the worker isolates its jobs.
   const std::optional<IsolationWatch>& isolation() const { return isolation_; }
+  const RuntimeChecks& runtimes() const { return runtimes_; }
 
  private:
   void probe_machine();
@@ -89,6 +91,7 @@ class Lender {
   std::vector<std::string> added_roots_;  ///< of `add_environment`, oldest first
   Lending lending_;
   std::function<void()> looked_;
+  RuntimeChecks runtimes_{deps_.local.loop, deps_.pool, [this] { compose(); }};
   std::optional<PeerOffer> machine_;  ///< without its cards
   std::vector<EnvironmentVariable> job_variables_;
   std::optional<PeerOffer> probed_;

@@ -1,7 +1,5 @@
 #include "gpl/peer/offer.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <climits>
 #include <ctime>
@@ -280,10 +278,6 @@ PeerOffer probe_offer(const config::Configuration& configuration, const Lending&
   offer.host = probe::host_facts(probe::SystemRoot(""));
   offer.host.libc = probe::libc_version();
   offer.host.emulated_architectures = probe::find_emulated_architectures();
-  // These settings give every job private mounts, which rootless podman cannot use.
-  if (configuration.isolate_jobs == true ||
-      (configuration.hide_other_gpus == true && ::geteuid() != 0))
-    std::erase(*offer.host.container_runtimes, ContainerRuntime::podman);
   offer.environments = std::move(found.environments);
   offer.problems = std::move(found.problems);
   offer.labels = lending.labels;

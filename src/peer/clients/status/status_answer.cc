@@ -476,6 +476,8 @@ void tell_health(const StatusContext& context, ClientSession& session,
       config::shares_accounts().value_or(false))
     health.rows.push_back(shared_accounts_row(*state));
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
+  for (wire::HealthRow& row : context.lender.runtimes().findings())
+    health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : config::check_process(probe::current_user(), posix::wall_clock()))
     health.rows.push_back(std::move(row));
   if (context.lender.isolation())

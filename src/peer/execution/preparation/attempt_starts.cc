@@ -75,10 +75,17 @@ AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting
         "the keeper on " + deps_.local.identity.name +
             " cannot isolate jobs. It is replaced when its running jobs have ended"};
   const std::optional<PeerOffer>& machine = deps_.lender.probed();
-  if (machine &&
-      probe::uses_rootless_podman(starting.order.description.requirement, machine->host) &&
-      !prepare_podman())
-    return Later{true};
+  if (const Requirement& asked = starting.order.description.requirement; *asked.image) {
+    if (!machine) return Later{true};
+    const std::optional<ContainerRuntime> runtime = choose_runtime(asked, machine->host);
+    if (!runtime)
+      return FailedToStart{EBUSY, 125,
+                           "no container runtime on " + deps_.local.identity.name +
+                               " can run the job. Run 'gpl doctor' there"};
+    if (!deps_.lender.runtimes().is_tested(*runtime) ||
+        (probe::uses_rootless_podman(asked, machine->host) && !prepare_podman()))
+      return Later{true};
+  }
   if (!deps_.neighbours.claim(starting.order, machine ? machine->host : HostFacts(),
                               deps_.local.loop.now()))
     return Later{true};
