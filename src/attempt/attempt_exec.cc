@@ -84,7 +84,8 @@ void AttemptExec::start(Launch launch, const std::optional<wire::ExecReading>& r
     has_terminal_ = true;
     give_terminal(*reading->terminal, command.argv);
     std::erase_if(command.environment, [](const auto& each) {
-      return each.starts_with("TERM=") || each.starts_with("APPTAINERENV_TERM=");
+      return each.starts_with("TERM=") || each.starts_with("APPTAINERENV_TERM=") ||
+             each.starts_with("SINGULARITYENV_TERM=");
     });
     command.environment.push_back("TERM=" + reading->terminal_type);
   }

@@ -429,7 +429,7 @@ Status AttemptRun::prepare_command() {
   if (view_) command.value().view = view_->holder().pid;
   const std::optional<TerminalSize>& terminal = order_.description.spec.terminal;
   if (*order_.description.requirement.image) {
-    auto container = ContainerLaunch::prepare(order_, site_.offer.host, command.value());
+    auto container = ContainerLaunch::prepare(order_, site_.offer, limits_, command.value());
     if (!container.ok()) return container.error();
     container_ = std::make_unique<ContainerLaunch>(std::move(container).value());
     container_->wrap(command.value(), terminal.has_value());

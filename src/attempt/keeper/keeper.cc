@@ -578,7 +578,7 @@ void Keeper::ask_for_files(const KeptAttempt& run) {
       // SaveWatch could not reach the overlay of another account.
       loop_.now() >= overlays_from_ &&
           !(run.isolation() != nullptr && run.order().description.checkpoint) &&
-          !probe::uses_rootless_podman(run.order().description.requirement, site_.offer.host)});
+          !probe::needs_host_mounts(run.order().description.requirement, site_.offer.host)});
 }
 
 void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
