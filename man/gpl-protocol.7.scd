@@ -131,7 +131,8 @@ unified memory in reservations, the places where a job fails, *--exclude*, the r
 copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume*, *--out*
 files in checkpoints, editable installs on the submitting machine, *gpl data prune*,
 disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *--min-ready*,
-*--update-timeout*, overlapping moves of replicas, warnings to jobs and the loop's delay.
+*--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
+log keys and proofs of checkpoints.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -401,7 +402,8 @@ Final response
 	is open.
 
 *5 submit job* (request, job, secrets..., attached, again)
-	Submits a job. The client must first commit the job's tree on this connection.
+	Submits a job. The client must first commit the job's trees on this connection, or
+	get tree kept for them. Only an administrator may name any other stored tree.
 	_Request_ is a random idempotency key: repeating it yields the same job and the
 	same response. The response is submitted once the job is durable, or refused. A
 	job that needs more than 64 KiB in the log is refused. With _attached_, the
@@ -555,9 +557,10 @@ Final response
 	submitted. Missing data is fetched from _home_, the sender. Response: done, once
 	the copy is on disk.
 
-*33 ask secrets* (request)
+*33 ask secrets* (request, unseals@4)
 	Peers only. Fetches the secrets of a job that will run on the sender. Response:
-	secrets are, or refused.
+	secrets are, or refused. With _unseals_, its only value is the plain text of the job
+	spec's _sealed_.
 
 *34 recover cluster* ()
 	Declares the other voters permanently lost. The receiving peer continues alone in
@@ -565,7 +568,8 @@ Final response
 	cluster has a leader.
 
 *35 ask tree* (tree)
-	Response: tree kept if the tree is already stored for a job, otherwise done.
+	Response: tree kept if the tree is already stored for a job, otherwise done. Unless
+	the sender is an administrator, that must be one of its own jobs.
 
 *36 ask parts* (tree)
 	Used between peers to learn which parts of a tree the receiver has. Response:
@@ -688,6 +692,11 @@ Final response
 
 *67 ask statistics* ()
 	Level 3. Response: queue statistics.
+
+*68 record checkpoint* (checkpoint)
+	Level 4. Only from a machine with the role worker, for an attempt that is assigned to
+	it. The receiver fetches the tree's manifest from the sender, checks its hash and
+	proposes the command. Response: done once that is applied, or refused.
 
 # PEER RESPONSES
 
@@ -1310,7 +1319,8 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	The task's next attempt starts with _tree_. The command is refused unless the
 	attempt is in progress and the previous tree is _was_. _Is deleted_ and _is inherited_
 	are used only in snapshots. With _has only outputs_, the task is a node that still
-	starts with the checkpoint of node 0.
+	starts with the checkpoint of node 0. From level 4, a machine with the role worker may
+	propose only a tree that the job already has. It sends *record checkpoint* first.
 
 *18 give up peer* (peer, at)
 	Records a user's request to remove a peer. It is refused unless the peer is down.
@@ -1360,8 +1370,8 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	tasks are queued again without using a retry.
 
 *26 change roster* (request, by, by key, change, at)
-	Level 3. Also adds an audit event. It is refused if _by key_ is no longer an
-	administrator's, except for redeem.
+	Level 3. Also adds an audit event, except for add log key. It is refused if _by key_ is
+	no longer an administrator's, except for redeem.
 
 *27 record action* (event, at)
 	Level 3. Adds an audit event.
@@ -1563,13 +1573,17 @@ submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, parent@4)
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
-batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4)
+batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
+sealed@4)
 	Staging: copy, none. Call format: plain, packed, actor; see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
 	at most 0777. With _has long command_, _command_ is only the beginning. The whole command
 	is the file _.gpl/command_ in the job's tree, with a NUL byte after each argument. With
 	_skips empty lines_, a task whose line is empty succeeds without running the command.
+	_Sealed_ occurs only in the log and in snapshots. It is a log key's _key_, followed by a
+	libsodium sealed box for that key. The box holds each value of _env_, followed by a NUL
+	byte, and then _calls_. Those values and _calls_ are empty in the spec.
 
 *job port* (number, is fixed)
 	The job gets port _number_ if that is free. Otherwise, or if it is below 1024, the
@@ -1697,8 +1711,17 @@ failure?, replicas..., last lines...)
 	_Account_ is the name of _uid_, if _peer_ is a system worker that shares its accounts.
 	Submitters with the same account and user ID are the same user.
 
-*roster* (version, members..., invitations..., key retired at?, first attempt)
-	Gangs from _first attempt_ on use ask gang key.
+*roster* (version, members..., invitations..., key retired at?, first attempt,
+log keys...@4)
+	Gangs from _first attempt_ on use ask gang key. At most 4,096 _log keys_ are kept,
+	oldest first.
+
+*log key* (key, copies...)
+	An X25519 public key, and at most 500 copies of its secret key.
+
+*sealed key* (reader, box)
+	_Box_ is a libsodium sealed box. _Reader_ is a machine's static key, a later log key,
+	or the cluster's public key converted to X25519.
 
 *roster version* (epoch, changes)
 
@@ -1709,13 +1732,18 @@ is ephemeral@3)
 *invitation* (hash, name, role, invited by, expires at, access for?, used by, is cancelled)
 
 *invite* (hash, name, role, valid for, access for?)
-	The alternatives of a roster change are invite, redeem, enrol and revoke.
+	The alternatives of a roster change are invite, redeem, enrol, revoke and, from level 4,
+	add log key.
 
 *redeem* (hash, key, host, peer, is ephemeral@3)
 
 *enrol* (members..., retires key)
 
 *revoke* (name, device?, reachable voters..., quorum)
+
+*add log key* (was, next, earlier...)
+	Level 4. Appends _next_, and replaces the copies of the keys in _earlier_. It has no
+	effect unless _was_ is the newest key, or empty for the first.
 
 *audit event* (kind, number, request, at, by, action, subject)
 	Kinds: membership, cluster, job.

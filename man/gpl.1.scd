@@ -328,7 +328,8 @@ Keyboard signals reach it only through *gpl*. Ctrl-Z stops *gpl* but not the job
 
 Description of a cluster job
 	65,536 bytes (about 66 KB) for the encoded environment variables and options together.
-	Put longer values in a file and stage it.
+	Put longer values in a file and stage it. In a cluster with machines of the role
+	worker, encryption takes about 100 of these bytes, and one for each variable.
 
 Command of a cluster job
 	8 MiB, or less if the kernel's limit is lower. A command that does not fit the

@@ -195,6 +195,19 @@ Result<SecretKey> Key::psk(Role role) const {
                                  " cannot authenticate as " + std::string(name_of(role))};
 }
 
+KeyBytes Key::sealing_key() const {
+  KeyBytes converted{};
+  if (crypto_sign_ed25519_pk_to_curve25519(converted.data(), verifier_.data()) != 0) return {};
+  return converted;
+}
+
+std::optional<KeyPair> Key::unsealing_pair() const {
+  if (role_ != Role::peer) return std::nullopt;
+  SecretKey converted;
+  crypto_sign_ed25519_sk_to_curve25519(converted.data(), SigningPair(secret_).secret.data());
+  return key_pair_of(converted);
+}
+
 Result<Signature> Key::sign(const KeyBytes& static_public) const {
   if (role_ != Role::peer)
     return Error{Code::denied, "a key for the role " + std::string(name_of(role_)) +

@@ -47,6 +47,13 @@ enum class Role : std::uint8_t {
 /// "peer", "client", "observer", "member".
 std::string_view name_of(Role role);
 
+/// X25519. The secret half is wiped with it.
+struct KeyPair {
+  SecretKey secret;
+  KeyBytes public_half{};
+  friend bool operator==(const KeyPair&, const KeyPair&) = default;
+};
+
 /// A key of a cluster: the cluster key itself (role peer), or one that was derived from it for a
 /// lesser role and proves no more than that. Its secret is wiped with it. From the cluster key
 /// follow, by crypto_kdf, a pre-shared key for each role and an Ed25519 pair whose secret half
@@ -77,6 +84,11 @@ class Key {
   /// Says that a static public key is a peer's. Code::denied when this is not the cluster key.
   Result<Signature> sign(const KeyBytes& static_public) const;
   bool verify(const KeyBytes& static_public, const Signature& signature) const;
+  /// The signing pair's public half as an X25519 key. Only the cluster key can open data that is
+  /// sealed to it.
+  KeyBytes sealing_key() const;
+  /// The pair of `sealing_key`. Returns nothing unless this is the cluster key.
+  std::optional<KeyPair> unsealing_pair() const;
   /// Of the cluster, 16 hex digits, the same for its derived keys. Public: mDNS announces it.
   std::string fingerprint() const;
 
@@ -90,13 +102,6 @@ class Key {
   Role role_;
   SecretKey secret_;   ///< the cluster key, or the role's pre-shared key
   KeyBytes verifier_;  ///< the public half of the signing pair
-};
-
-/// X25519. The secret half is wiped with it.
-struct KeyPair {
-  SecretKey secret;
-  KeyBytes public_half{};
-  friend bool operator==(const KeyPair&, const KeyPair&) = default;
 };
 
 KeyPair draw_key_pair();

@@ -117,6 +117,9 @@ struct JobSpec {
   Since<3, std::optional<JobPort>> port = {};  ///< set for services and for --forward
   Since<3, CallFormat> call_format = {};       ///< requires `calls`
   Since<4, Boxed<StopOptions>> stop = {};
+  /// The values of `env` and `calls`, which are then empty, encrypted to a LogKey. The peer that
+  /// admits the job sets it. Clients and keepers never see it.
+  Since<4, std::string> sealed = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

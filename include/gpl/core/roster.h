@@ -68,7 +68,26 @@ struct RosterVersion {
   friend auto operator<=>(const RosterVersion&, const RosterVersion&) = default;
 };
 
+/// The secret half of a LogKey, encrypted to the public key `reader`.
+struct SealedKey {
+  static constexpr std::size_t max_box_bytes = 80;
+  PublicKey reader;
+  std::string box;
+  friend bool operator==(const SealedKey&, const SealedKey&) = default;
+};
+
+/// A key pair that hides the variables and calls of jobs in the log from machines with the role
+/// worker. The readers of the newest one are the trusted machines. The reader of an earlier one is
+/// normally a later one.
+struct LogKey {
+  static constexpr std::size_t max_readers = 500;  ///< they have to fit an entry of the log
+  PublicKey key;
+  std::vector<SealedKey> copies;
+  friend bool operator==(const LogKey&, const LogKey&) = default;
+};
+
 struct Roster {
+  static constexpr std::size_t max_log_keys = 4096;
   static constexpr std::size_t max_members = 4096;
   static constexpr std::size_t max_invitations = 1024;
   RosterVersion version;
@@ -77,6 +96,7 @@ struct Roster {
   std::optional<Instant> key_retired_at;
   /// The next assignment at the first change. Gangs from there on do not use the shared key.
   AttemptId first_attempt;
+  Hint<4, std::vector<LogKey>> log_keys = {};  ///< oldest first
 
   bool is_in_use() const { return version.changes > 0; }
   /// Both also find former members. They return null if there is no record.
@@ -153,11 +173,21 @@ struct Revoke {
   std::uint32_t quorum = 0;
   friend bool operator==(const Revoke&, const Revoke&) = default;
 };
+/// Appends `next`, and replaces the copies of the keys in `earlier`. Has no effect unless `was` is
+/// the newest key, or "" for the first. It is not recorded in the audit trail.
+struct AddLogKey {
+  static constexpr FeatureLevel added_in = 4;
+  PublicKey was;
+  LogKey next;
+  std::vector<LogKey> earlier;
+  friend bool operator==(const AddLogKey&, const AddLogKey&) = default;
+};
 
 }  // namespace roster_change
 
-using RosterChange = std::variant<roster_change::Invite, roster_change::Redeem,
-                                  roster_change::Enrol, roster_change::Revoke>;
+using RosterChange =
+    std::variant<roster_change::Invite, roster_change::Redeem, roster_change::Enrol,
+                 roster_change::Revoke, roster_change::AddLogKey>;
 
 namespace command {
 

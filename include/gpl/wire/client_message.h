@@ -304,9 +304,10 @@ struct RecoverCluster {};
 /// For peers: of a job that is to run on the asker. Answered with SecretsAre, or Refused.
 struct AskSecrets {
   RequestId request;
+  Since<4, bool> unseals = {};  ///< the response has one value instead: JobSpec::sealed, decrypted
 };
 
-/// Answered with TreeKept if it is kept for a job already; else with Done.
+/// Answered with TreeKept if it is kept for a job that the asker may read; else with Done.
 struct AskTree {
   ContentId tree;
 };
@@ -384,7 +385,7 @@ struct Questions
                    OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
-                   AskResources, KeepResources, AskStatistics> {};
+                   AskResources, KeepResources, AskStatistics, RecordCheckpoint> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;

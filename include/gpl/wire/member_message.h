@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gpl/core/attempt.h"
+#include "gpl/core/command.h"
 #include "gpl/core/roster.h"
 
 /// The client messages for members and keys.
@@ -70,6 +71,12 @@ struct AskGangKey {
   static constexpr FeatureLevel added_in = 3;
   JobId job;
   PlacingName gang;
+};
+/// From a machine with the role worker to a trusted peer, which fetches the tree's manifest from it
+/// as proof and then proposes the command. Answered with Done once that is applied, or Refused.
+struct RecordCheckpoint {
+  static constexpr FeatureLevel added_in = 4;
+  command::Checkpoint checkpoint;
 };
 
 /// The machines that may serve clients.

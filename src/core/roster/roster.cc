@@ -27,6 +27,14 @@ bool is_valid_member(const MemberRecord& member) {
          member.host.size() <= MemberRecord::max_host_bytes;
 }
 
+bool is_valid_log_key(const LogKey& key) {
+  return key.key.size() == public_key_bytes && key.copies.size() <= LogKey::max_readers &&
+         std::ranges::all_of(key.copies, [](const SealedKey& copy) {
+           return copy.reader.size() == public_key_bytes &&
+                  copy.box.size() <= SealedKey::max_box_bytes;
+         });
+}
+
 }  // namespace
 
 const MemberRecord* Roster::find(std::string_view key) const {
@@ -123,6 +131,9 @@ Status validate(const Roster& roster) {
     return Error{Code::too_large, "a cluster can have at most " +
                                       std::to_string(Roster::max_invitations) +
                                       " unused tickets. Revoke some, or wait until they expire"};
+  if (roster.log_keys->size() > Roster::max_log_keys ||
+      !std::ranges::all_of(*roster.log_keys, is_valid_log_key))
+    return Error{Code::invalid, "invalid log key"};
   std::set<std::string_view> keys;
   std::set<PeerId> peers;
   for (const MemberRecord& member : roster.members)

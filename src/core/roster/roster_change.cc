@@ -113,6 +113,17 @@ struct RosterEditor {
     return record("revoke", revoke.name.empty() ? format_member(*revoke.device) : revoke.name);
   }
 
+  Status operator()(const roster_change::AddLogKey& added) {
+    std::vector<LogKey>& keys = *roster.log_keys;
+    if ((keys.empty() ? PublicKey() : keys.back().key) != added.was) return success();
+    for (const LogKey& earlier : added.earlier)
+      if (const auto old = std::ranges::find(keys, earlier.key, &LogKey::key); old != keys.end())
+        *old = earlier;
+    make_room(keys, Roster::max_log_keys, [](const LogKey&) { return true; });
+    keys.push_back(added.next);
+    return record("add", "a log key");
+  }
+
  private:
   void revoke_device(MemberRecord target) {
     if (const MemberRecord* known =
@@ -238,7 +249,8 @@ Status apply(State& state, const command::ChangeRoster& request, Effect& effect)
   replace_roster(state, std::move(roster));
   // The workers of pools would displace all other events.
   const auto* redeem = std::get_if<roster_change::Redeem>(&request.change);
-  if (redeem == nullptr || !pool_ticket_redeemed(state, *redeem))
+  if (!std::holds_alternative<roster_change::AddLogKey>(request.change) &&
+      (redeem == nullptr || !pool_ticket_redeemed(state, *redeem)))
     append_to_audit_trail(state, std::move(editor.event));
   effect.changed = true;
   return success();

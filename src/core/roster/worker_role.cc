@@ -36,7 +36,12 @@ bool is_about_itself(const ClusterState& state, PeerId worker, const Command& co
     return false;
   const std::optional<AttemptId> id = reported_assignment(command);
   // A report about an assignment that has ended cannot change an outcome.
-  return id && (state.find_placed(*id) == nullptr || state.find_placed(*id)->peer == worker);
+  if (!id || state.find_placed(*id) == nullptr) return id.has_value();
+  const PlacedTasks& placed = *state.find_placed(*id);
+  const auto* saved = std::get_if<command::Checkpoint>(&command);
+  return placed.peer == worker &&
+         (saved == nullptr || state.feature_level() < checkpoint_proof_level ||
+          uses_tree(*state.find_job(placed.job), saved->tree));
 }
 
 }  // namespace
@@ -46,6 +51,11 @@ bool runs_job(const ClusterState& state, PeerId peer,
   return std::ranges::any_of(state.placed_on(peer), [&](AttemptId id) {
     return matches(*state.find_job(state.find_placed(id)->job));
   });
+}
+
+bool uses_tree(const JobRecord& job, const ContentId& tree) {
+  return std::ranges::count(trees_of(*job.description), tree) > 0 ||
+         std::ranges::count(job.checkpoints, tree, &command::Checkpoint::tree) > 0;
 }
 
 bool uses_service(const ClusterState& state, PeerId peer, JobId service) {

@@ -20,6 +20,7 @@ JobDescription notification_for(JobId id, const JobDescription& subject) {
   job.spec.command = {"sh", "-c", *subject.notify};
   job.spec.name = "notify-" + std::to_string(id.value);
   job.spec.env = subject.spec.env;
+  job.spec.sealed = subject.spec.sealed;
   job.spec.staging = subject.spec.staging;
   job.spec.folder = subject.spec.folder;
   job.spec.umask = subject.spec.umask;

@@ -54,12 +54,13 @@ PeerOffer reduced_to(PeerOffer offer, FeatureLevel level) {
 bool keeper_supports(const PeerOffer& offer, const JobDescription& job) {
   const std::optional<RetiringKeeper>& keeper = *offer.retiring_keeper;
   if (!keeper) return true;
-  if (job.spec.inputs->empty() && job.notify->empty())
+  if (job.spec.inputs->empty() && job.notify->empty() && job.spec.sealed->empty())
     return required_level(job) <= keeper->feature_level;
   // The peer removes these from the keeper's launch spec.
   JobDescription for_keeper = job;
   for_keeper.spec.inputs->clear();
   for_keeper.notify->clear();
+  for_keeper.spec.sealed->clear();
   return required_level(for_keeper) <= keeper->feature_level;
 }
 

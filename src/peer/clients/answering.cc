@@ -39,6 +39,14 @@ void Answering::read_descriptions(const std::vector<JobId>& jobs,
                          told = std::move(told)](JobHistory::Descriptions read) mutable {
         reading_.cancel();
         whole.merge(read);
+        const SessionContext& context = session_.context_;
+        const ClusterState* state = context.replicated.state();
+        for (auto at = whole.begin(); at != whole.end();)
+          if (state == nullptr ? at->second.spec.sealed->empty()
+                               : context.log_keys.unseal(*state, at->second.spec))
+            ++at;
+          else
+            at = whole.erase(at);
         told(std::move(whole));
       }));
 }

@@ -107,8 +107,9 @@ class Answering {
   using Said = std::map<PeerId, wire::Answer>;
   void ask_each(const std::vector<PeerId>& peers, const wire::Question& question, Duration within,
                 std::function<void(const Said&)> told) const;
-  /// Of these jobs, whole: also where the state has abridged them, unless they are lost. Requires
-  /// the state. One at a time; where the disk does not answer, the question is to be asked again.
+  /// Of these jobs, whole and decrypted: also where the state has abridged them, unless they are
+  /// lost. Requires the state. One at a time; where the disk does not answer, the question is to be
+  /// asked again.
   void read_descriptions(const std::vector<JobId>& jobs,
                          std::function<void(JobHistory::Descriptions)> told);
   /// For what comes back after this may be over.

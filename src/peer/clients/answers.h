@@ -32,6 +32,8 @@ void keep_copy(const CopyContext& context, ClientSession& session, const OpenQue
                const wire::KeepCopy& asked);
 void tell_secrets(const CopyContext& context, ClientSession& session, const OpenQuestion& question,
                   const wire::AskSecrets& asked);
+void record_checkpoint(const CheckpointContext& context, ClientSession& session,
+                       const OpenQuestion& question, const wire::RecordCheckpoint& asked);
 
 // task_answer.cc: what goes into tasks that run.
 void signal_task(const TaskContext& context, ClientSession& session, const OpenQuestion& question,

@@ -15,6 +15,22 @@ TreeIntake& ClientTrees::intake() {
   return *intake_;
 }
 
+bool ClientTrees::has_access(const ContentId& tree) {
+  if (session_.has_every_right() || kept_.contains(tree) || of_own_jobs_.contains(tree))
+    return true;
+  if (!context_.trees.is_input_of(
+          tree, [&](const JobRecord& job) { return is_own(job, session_.submitter()); }))
+    return false;
+  of_own_jobs_.insert(tree);
+  return true;
+}
+
+void ClientTrees::check_access(std::vector<ContentId> trees,
+                               const std::function<void(bool)>& done) {
+  std::erase_if(trees, [&](const ContentId& tree) { return has_access(tree); });
+  trees.empty() ? done(true) : context_.uploads.has_all(session_.submitter(), trees, done);
+}
+
 void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shortage) {
   session_.answer(question, disk_full_refusal(context_.local.identity, shortage));
 }
@@ -53,8 +69,9 @@ void ClientTrees::commit(const OpenQuestion& question) {
     if (const auto full = context_.disk.shortage(); full && !committed.ok())
       return refuse_as_full(question, *full);
     if (!committed.ok()) return session_.refuse(question, committed.error());
-    if (const auto* kept = std::get_if<wire::TreeKept>(&committed.value()))
-      kept_.insert(kept->tree);
+    if (const auto* kept = std::get_if<wire::TreeKept>(&committed.value());
+        kept != nullptr && kept_.insert(kept->tree).second && !session_.has_every_right())
+      context_.uploads.add(session_.submitter(), kept->tree);
     std::visit([&](auto& told) { session_.answer(question, std::move(told)); }, committed.value());
   }));
 }
@@ -111,7 +128,7 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
 /// found damage.
 void ClientTrees::look_for(const OpenQuestion& question, const wire::AskTree& asked) {
   if (!context_.trees.is_pinned(asked.tree) || context_.chunks.has_missed_content() ||
-      (session_.caller().is_peer && context_.eviction.is_running()))
+      (session_.caller().is_peer && context_.eviction.is_running()) || !has_access(asked.tree))
     return session_.answer(question, wire::Done{});
   session_.answer(question, wire::TreeKept{asked.tree});
 }

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
@@ -26,6 +28,11 @@ class ClientTrees {
   /// It was brought in by this client, and stays for as long as that is connected.
   bool has_kept(const ContentId& tree) const { return kept_.contains(tree); }
 
+  /// Calls `done` with whether the client may name these trees in a job, possibly from within this
+  /// call. A hash is not enough, because every worker machine finds all hashes in the log: a user
+  /// must have uploaded the tree's manifest, or have a job with the tree.
+  void check_access(std::vector<ContentId> trees, const std::function<void(bool)>& done);
+
   void ask(const OpenQuestion& question, wire::AskChunks& asked);
   void put(wire::PutChunks& asked);
   void put(const wire::PutManifest& asked);
@@ -37,6 +44,7 @@ class ClientTrees {
 
  private:
   TreeIntake& intake();
+  bool has_access(const ContentId& tree);
   void find_missing(const OpenQuestion& question, std::vector<ContentId> chunks);
   void refuse_as_full(const OpenQuestion& question, const Error& shortage);
 
@@ -45,6 +53,7 @@ class ClientTrees {
   std::unique_ptr<TreeIntake> intake_;
   std::optional<Error> failed_;  ///< nothing more is taken in until it is told
   std::set<ContentId> kept_;
+  std::set<ContentId> of_own_jobs_;  ///< the client may name these after the job has expired
   Ticket ticket_;
   ContentId manifest_of_;  ///< the tree whose manifest was asked for last
   std::shared_ptr<const std::string> manifest_;

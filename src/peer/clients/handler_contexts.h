@@ -17,6 +17,7 @@
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
+#include "peer/cluster/log_keys.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/checkpoints.h"
@@ -45,6 +46,7 @@
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
+#include "peer/storage/recent_uploads.h"
 #include "peer/storage/tree_intake.h"
 #include "peer/storage/tree_pulls.h"
 
@@ -97,6 +99,7 @@ struct SubmitContext {
   Placer& placer;
   const Ticket& ticket;
   const FollowContext& follow;
+  const LogKeys& log_keys;
 };
 
 struct RerunContext {
@@ -115,6 +118,14 @@ struct ChangeContext {
 struct CopyContext {
   JobSecrets& secrets;
   JobTrees& trees;
+  LogKeys& log_keys;
+};
+
+struct CheckpointContext {
+  const LocalPeer& local;
+  Pool& pool;
+  FarSessions& bulk;
+  ReplicatedState& replicated;
 };
 
 struct TaskContext {
@@ -283,6 +294,7 @@ struct TreesContext {
   JobTrees& trees;
   InputEviction& eviction;
   artifact::ChunkStore& chunks;
+  RecentUploads& uploads;
 };
 
 struct NotificationContext {
@@ -303,6 +315,7 @@ struct SessionContext {
   Mesh& mesh;
   FarSessions& far;
   ReplicatedState& replicated;
+  LogKeys& log_keys;
   TreePins& pins;
   TreePulls& pulls;
   const Ticket& ticket;

@@ -43,10 +43,12 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                       execution.lender(),
                       execution.placer(),
                       ticket_,
-                      follow_context_},
+                      follow_context_,
+                      cluster.log_keys()},
       rerun_context_{local, cluster.mesh(), cluster.far(), storage.trees(), submit_context_},
       change_context_{cluster.mesh(), cluster.replicated()},
-      copy_context_{storage.secrets(), storage.trees()},
+      copy_context_{storage.secrets(), storage.trees(), cluster.log_keys()},
+      checkpoint_context_{local, storage.pool(), storage.bulk(), cluster.replicated()},
       task_context_{storage.attempts(), execution.keeper(), execution.calls()},
       routes_context_{cluster.news(), cluster.mesh(), cluster.replicated()},
       tunnel_context_{local,
@@ -131,8 +133,9 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                      [&execution] { return execution.far_followers(); },
                      std::move(leave)},
       pools_context_{local, cluster.names(), cluster.replicated(), pools_, is_settling},
-      trees_context_{local,           storage.disk(),  storage.pool(),     storage.pins(),
-                     storage.pulls(), storage.trees(), storage.eviction(), storage.store()},
+      trees_context_{
+          local,           storage.disk(),     storage.pool(),  storage.pins(),   storage.pulls(),
+          storage.trees(), storage.eviction(), storage.store(), storage.uploads()},
       notification_context_{local,
                             cluster.events(),
                             cluster.replicated(),
@@ -146,6 +149,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                        cluster.mesh(),
                        cluster.far(),
                        cluster.replicated(),
+                       cluster.log_keys(),
                        storage.pins(),
                        storage.pulls(),
                        ticket_,
@@ -186,6 +190,9 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
             find_environment(data_context_, session, question, asked);
           },
           [&](const wire::KeepCopy& asked) { keep_copy(copy_context_, session, question, asked); },
+          [&](const wire::RecordCheckpoint& asked) {
+            record_checkpoint(checkpoint_context_, session, question, asked);
+          },
           [&](const wire::HandOver& asked) {
             adopt_results(handover_context_, session, question, asked);
           },

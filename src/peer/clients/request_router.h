@@ -41,6 +41,7 @@ class RequestRouter {
   const RerunContext rerun_context_;
   const ChangeContext change_context_;
   const CopyContext copy_context_;
+  const CheckpointContext checkpoint_context_;
   const TaskContext task_context_;
   const RoutesContext routes_context_;
   const TunnelContext tunnel_context_;

@@ -60,6 +60,8 @@ Result<std::unique_ptr<Cluster>> Cluster::open(const LocalPeer& local, MeshOptio
                                 cluster->events_,
                                 [self = cluster.get()](const Error& error) { self->fail(error); });
   cluster->link_policy_.emplace(local, *cluster->mesh_, cluster->replicated_, cluster->events_);
+  cluster->log_keys_.emplace(local, cluster->mesh_->options(), cluster->replicated_,
+                             cluster->events_);
   if (Status access = cluster->roster_sync_->check_own_access(); !access.ok())
     return access.error();
   return cluster;

@@ -16,6 +16,7 @@
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/log/consensus.h"
+#include "peer/cluster/log_keys.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/cluster/roster_sync.h"
@@ -59,6 +60,7 @@ class Cluster {
   /// For a FarSessions with connections of its own.
   const FarSessions::Connect& connector() const { return connect_; }
   ReplicatedState& replicated() { return replicated_; }
+  LogKeys& log_keys() { return *log_keys_; }
   /// See ReplicatedState::consensus.
   Consensus& consensus() { return replicated_.consensus(); }
 
@@ -90,6 +92,7 @@ class Cluster {
   ReplicatedState replicated_;
   std::optional<RosterSync> roster_sync_;
   std::optional<LinkPolicy> link_policy_;
+  std::optional<LogKeys> log_keys_;
   std::optional<Error> failure_;
   posix::Timer next_tick_;
   Ticket ticket_;

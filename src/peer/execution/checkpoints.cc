@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/worker_role.h"
 #include "gpl/posix/clock.h"
 #include "peer/execution/checkpoint_snapshot.h"
 #include "peer/execution/handover/handover.h"
@@ -175,18 +176,41 @@ void Checkpoints::copy_failed(const command::Checkpoint& checkpoint, const Error
   save_after(attempt, save_again_after);
 }
 
+/// A machine with the role worker has a trusted peer propose the checkpoint first. Its own proposal
+/// then changes nothing, and completes when its own state has the checkpoint.
+void Checkpoints::record(const command::Checkpoint& checkpoint) {
+  const ClusterState* state = deps_.replicated.known_state();
+  if (state == nullptr || state->feature_level() < checkpoint_proof_level ||
+      !state->roster().is_worker(deps_.local.identity.peer))
+    return propose(checkpoint);
+  const std::vector<PeerId> peers = deps_.mesh.trusted(deps_.replicated.consensus().facts().leader);
+  if (peers.empty()) return record_later(checkpoint);
+  static_cast<void>(deps_.far.ask(
+      peers[saving_.at(checkpoint.attempt).record_requests % peers.size()],
+      wire::RecordCheckpoint{checkpoint},
+      ticket_.guard([this, checkpoint](const Result<wire::Answer>& response) {
+        if (!response.ok()) {
+          ++saving_.at(checkpoint.attempt).record_requests;
+          return record_later(checkpoint);
+        }
+        if (std::holds_alternative<wire::Done>(response.value())) return propose(checkpoint);
+        free_unless_needed(saving_.at(checkpoint.attempt).job, checkpoint.tree);
+        finish(checkpoint.attempt, Error{Code::busy, FarSessions::why_not(response).message});
+      })));
+}
+
+void Checkpoints::record_later(const command::Checkpoint& checkpoint) {
+  saving_.at(checkpoint.attempt).due =
+      deps_.local.loop.after(save_again_after, [this, checkpoint] { record(checkpoint); });
+}
+
 /// What was not seen to be applied may be so later: it is said until that is known.
-void Checkpoints::record(command::Checkpoint checkpoint) {
+void Checkpoints::propose(const command::Checkpoint& checkpoint) {
   deps_.replicated.propose(
       checkpoint, ticket_.guard([this, checkpoint](const Result<Applied>& applied) {
-        Saving& saving = saving_.at(checkpoint.attempt);
-        if (!applied.ok()) {
-          saving.due =
-              deps_.local.loop.after(save_again_after, [this, checkpoint] { record(checkpoint); });
-          return;
-        }
+        if (!applied.ok()) return record_later(checkpoint);
         const std::optional<Error>& refused = applied.value().refused;
-        if (refused) free_unless_needed(saving.job, checkpoint.tree);
+        if (refused) free_unless_needed(saving_.at(checkpoint.attempt).job, checkpoint.tree);
         finish(checkpoint.attempt, refused ? Status(*refused) : success());
       }));
 }

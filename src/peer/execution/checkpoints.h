@@ -13,6 +13,7 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
+#include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/checkpoint_snapshot.h"
@@ -31,6 +32,7 @@ class Checkpoints {
     Pool& pool;
     ReplicatedState& replicated;
     const Mesh& mesh;
+    FarSessions& far;
     TreeCopies& copies;
     const artifact::ChunkStore& store;
     JobTrees& trees;
@@ -65,14 +67,17 @@ class Checkpoints {
     /// By path, in how many of these times; the pool's while one is under way.
     std::shared_ptr<std::map<std::string, int>> written = {};
     std::shared_ptr<RewrittenFiles> rewritten = {};
-    bool awaits_holder = false;  ///< the last one, on an ephemeral worker
+    std::size_t record_requests = 0;  ///< selects the next trusted peer
+    bool awaits_holder = false;       ///< the last one, on an ephemeral worker
   };
 
   void save_after(const Fence& attempt, Duration pause);
   void take(const Fence& attempt);
   void copy(const Fence& attempt, const StoredCheckpoint& stored);
   void copy_failed(const command::Checkpoint& checkpoint, const Error& error);
-  void record(command::Checkpoint checkpoint);
+  void record(const command::Checkpoint& checkpoint);
+  void record_later(const command::Checkpoint& checkpoint);
+  void propose(const command::Checkpoint& checkpoint);
   void finish(const Fence& attempt, const Status& how);
   void free_unless_needed(JobId job, const ContentId& tree);
 

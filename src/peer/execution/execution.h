@@ -116,6 +116,7 @@ class Execution {
   FetchFaults fetch_faults_;
   AttemptFiles attempt_files_;
   AttemptStarts attempt_starts_;
+  JobValues values_;
   Preparation preparation_;
   Adoptions adoptions_;
   Handover handover_;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/core/worker_role.h"
 #include "peer/base/job_news.h"
 
 namespace gpl::peer {
@@ -79,6 +80,25 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
   return peers;
 }
 
+bool JobTrees::needs_proof(PeerId peer, const ContentId& tree) const {
+  if (!deps_.mesh.is_worker(peer) && !deps_.mesh.roster().is_worker(peer)) return false;
+  const ClusterState* state = deps_.replicated.state();
+  return state == nullptr ||
+         !runs_job(*state, peer, [&](const JobRecord& job) { return uses_tree(job, tree); });
+}
+
+bool JobTrees::is_input_of(const ContentId& tree,
+                           const std::function<bool(const JobRecord&)>& matches) const {
+  const ClusterState* state = deps_.replicated.state();
+  const auto jobs = pinned_.find(tree);
+  return state != nullptr && jobs != pinned_.end() &&
+         std::any_of(jobs->second.rbegin(), jobs->second.rend(), [&](JobId id) {
+           const JobRecord* job = state->find_job(id);
+           return job != nullptr && matches(*job) &&
+                  std::ranges::count(trees_of(*job->description), tree) > 0;
+         });
+}
+
 bool JobTrees::is_pinned_for(JobId job, const ContentId& tree) const {
   const auto trees = of_jobs_.find(job);
   return trees != of_jobs_.end() && trees->second.contains(tree);
@@ -88,7 +108,7 @@ void JobTrees::pin(JobId job, const ContentId& tree) {
   const ClusterState* state = deps_.replicated.state();
   if (tree.empty() || (state != nullptr && is_forgotten(*state, job))) return;
   if (!of_jobs_[job].insert(tree).second) return;
-  ++pinned_[tree];
+  pinned_[tree].insert(job);
   if (const JobRecord* record = state != nullptr ? state->find_job(job) : nullptr)
     for (const DataSet& set : record->description->requirement.data)
       if (set.tree == tree) deps_.data_set_used(set);
@@ -101,7 +121,8 @@ void JobTrees::unpin(JobId job, const ContentId& tree) {
   const auto its = of_jobs_.find(job);
   if (its == of_jobs_.end() || its->second.erase(tree) == 0) return;
   if (its->second.empty()) of_jobs_.erase(its);
-  if (--pinned_.at(tree) == 0) pinned_.erase(tree);
+  pinned_.at(tree).erase(job);
+  if (pinned_.at(tree).empty()) pinned_.erase(tree);
   deps_.pins.unpin(job_pin(job, tree));
 }
 
@@ -155,7 +176,8 @@ void JobTrees::restore(const ClusterState& restored_state) {
     restored_ = are_all;
     const ClusterState* state = deps_.replicated.state();
     for (const auto& [job, tree] : whole.value()) {
-      if (of_jobs_[job].insert(tree).second) ++pinned_[tree];
+      of_jobs_[job].insert(tree);
+      pinned_[tree].insert(job);
       if (state != nullptr && is_forgotten(*state, job)) unpin(job, tree);
     }
   };

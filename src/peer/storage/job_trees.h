@@ -48,6 +48,9 @@ class JobTrees {
   /// It is whole here, and stays: for some job.
   bool is_pinned(const ContentId& tree) const { return pinned_.contains(tree); }
   bool is_pinned_for(JobId job, const ContentId& tree) const;
+  /// Whether the tree is pinned as an input of a job for which `matches` holds.
+  bool is_input_of(const ContentId& tree,
+                   const std::function<bool(const JobRecord&)>& matches) const;
   void pin(JobId job, const ContentId& tree);
   void unpin(JobId job, const ContentId& tree);
   /// The trees that are pinned for the job, except its checkpoints.
@@ -61,6 +64,8 @@ class JobTrees {
                       std::function<void(Status)> done);
   /// Linked peers, those first that have the tree or are about to.
   std::vector<PeerId> likely_holders(const ContentId& tree) const;
+  /// Whether the peer has the role worker and runs no job with the tree.
+  bool needs_proof(PeerId peer, const ContentId& tree) const;
   /// All of its pins go.
   void forgotten(JobId job);
   /// Those of a job that has ended, but for its checkpoints.
@@ -92,7 +97,7 @@ class JobTrees {
 
   Dependencies deps_;
   std::map<JobId, std::set<ContentId>> of_jobs_;
-  std::map<ContentId, std::size_t> pinned_;  ///< for so many of them
+  std::map<ContentId, std::set<JobId>> pinned_;  ///< the inverse
   std::map<RequestId, Held> held_;
   bool asked_ = false;
   bool restored_ = false;

@@ -30,6 +30,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
       input_pins_(pins_, cluster.replicated(), cluster.events()),
       staging_(pool_, store_, unpacked_, local.attempts_folder()),
       secrets_(local.state_folder, own),
+      uploads_(pool_, local.state_folder),
       bulk_(local.loop, cluster.connector()),
       pulls_({.loop = local.loop,
               .pool = pool_,
@@ -38,7 +39,11 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
               .far = bulk_,
               .others = [this](const ContentId& tree) { return trees_.likely_holders(tree); },
               .name = local.identity.name,
-              .lacks_room = [this](std::uint64_t bytes) { return disk_.lacks_room(bytes); }}),
+              .lacks_room = [this](std::uint64_t bytes) { return disk_.lacks_room(bytes); },
+              .needs_proof =
+                  [this](PeerId peer, const ContentId& tree) {
+                    return trees_.needs_proof(peer, tree);
+                  }}),
       trees_({.local = local,
               .pool = pool_,
               .disk = disk_,

@@ -19,6 +19,7 @@
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
+#include "peer/storage/recent_uploads.h"
 #include "peer/storage/staging.h"
 #include "peer/storage/tree_intake.h"
 #include "peer/storage/tree_pulls.h"
@@ -50,6 +51,7 @@ class Storage {
   Staging& staging() { return staging_; }
   FarSessions& bulk() { return bulk_; }
   JobSecrets& secrets() { return secrets_; }
+  RecentUploads& uploads() { return uploads_; }
   TreePulls& pulls() { return pulls_; }
   JobTrees& trees() { return trees_; }
   DataSets& data() { return data_; }
@@ -74,6 +76,7 @@ class Storage {
   InputPins input_pins_;
   Staging staging_;
   JobSecrets secrets_;
+  RecentUploads uploads_;
   FarSessions bulk_;  ///< separate connections, so that output does not wait behind trees
   TreePulls pulls_;
   JobTrees trees_;

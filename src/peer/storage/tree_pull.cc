@@ -48,11 +48,9 @@ PullPlan missing_parts(const artifact::ChunkStore& store, const artifact::Manife
 }
 
 /// `encoded`: the manifest, which is kept first, so that the tree's pin keeps its chunks; "": it
-/// may be here. Code::not_found: it is not, or that is another one.
+/// may be here. Code::not_found: it is not.
 PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
                  const std::string& encoded) {
-  if (!encoded.empty() && artifact::digest_of(encoded) != id)
-    return Error{Code::not_found, "the peer sent the manifest of a different tree"};
   const Result<artifact::Manifest> manifest =
       encoded.empty() ? store.tree(id) : artifact::decode_manifest(encoded);
   if (!manifest.ok()) return manifest.error();
@@ -103,7 +101,6 @@ TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Dige
 }
 
 TreePull::~TreePull() {
-  site_.far.forget(manifest_asked_);
   for (auto& [peer, source] : sources_) drop(source);
 }
 
@@ -138,40 +135,33 @@ void TreePull::planned(PullPlan parts) {
   if (!searches_) return give_up();
   if (site_.lacks_room)
     if (auto full = site_.lacks_room(transfer_.all_bytes)) return end(std::move(*full));
-  if (holder_) sources_[*holder_].has.whole = true;  // until it says otherwise
+  if (holder_) {
+    sources_[*holder_].has.whole = true;  // until it says otherwise
+    sources_[*holder_].knows_tree = true;
+  }
   look();
 }
 
 void TreePull::next_holder() {
-  site_.far.forget(std::exchange(manifest_asked_, 0));
   if (holder_) sources_.erase(*std::exchange(holder_, std::nullopt));
-  manifest_.clear();
   if (holders_.empty() && std::exchange(asks_others_, false))
     for (const PeerId peer : site_.others(transfer_.tree)) holders_.push_back(peer);
   if (!holders_.empty()) {
     holder_ = holders_.front();
     holders_.pop_front();
-    return ask_manifest();
+    return fetch_manifest(manifest_, *holder_, [this](Result<std::string> manifest) {
+      manifest.ok() ? make_plan(std::move(manifest).value()) : next_holder();
+    });
   }
   if (site_.loop.now() >= give_up_at_) return give_up();
   asks_others_ = true;
   timer_ = site_.loop.after(limits_.ask_again, [this] { next_holder(); });
 }
 
-void TreePull::ask_manifest() {
-  timer_ = site_.loop.after(limits_.silence, [this] { next_holder(); });
-  manifest_asked_ = site_.far.ask(
-      *holder_, wire::FetchManifest{transfer_.tree, manifest_.size()},
-      [this](const Result<wire::Answer>& said) {
-        const auto* piece = said.ok() ? std::get_if<wire::TreePiece>(&said.value()) : nullptr;
-        if (piece == nullptr || piece->data.empty() ||
-            piece->data.size() > artifact::max_manifest_bytes - manifest_.size())
-          return next_holder();
-        manifest_ += piece->data;
-        if (!piece->last) return ask_manifest();
-        timer_.cancel();
-        make_plan(std::exchange(manifest_, {}));
-      });
+void TreePull::fetch_manifest(std::optional<ManifestFetch>& fetch, PeerId peer,
+                              ManifestFetch::Done done) {
+  fetch.emplace(ManifestFetch::Dependencies{site_.loop, site_.pool, site_.far}, peer,
+                transfer_.tree, limits_.silence, std::move(done));
 }
 
 void TreePull::look() {
@@ -227,8 +217,22 @@ void TreePull::fetch_more() {
       for (auto& [peer, source] : sources_) {
         if (under_way_ >= limits_.outstanding) return;
         if (source.has.whole != whole || source.fetching.size() >= each) continue;
-        if (const auto part = choose_part(source)) fetch(peer, *part);
+        if (const auto part = choose_part(source); part && may_learn_hashes(peer, source))
+          fetch(peer, *part);
       }
+}
+
+/// Starts the check if the peer needs one.
+bool TreePull::may_learn_hashes(PeerId peer, Source& source) {
+  if (source.knows_tree || !site_.needs_proof || !site_.needs_proof(peer, transfer_.tree))
+    return source.knows_tree = true;
+  if (!source.proof)
+    fetch_manifest(source.proof, peer, [this, &source](const Result<std::string>& manifest) {
+      source.proof.reset();
+      source.knows_tree = manifest.ok();
+      manifest.ok() ? fetch_more() : drop(source);
+    });
+  return false;
 }
 
 std::optional<std::size_t> TreePull::choose_part(const Source& source) {

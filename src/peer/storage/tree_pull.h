@@ -13,6 +13,7 @@
 #include "gpl/posix/loop.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/links/far_sessions.h"
+#include "peer/storage/manifest_fetch.h"
 #include "peer/storage/tree_intake.h"
 
 namespace gpl::peer {
@@ -36,6 +37,9 @@ struct PullSite {
   std::string name = {};  ///< of this peer
   /// Why so many bytes cannot be taken in; nothing: they can.
   std::function<std::optional<Error>(std::uint64_t bytes)> lacks_room = {};
+  /// Whether the peer must show the manifest before it is asked for chunks. Such a request names
+  /// their hashes, which are enough to fetch them. Unset: no peer must.
+  std::function<bool(PeerId peer, const ContentId& tree)> needs_proof = {};
 };
 
 /// One pinned tree on its way to this peer's store: its manifest, then the parts (wire::PartsAre)
@@ -75,15 +79,18 @@ class TreePull {
     Duration pause;
     Moment heard_at;
     bool lied = false;
+    bool knows_tree = false;  ///< see PullSite::needs_proof
+    std::optional<ManifestFetch> proof;
   };
 
   void make_plan(std::string manifest);
   void planned(Result<std::vector<Part>> parts);
   void next_holder();
-  void ask_manifest();
+  void fetch_manifest(std::optional<ManifestFetch>& fetch, PeerId peer, ManifestFetch::Done done);
   void look();
   void ask_what_they_have(Moment now);
   void fetch_more();
+  bool may_learn_hashes(PeerId peer, Source& source);
   std::optional<std::size_t> choose_part(const Source& source);
   void fetch(PeerId peer, std::size_t part);
   void keep(PeerId peer, std::size_t part, std::string bundle);
@@ -100,8 +107,7 @@ class TreePull {
   bool asks_others_ = false;  ///< for the manifest, when `holders_` are through
   std::deque<PeerId> holders_;
   std::optional<PeerId> holder_;  ///< who is asked for it
-  FarSessions::Number manifest_asked_ = 0;
-  std::string manifest_;  ///< as much as has come
+  std::optional<ManifestFetch> manifest_;
   std::vector<Part> parts_;
   std::string marks_;
   std::map<PeerId, Source> sources_;

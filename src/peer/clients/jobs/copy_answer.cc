@@ -3,6 +3,23 @@
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
+namespace {
+
+void send_unsealed(const CopyContext& context, ClientSession& session, const OpenQuestion& question,
+                   const RequestId& request) {
+  const ClusterState* state = session.state_for(question);
+  if (state == nullptr) return;
+  const std::optional<JobId> job = state->find_request(request);
+  if (!job) return session.refuse(question, Error{Code::not_found, "there is no such job"});
+  JobSpec spec = state->find_job(*job)->description->spec;
+  if (spec.sealed->empty())
+    return session.refuse(question, {Code::not_found, "the job has no encrypted values"});
+  if (!context.log_keys.unseal(*state, spec))
+    return session.refuse(question, Error{Code::not_found, "the peer lacks the key"});
+  session.answer(question, wire::SecretsAre{{{"", take_values(spec)}}});
+}
+
+}  // namespace
 
 void keep_copy(const CopyContext& context, ClientSession& session, const OpenQuestion& question,
                const wire::KeepCopy& asked) {
@@ -13,6 +30,7 @@ void keep_copy(const CopyContext& context, ClientSession& session, const OpenQue
 
 void tell_secrets(const CopyContext& context, ClientSession& session, const OpenQuestion& question,
                   const wire::AskSecrets& asked) {
+  if (*asked.unseals) return send_unsealed(context, session, question, asked.request);
   Result<std::vector<wire::Secret>> found = context.secrets.find(asked.request);
   if (!found.ok()) return session.refuse(question, found.error());
   session.answer(question, wire::SecretsAre{std::move(found).value()});

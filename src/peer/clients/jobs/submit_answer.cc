@@ -46,6 +46,10 @@ Error too_long(std::size_t bytes) {
                                     "). Put long values into a file in the job's directory"};
 }
 
+Error missing_inputs() {
+  return {Code::not_found, "the job's input files are no longer stored. Submit the job again"};
+}
+
 /// Its secrets go if it is refused for good; what only may have been lost is told again.
 void propose_submit(const SubmitContext& context, Command command, Consensus::Done told) {
   const RequestId request = std::get<command::Submit>(command).request;
@@ -107,9 +111,12 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     }
     if (Status level = check_feature_level(*state, required_level(asked_.job)); !level.ok())
       return answer(not_applied(level.error()));
+    // Otherwise the cluster would decrypt another job's values for this one.
+    if (!asked_.job.spec.sealed->empty())
+      return refuse(Error{Code::invalid, "a submission cannot contain encrypted values"});
     if (Status fine = check_secrets(asked_); !fine.ok()) return refuse(fine.error());
     if (Status valid = validate(asked_.job.requirement); !valid.ok()) return refuse(valid.error());
-    if (may_use_inputs(*state) && check_checkpoint_origin(*state)) find_trees();
+    if (may_use_inputs(*state) && check_checkpoint_origin(*state)) check_trees();
   }
 
   /// Refuses the request unless the submitter may read the checkpoints of the job that it repeats.
@@ -144,21 +151,27 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     return true;
   }
 
+  /// The refusal is the same whether another user has the tree or nobody has. The trees of a rerun
+  /// are those of a job that the submitter may read.
+  void check_trees() {
+    if (!asked_.job.tree.empty() && !artifact::Digest::from_bytes(asked_.job.tree))
+      return refuse(Error{Code::invalid, "invalid tree hash"});
+    if (has_tree_) return find_trees();
+    session().trees.check_access(trees_of(asked_.job), guarded([this](bool is_allowed) {
+                                   is_allowed ? find_trees() : refuse(missing_inputs());
+                                 }));
+  }
+
   /// They may have been brought in by a connection that is gone: their pins went with that.
   void find_trees() {
     std::vector<ContentId> trees = trees_of(asked_.job);
     std::erase_if(trees, [&](const ContentId& tree) {
       return session().trees.has_kept(tree) || context().trees.is_pinned(tree);
     });
-    if (!asked_.job.tree.empty() && !artifact::Digest::from_bytes(asked_.job.tree))
-      return refuse(Error{Code::invalid, "invalid tree hash"});
     const auto found = [this](const Status& brought) {
       if (brought.ok()) return admit_job();
       // The client has it, and is quicker than a search.
-      const bool is_missing = brought.error().code == Code::not_found;
-      refuse(is_missing ? Error{Code::not_found,
-                                "the job's input files are no longer stored. Submit the job again"}
-                        : brought.error());
+      refuse(brought.error().code == Code::not_found ? missing_inputs() : brought.error());
     };
     context().pulls.bring_all(std::move(trees), has_tree_, session().number(), guarded(found),
                               !has_tree_ || has_tree_ == context().local.identity.peer);
@@ -175,6 +188,8 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
                           all_have_reported(context().replicated.consensus()), posix::wall_clock(),
                           context().placer.can_place(*state), context().placer.unlinked(*state));
     if (auto* refused = std::get_if<wire::Refused>(&admitted)) return answer(std::move(*refused));
+    if (!context().log_keys.seal(*state, std::get<command::Submit>(admitted).job.spec))
+      return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
     Command command = std::move(std::get<command::Submit>(admitted));
     // In the log it is one of a list: a byte more.
     if (wire::encode(command).size() >= raft::entry_limit_bytes) {

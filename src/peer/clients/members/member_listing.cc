@@ -73,6 +73,7 @@ wire::Members list_members(const MembersContext& context, const ClientSession& s
                         trusted_machines(mesh),
                         *session.submitter().person,
                         {}};
+  members.roster.log_keys->clear();
   if (!session.has_every_right()) members.roster.invitations.clear();
   if (const std::optional<RemoteIdentity>& remote = session.caller().remote)
     if (const MemberRecord* own = members.roster.find(remote->key);

@@ -48,7 +48,7 @@ unsigned audience_of(const T& request) {
   else if constexpr (is_one_of<T, FetchManifest, AskParts, AskJobNotes, KeepCopy, AskSecrets,
                                AskGangKey>)
     return audience::peer | audience::worker;
-  else if constexpr (is_one_of<T, HandOver, KeepResources>)
+  else if constexpr (is_one_of<T, HandOver, KeepResources, RecordCheckpoint>)
     return audience::worker;
   else if constexpr (is_one_of<T, FollowAttempt, AskKeptJobs>)
     return audience::peer;
@@ -103,18 +103,13 @@ const char* reason_for_denial(const Caller& caller) {
   return "this request is not allowed on this kind of connection";
 }
 
-bool has_tree(const JobRecord& job, const ContentId& tree) {
-  return std::ranges::count(trees_of(*job.description), tree) > 0 ||
-         std::ranges::count(job.checkpoints, tree, &command::Checkpoint::tree) > 0;
-}
-
 bool has_input_from(const JobRecord& job, JobId producer) {
   return std::ranges::count(*job.description->spec.inputs, producer, &JobInput::job) > 0;
 }
 
 bool is_needed_for(const JobRecord& job, const wire::Question& request) {
   if (const auto* manifest = std::get_if<wire::FetchManifest>(&request))
-    return has_tree(job, manifest->tree);
+    return uses_tree(job, manifest->tree);
   if (const auto* results = std::get_if<wire::AskResults>(&request))
     return has_input_from(job, results->job);
   if (const auto* chunks = std::get_if<wire::FetchChunks>(&request))
@@ -200,6 +195,7 @@ bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Q
   if ((chunks != nullptr && !*chunks->results) || std::holds_alternative<wire::AskParts>(request) ||
       std::holds_alternative<wire::AskJobNotes>(request))
     return true;
+  if (std::holds_alternative<wire::RecordCheckpoint>(request)) return true;  // its handler checks
   // The worker's own users may view status.
   if (std::holds_alternative<wire::AskLoad>(request) ||
       std::holds_alternative<wire::AskResources>(request))

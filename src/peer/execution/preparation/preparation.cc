@@ -48,7 +48,7 @@ void Preparation::begin(TasksOrder order) {
       starting_.try_emplace(first, Starting{{std::move(order.first), std::move(attempts)}});
   if (!is_new) return;
   const std::string reason = deps_.faults.unreachable_data(entry->second.order.job, first.task);
-  reason.empty() ? find_account(first, entry->second) : give_back(first, reason);
+  reason.empty() ? find_values(first, entry->second) : give_back(first, reason);
 }
 
 void Preparation::keeper_lost() {
@@ -69,6 +69,31 @@ std::map<Fence, Preparation::Starting>::iterator Preparation::starting_with(cons
 void Preparation::fail(const Fence& attempt, const FailedToStart& failed, bool everywhere) {
   const auto starting = starting_.extract(attempt);
   for (const Fence& each : starting.mapped().attempts) deps_.failed(each, failed, everywhere);
+}
+
+/// This comes first, because the later steps add variables.
+void Preparation::find_values(const Fence& attempt, Starting& starting) {
+  if (starting.order.description.spec.sealed->empty()) return find_account(attempt, starting);
+  const JobRecord* job = deps_.replicated.known_job(starting.order.job);
+  if (job == nullptr || job->has_ended()) return retries_.add(attempt);
+  const auto found = [this, attempt](Starting& asked, const Result<std::string>& values) {
+    JobSpec& spec = asked.order.description.spec;
+    // An attempt that was stopped and assigned again may wait twice.
+    if (spec.sealed->empty()) return;
+    const Status restored = values.ok() ? restore_values(spec, values.value()) : values.error();
+    if (restored.ok()) return find_account(attempt, asked);
+    // Loss of contact must not fail the task, so only time with a reachable leader counts.
+    const PeerId leader =
+        deps_.replicated.is_open() ? deps_.replicated.consensus().facts().leader : PeerId{};
+    const Moment now = deps_.local.loop.now();
+    if (!asked.values_due || (leader != deps_.local.identity.peer && !deps_.mesh.is_linked(leader)))
+      asked.values_due = now + look_for_secrets;
+    if (now < *asked.values_due) return retries_.add(attempt);
+    fail(attempt, FailedToStart{0, 125,
+                                "cannot decrypt the job's variables and arguments: " +
+                                    restored.error().message + ". Submit the job again"});
+  };
+  deps_.values.find(*job, then(starting_, attempt, found));
 }
 
 void Preparation::find_account(const Fence& attempt, Starting& starting) {
@@ -273,7 +298,7 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
 
 void Preparation::retry(const Fence& attempt) {
   if (const auto starting = starting_.find(attempt); starting != starting_.end())
-    find_account(attempt, starting->second);
+    find_values(attempt, starting->second);
 }
 
 void Preparation::cancel_unwanted_inputs(JobId job) {

@@ -20,6 +20,7 @@
 #include "peer/execution/preparation/attempt_files.h"
 #include "peer/execution/preparation/attempt_starts.h"
 #include "peer/execution/preparation/fetch_faults.h"
+#include "peer/execution/preparation/job_values.h"
 #include "peer/execution/preparation/pending_attempts.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
@@ -39,6 +40,7 @@ class Preparation {
     FarSessions& far;
     artifact::UnpackedTrees& unpacked;
     const JobSecrets& secrets;
+    JobValues& values;
     TreePulls& pulls;
     JobTrees& trees;
     const Lender& lender;
@@ -65,6 +67,7 @@ class Preparation {
  private:
   struct Starting : PreparedAttempts {
     std::optional<Moment> secrets_due = {};  ///< they were not found yet
+    std::optional<Moment> values_due = {};   ///< likewise, for JobSpec::sealed
     bool is_activated = false;
     bool has_arguments = false;
     std::uint64_t pin = 0;  ///< that they come under
@@ -74,6 +77,7 @@ class Preparation {
 
   std::map<Fence, Starting>::iterator starting_with(const Fence& attempt);
   void fail(const Fence& attempt, const FailedToStart& failed, bool everywhere = false);
+  void find_values(const Fence& attempt, Starting& starting);
   void find_account(const Fence& attempt, Starting& starting);
   void find_inputs(const Fence& attempt, Starting& starting);
   void find_arguments(const Fence& attempt, Starting& starting);
