@@ -116,6 +116,36 @@ TEST_CASE_FIXTURE(RosterScene, "a worker reports only on itself and stores no co
     CHECK_FALSE(allows(command));
 }
 
+TEST_CASE_FIXTURE(RosterScene, "a worker cannot add a tree to its job's checkpoints at level 4") {
+  const PeerId worker{2};
+  join('w', "lab2", MemberRole::worker, worker);
+  JobDescription job;
+  job.spec.command = {"true"};
+  job.checkpoint = CheckpointWish{"state"};
+  const JobId id =
+      *state.apply(command::Submit{{7, 7}, {}, job, {{{}, worker, {1, 0, {}, ""}}}, now()}).job;
+  const command::Checkpoint saved{
+      first_attempt(state, state.placed_of(id).front()), bytes_32('t'), "", {worker}, now()};
+  CHECK(check_worker_command(state, worker, saved).ok());
+  apply(command::SetFeatureLevel{checkpoint_proof_level, now()});
+  CHECK_FALSE(check_worker_command(state, worker, saved).ok());
+  apply(saved);
+  CHECK(check_worker_command(state, worker, saved).ok());
+}
+
+TEST_CASE_FIXTURE(RosterScene, "only one of two concurrent log keys is added") {
+  apply(command::SetFeatureLevel{roster_change::AddLogKey::added_in, now()});
+  const auto key = [](char name, char reader) {
+    return LogKey{bytes_32(name), {{bytes_32(reader), "box"}}};
+  };
+  CHECK(change(roster_change::AddLogKey{"", key('1', 'a'), {}}) == "");
+  CHECK(change(roster_change::AddLogKey{bytes_32('1'), key('2', 'b'), {key('1', '2')}}) == "");
+  CHECK(change(roster_change::AddLogKey{bytes_32('1'), key('3', 'c'), {key('1', '3')}}) == "");
+  CHECK(*state.roster().log_keys == std::vector{key('1', '2'), key('2', 'b')});
+  CHECK(change(roster_change::AddLogKey{bytes_32('2'), {"short", {}}, {}}) == "invalid log key");
+  CHECK(state.audit_trail().empty());
+}
+
 TEST_CASE_FIXTURE(RosterScene, "actions on jobs do not displace membership events") {
   join('b', "bob", MemberRole::user);
   auto parts = test::parts_of(state.freeze());

@@ -11,6 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from dissononce.cipher.chachapoly import ChaChaPolyCipher
 from dissononce.dh.keypair import KeyPair
 from dissononce.dh.x25519.x25519 import X25519DH
+from dissononce.dh.private import PrivateKey
 from dissononce.hash.blake2b import Blake2bHash
 from dissononce.processing.handshakepatterns.interactive.XX import XXHandshakePattern
 from dissononce.processing.impl.cipherstate import CipherState
@@ -20,6 +21,7 @@ from dissononce.processing.modifiers.psk import PSKPatternModifier
 
 ROLES = {"peer": 1, "client": 2, "observer": 3}
 WORDS = {"peer": "gpl-cluster-key-1", "client": "gpl-client-key-1", "observer": "gpl-observer-key-1"}
+MEMBER_ROLE, MEMBER_SUBKEY = 4, 6
 SIGNING = 4
 CLIENT, LINK, RELAY = 1, 2, 3
 FINE, NO_PROTOCOL, REFUSED = 0, 1, 2
@@ -84,7 +86,7 @@ class Key:
 
     def psk(self, role):
         if self.role == "peer":
-            return self.subkey(ROLES[role])
+            return self.subkey(MEMBER_SUBKEY if role == "member" else ROLES[role])
         assert self.role == role
         return self.secret
 
@@ -157,9 +159,9 @@ class Records:
 
 
 class _Side:
-    def __init__(self, key, protocols):
+    def __init__(self, key, protocols, static=None):
         self.key, self.protocols = key, protocols
-        self.own = X25519DH().generate_keypair()
+        self.own = X25519DH().generate_keypair(static and PrivateKey(static))
         self.noise = HandshakeState(SymmetricState(CipherState(ChaChaPolyCipher()), Blake2bHash()), X25519DH())
         self.sends = self.receives = self.remote = self.protocol = None
 
@@ -188,11 +190,11 @@ class _Side:
         self.remote = self.noise.rs.data
 
 
-def initiate(key, exchange, role=None, purpose=CLIENT, protocols=(1, 1), signature=None):
+def initiate(key, exchange, role=None, purpose=CLIENT, protocols=(1, 1), signature=None, static=None):
     """Shakes hands as the initiator. `exchange(data, size)` sends `data` and gives the next `size` bytes."""
     role = role or key.role
-    side = _Side(key, protocols)
-    first = hello(ROLES[role], protocols)
+    side = _Side(key, protocols, static)
+    first = hello(MEMBER_ROLE if role == "member" else ROLES[role], protocols)
     side.begin(True, first, role)
     answer = exchange(first + side.write(b""), HELLO_BYTES)
     outcome, theirs = read_hello(answer)
@@ -206,6 +208,8 @@ def initiate(key, exchange, role=None, purpose=CLIENT, protocols=(1, 1), signatu
     payload = bytes([purpose])
     if role == "peer":
         payload += signature if signature is not None else key.sign(side.own_static)
+    elif role == "member":
+        payload += bytes(SIGNATURE_BYTES)
     exchange(side.write(payload), 0)
     side.established(True)
     return side

@@ -124,6 +124,8 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {AskLoad{}, "AUXOPWV"},
       {AskResources{job}, "AUXOPWV"},
       {KeepResources{job, {}}, ""},
+      {RecordCheckpoint{{attempt, record.description->tree, "", {}, {}}}, "W"},
+      {AskSecrets{record.request, true}, "PW"},
       {AddPool{}, "A"},
       {ControlPool{}, "A"},
       {AskPoolLog{}, "AP"},

@@ -34,6 +34,7 @@ struct Scene : FileParts {
   std::optional<TreePins> pins{std::in_place, *pool, store};
   std::optional<FarSessions> far{std::in_place, *loop, peers.connect(), seconds(60)};
   std::vector<PeerId> others;
+  PeerId untrusted;
   int looks = 0;
   std::optional<TreePulls> pulls;
   artifact::ChunkStore other = open_store(folder / "other");
@@ -42,11 +43,18 @@ struct Scene : FileParts {
   std::vector<Status> done;
 
   explicit Scene(PullLimits limits = {seconds(60), Duration{}, Duration{}, 8}, bool large = false) {
-    pulls.emplace(PullSite{*loop, *pool, store, *pins, *far,
+    pulls.emplace(PullSite{*loop,
+                           *pool,
+                           store,
+                           *pins,
+                           *far,
                            [this](const ContentId&) {
                              ++looks;
                              return others;
-                           }},
+                           },
+                           "",
+                           {},
+                           [this](PeerId peer, const ContentId&) { return peer == untrusted; }},
                   limits);
     std::vector<std::string> contents;
     for (char name = 'a'; name < 'a' + (large ? 6 : 20); ++name) {
@@ -130,6 +138,32 @@ TEST_CASE("what is here is not fetched, and of a whole tree nobody is asked") {
   CHECK(scene.done[1].ok());
   CHECK(scene.peers.at(2).heard.size() == heard);
   CHECK(scene.owners() == std::set<std::string>{"client-5", "client-6"});
+}
+
+TEST_CASE("an untrusted peer is asked for chunks only after it has shown the manifest") {
+  for (const bool has_manifest : {false, true}) {
+    Scene scene({seconds(60), seconds(60), Duration{}, 8});
+    {
+      auto intake = scene.store.intake();
+      REQUIRE(intake.value().put_encoded_tree(encoded(scene.manifest)).ok());
+      REQUIRE(intake.value().commit().ok());
+    }
+    scene.untrusted = PeerId{2};
+    scene.others = {PeerId{2}};
+    FarPeer& peer = scene.peers.at(2);
+    scene.serve(peer);
+    const auto serving = peer.answers;
+    peer.answers = [&](std::uint32_t number, const wire::Question& asked) {
+      if (has_manifest || !std::holds_alternative<wire::FetchManifest>(asked))
+        return serving(number, asked);
+      peer.say(number, wire::TreePiece{"a guess", true});
+    };
+    scene.bring(PeerId{2});
+    scene.until([&] {
+      return !scene.done.empty() || (!has_manifest && peer.asked<wire::FetchManifest>().size() > 1);
+    });
+    CHECK(chunks_asked_of(peer) == (has_manifest ? 20 : 0));
+  }
 }
 
 TEST_CASE("without a name it is looked for who has it") {
