@@ -149,6 +149,11 @@ def test_a_directory_user_has_her_name_groups_and_quota(system):
     assert "quota" in run(system, "gpl submit --cpus 2 -- true", 5001, "lab2")[2]
 
 
+def test_a_quota_from_before_directory_users_had_names_still_applies(system):
+    system.output("gpl quota 'uid 5002' --cpus 1")
+    assert "quota" in run(system, "gpl submit --cpus 2 -- true", 5002)[2]
+
+
 @pytest.mark.parametrize("row", ["local:olga olga", "local:olga olga 5002 100 /home/olga"])
 def test_the_table_can_name_a_directory_user(system, row):
     set_tables(system, row, "")

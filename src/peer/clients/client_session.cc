@@ -244,9 +244,18 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
 
 const std::string& ClientSession::user_name() {
   if (!submitter().person->empty()) return *submitter().person;
-  if (!caller_.user_name.empty()) return caller_.user_name;
-  // An isolated job connects as its owner, whose name on another machine only that job records.
   const ClusterState* state = context_.replicated.state();
+  if (!caller_.user_name.empty()) {
+    // gpl 0.2.0 knew directory users only by number, and a quota that was set then must still
+    // apply.
+    user_name_ = "uid " + std::to_string(submitter().uid);
+    const ClusterState* known = context_.replicated.known_state();
+    const bool has_old_quota =
+        known != nullptr &&
+        known->accounts().account_of(user_name_, {}).settings != QuotaSettings();
+    return has_old_quota ? user_name_ : caller_.user_name;
+  }
+  // An isolated job connects as its owner, whose name on another machine only that job records.
   const PeerId self = context_.local.identity.peer;
   if (user_name_.empty() && state != nullptr && !caller_.remote &&
       (!came_from_here() || submitter().peer != self))
