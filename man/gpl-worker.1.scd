@@ -7,7 +7,8 @@ gpl-worker - start, stop or restart this machine's worker
 # SYNOPSIS
 
 *gpl worker* [_OPTIONS_]++
-*gpl worker stop*|*restart*
+*gpl worker install* [_OPTIONS_]++
+*gpl worker stop*|*restart*|*uninstall*
 
 # DESCRIPTION
 
@@ -173,9 +174,10 @@ Compute mode Exclusive Process
 Compute mode Prohibited
 	Unusable.
 
-Cards are named by index. A card in MIG mode, a faulty card and a card that the worker
-does not offer make later indexes uncertain, so the cards after them are named by UUID.
-DeepSpeed's launcher and older versions of vLLM do not accept UUIDs.
+Cards are named by index. A card in MIG mode and a faulty card make later indexes
+uncertain, so the cards after them are named by UUID. So does a card that is outside an
+ephemeral worker's allocation or the inherited *CUDA_VISIBLE_DEVICES*. DeepSpeed's launcher
+and older versions of vLLM do not accept UUIDs.
 
 ## Locks
 
@@ -216,7 +218,7 @@ inside a Slurm job, which could end while the worker still runs.
 The worker rejects a state directory that was copied, restored or moved to another disk,
 because running it beside the original would run jobs twice. If the original is
 permanently gone, delete _peer/inode_ in the directory. On a file system with unstable
-inode numbers, such as FAT or sshfs, write *any* into that file.
+inode numbers, such as FAT or sshfs, write *any* into that file. See _docs/backup.md_.
 
 A copy of a whole disk is detected only when the two peers meet. The later one then exits
 and prints both addresses. A copy taken while an array was running may repeat the tasks
@@ -387,6 +389,43 @@ in its log. The cluster schedules jobs again once a majority of its voters has m
 - The two releases lock GPUs in different places. If several users run workers on one
   machine, upgrade them together.
 
+# STARTING AT BOOT
+
+*gpl worker install* writes the systemd user unit
+_~/.config/systemd/user/gpl-worker.service_, enables and starts it, and turns lingering on.
+If lingering is denied, the worker runs, and the command prints what an administrator must
+run and exits with 1. On macOS it installs an agent; see LAUNCHD.
+
+The unit records this binary's path, the options, and the current *PATH*, *LANG*,
+*CUDA_VISIBLE_DEVICES*, *XDG_CONFIG_HOME* and *XDG_STATE_HOME*. None may contain a control
+character or invalid UTF-8. Repeating the command replaces the unit and restarts the worker.
+
+A running worker is stopped first, and its jobs continue. Without options, the command
+keeps that worker's options. Jobs stay in the login session of a detached worker until its
+keeper exits, so a logout or shutdown can still signal them directly.
+
+On a network home directory, the unit is named gpl-worker-_HOST_.service, and starts only
+on that host.
+
+*gpl worker uninstall* stops the worker and removes the unit. Running jobs continue, and
+lingering stays on. Run it after *gpl leave* too, or the next boot creates or joins a cluster.
+
+# SHUTDOWN
+
+When systemd stops the worker because the machine shuts down, or because the user's service
+manager exits, each running job gets one SIGTERM and its *--grace* period. It gets no warning
+signal. The job is lost whatever its exit code, and *--on-loss* decides whether it runs again.
+Tasks that have not started return to the queue.
+
+The worker then takes up to a minute to store the last checkpoints and to copy them to another
+machine. If that fails, for example without a quorum, it does so after the reboot. That also
+happens if the worker was not running and its keeper gets SIGTERM.
+
+The units allow 10 minutes for all of this. systemd ends a user's units after 2 minutes, unless
+*TimeoutStopSec* of user@.service is raised. A job that is killed then resumes from its
+previous checkpoint. Jobs of a detached worker are signalled by systemd too, and may get
+SIGTERM twice. A keeper of gpl 0.2.0 saves no last checkpoint.
+
 # OTHER USERS
 
 The system unit runs one worker for all members of the group _gpl_, with the options in
@@ -401,8 +440,8 @@ runs, and jobs whose worker is stopped, reserve only their devices.
 
 # LAUNCHD
 
-On macOS, the tarball and *cmake --install* provide the agent gpl.worker.plist in place of
-the systemd units. macOS has no system worker.
+On macOS, *gpl worker install* writes the agent _~/Library/LaunchAgents/gpl.worker.plist_
+and starts it. macOS has no system worker.
 
 Restart or upgrade the worker
 	*gpl worker restart*.
@@ -414,7 +453,7 @@ Start it again
 	*launchctl kickstart gui/$(id -u)/gpl.worker*.
 
 Remove the agent
-	*launchctl bootout gui/$(id -u)/gpl.worker*, then delete your copy of the file.
+	*gpl worker uninstall*.
 
 Jobs keep running when the worker stops or restarts. Logging out may end them. The log is
 _~/Library/Logs/gpl-worker.log_. launchd restarts a failing worker every 10 seconds, even
@@ -443,8 +482,8 @@ An owner gets a generated account unless _/etc/gpl-accounts_ has a line for them
 
 _OWNER_ is *member:*_NAME_, *client:*_KEY_, or *local:*_USER_ with the name or ID of a user
 who submits on this machine. The file _/var/lib/gpl/accounts/UID/owner_ shows the key of a
-client that has run a job. Without the last three fields, the account must be in
-_/etc/passwd_. The accounts root and gpl are refused. *#* starts a comment.
+client that has run a job. Without the last three fields, the account is
+looked up. The accounts root and gpl are refused. *#* starts a comment.
 
 The table must be a regular file that the worker can read and only root can write to. Its
 limits are 1 MiB, and 4096 bytes per line. Changes apply to jobs that start afterwards. While
@@ -452,13 +491,36 @@ the table is invalid, the worker takes no jobs. If only one owner's account cann
 that owner's jobs wait.
 
 The owner of a job is a member, otherwise a client key, otherwise a user of one machine.
-Use the long form of a line for an account from LDAP. Overlays of large directories need
-Linux 5.19; older kernels copy the files. To move _/var/lib/gpl_ to another disk, use a
+Overlays of large directories need Linux 5.19; older kernels copy the files. To move _/var/lib/gpl_ to another disk, use a
 bind mount instead of a symbolic link.
 
 With *isolate_jobs = false* in _/etc/gpl/gpl.toml_, the worker runs all jobs as *gpl*,
 without cgroups. They can then read the key, and can use the helper to act as any job
 account. To prevent that, run *sudo systemctl mask --now gpl-helper.socket*.
+
+## Shared accounts
+
+The line *shared-accounts* in _/etc/gpl-accounts_ states that the cluster's system workers
+have the same users. The worker then records the name and ID of each user who submits on
+its socket, and runs jobs that have such a record under that account. Users with the same
+name and ID are one owner. A *local:* line takes precedence on the submitting machine.
+
+Nothing is recorded by a rootless worker, by a machine with the role *worker*, or while the
+cluster has a machine older than 0.3.0. Nothing is recorded for an ID below *UID_MIN* of
+*login.defs*(5), from 61184 to 65535, or in gpl's own range. A name must have at most 64
+letters, digits and characters of *.\_@-*. Jobs without a record, and all jobs on a machine
+without the line, get generated accounts. gpl 0.2.0 rejects a table with this line.
+
+A job under a shared account has that account's groups except root, and the groups of the
+user *gpl*.
+
+## Directory users
+
+An account in _/etc/passwd_ has the groups in _/etc/group_. Any other is looked up with
+_/usr/bin/getent_, which may take 5 seconds for each query. Results are kept for 10 seconds.
+While a machine cannot find an account, or has another ID for a shared one, the job returns
+to the queue, and *gpl explain* gives the reason. With shared accounts, a user whose name the
+worker has not been able to look up since its start cannot submit.
 
 ## Limitations
 
@@ -509,6 +571,7 @@ it.
 SIGTERM, SIGINT, SIGHUP
 	The peer exits, and its jobs keep running under the keeper. *gpl worker stop* sends
 	SIGTERM and waits for the exit. To let the jobs finish first, use *gpl peers drain*.
+	See also SHUTDOWN.
 
 SIGUSR1
 	The worker executes the file that it was started from again, with the same options.
@@ -592,7 +655,7 @@ The option *--system* is reserved, and this version rejects it.
 
 *2*
 	The usage is invalid, *--join* was given without a cluster key, or the offer exceeds
-	the machine's resources.
+	the machine's resources. Under systemd 248 or newer, also: the state directory is a copy.
 
 # FILES
 
@@ -627,7 +690,7 @@ _peer.log_
 # NOTES
 
 systemd ends a user's processes and services at the last logout, unless lingering is
-enabled with *loginctl enable-linger*. *gpl worker --detach* and *gpl doctor* warn if it
+enabled, which *gpl worker install* does. *gpl worker --detach* and *gpl doctor* warn if it
 is disabled.
 
 As process 1 of a container, the worker reaps orphaned processes.
