@@ -120,7 +120,12 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
     if (path.size() > 1 && path.starts_with('/') && ::access(path.c_str(), F_OK) == 0)
       directories.insert(path);
   };
-  add_if_present(inside["TMPDIR"]);
+  // The guard of an isolated job creates its TMPDIR later.
+  if (command.account &&
+      std::ranges::count(order.description.spec.env, "TMPDIR", &EnvironmentVariable::name) == 0)
+    directories.insert(inside["TMPDIR"]);
+  else
+    add_if_present(inside["TMPDIR"]);
   launch.lifeline_directory_ =
       directories.contains(inside["TMPDIR"]) ? inside["TMPDIR"] : command.working_folder;
   if (is_apptainer_like(*runtime)) {

@@ -193,7 +193,7 @@ int be_container_init(const std::string& lifeline_path, std::uint32_t umask,
   if (got == 0) return 128 + SIGKILL;
   Result<posix::Signals> children = posix::Signals::create({SIGCHLD});
   if (!children.ok()) return report_init_failure(children.error().message, exit_own_failure);
-  ::umask(static_cast<mode_t>(umask));
+  ::umask(umask & 0777U);
   const pid_t first = ::fork();
   if (first < 0)
     return report_init_failure(posix::io_error("cannot fork").message, exit_own_failure);

@@ -23,8 +23,8 @@
 #include "gpl/startup/enrolment.h"
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
-#include "startup/service_manager.h"
 #include "startup/pod_memory_watch.h"
+#include "startup/service_manager.h"
 
 namespace gpl::startup {
 namespace {

@@ -13,7 +13,8 @@
 namespace {
 
 void require_below(const std::string& path, const std::string& directory) {
-  if (!path.starts_with(directory) || std::filesystem::path(path).lexically_normal() != path) std::abort();
+  if (!path.starts_with(directory) || std::filesystem::path(path).lexically_normal() != path)
+    std::abort();
 }
 
 }  // namespace
@@ -32,10 +33,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     require_below(unmount->path, "/var/lib/gpl/");
   } else if (const auto* open = std::get_if<Open>(&*request)) {
     for (const std::string& node : open->hidden_nvidia) require_below(node, "/dev/nvidia");
-    for (const std::string& node : open->hidden_renders) require_below("/dev/dri/" + node, "/dev/dri/renderD");
+    for (const std::string& node : open->hidden_renders)
+      require_below("/dev/dri/" + node, "/dev/dri/renderD");
     constexpr std::uint32_t worker = 999;
     const auto account = gpl::config::resolve_account(open->owner, {worker, worker});
-    if (account.ok() && (account.value().uid == 0 || account.value().uid == worker || account.value().gid == 0))
+    if (account.ok() &&
+        (account.value().uid == 0 || account.value().uid == worker || account.value().gid == 0))
       std::abort();
   }
   return 0;

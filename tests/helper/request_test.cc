@@ -20,8 +20,9 @@ TEST_CASE("each kind of request survives its encoding") {
 }
 
 TEST_CASE("a path must be a plain one below the worker's directory") {
-  for (const std::string path : {"", "/etc", "/var/lib/gpl", "/var/lib/gpl/", "/var/lib/gpl2/a", "/var/lib/gpl/../../../etc",
-                                 "/var/lib/gpl/a/./b", "/var/lib/gpl//a", "var/lib/gpl/a"}) {
+  for (const std::string path :
+       {"", "/etc", "/var/lib/gpl", "/var/lib/gpl/", "/var/lib/gpl2/a", "/var/lib/gpl/../../../etc",
+        "/var/lib/gpl/a/./b", "/var/lib/gpl//a", "var/lib/gpl/a"}) {
     CAPTURE(path);
     CHECK(!decode_request(encode_request(Unmount{path})));
     CHECK(!decode_request(encode_request(Mount{Mount::Kind::writable, path, "/var/lib/gpl/a"})));
@@ -30,13 +31,15 @@ TEST_CASE("a path must be a plain one below the worker's directory") {
 }
 
 TEST_CASE("only the nodes of GPUs can be hidden") {
-  for (const std::string node : {"/etc/passwd", "/dev/nvidiactl", "/dev/nvidia0/../sda", "../sda", ""})
+  for (const std::string node :
+       {"/etc/passwd", "/dev/nvidiactl", "/dev/nvidia0/../sda", "../sda", ""})
     CHECK(!decode_request(encode_request(Open{"", "gpl-0", {node}, {}})));
 }
 
 TEST_CASE("a closed socket is not a response") {
   CHECK(decode_response(encode_response(pid_t{7})).value() == 7);
-  CHECK(decode_response(encode_response(gpl::Error{gpl::Code::io, "why"})).error().message == "why");
+  CHECK(decode_response(encode_response(gpl::Error{gpl::Code::io, "why"})).error().message ==
+        "why");
   CHECK(decode_response("").error().code == gpl::Code::busy);
 }
 }  // TEST_SUITE("helper requests")

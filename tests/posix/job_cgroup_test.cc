@@ -18,7 +18,8 @@ TEST_CASE("only the parent of a version 2 supervisor cgroup counts as delegated"
   CHECK(gpl::posix::parse_delegated_cgroup("1:cpu:/\n0::/a.service/gpl-supervisor\n") ==
         "/a.service");
   for (const char* text :
-       {"", "0::/a.service", "4:memory:/a/gpl-supervisor", "0::/../gpl-supervisor", "0::/system.slice/gpl-worker.service/gpl-supervisor"})
+       {"", "0::/a.service", "4:memory:/a/gpl-supervisor", "0::/../gpl-supervisor",
+        "0::/system.slice/gpl-worker.service/gpl-supervisor"})
     CHECK(!gpl::posix::parse_delegated_cgroup(text));
 }
 
@@ -27,7 +28,8 @@ TEST_CASE("a job's cgroup sets its limits and reads the kernel's events") {
   const TemporaryFolder parent;
   CHECK(!gpl::posix::JobCgroup::create(parent.path(), {4096, 9, true}));  // no controllers
   const std::string job = "job-" + std::to_string(::getpid()) + "/";
-  for (const char* name : {"memory.max", "pids.max", "memory.oom.group", "cgroup.procs", "cpu.weight"})
+  for (const char* name :
+       {"memory.max", "pids.max", "memory.oom.group", "cgroup.procs", "cpu.weight"})
     parent.write(job + name, "");
   const auto cgroup = gpl::posix::JobCgroup::create(parent.path(), {4096, 9, true}, 3);
   REQUIRE(cgroup.get() != nullptr);

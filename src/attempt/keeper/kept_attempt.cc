@@ -11,6 +11,7 @@
 #include "attempt/isolation/errands.h"
 #include "attempt/keeper/restarted_logs.h"
 #include "gpl/attempt/actor_socket.h"
+#include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -18,7 +19,6 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/tcp_sockets.h"
-#include "gpl/attempt/docker_lifeline.h"
 
 namespace gpl::attempt {
 namespace {
@@ -219,9 +219,9 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   };
   add_tree_of(ended() ? 0 : pid());
   for (const auto& [number, exec] : execs_) add_tree_of(exec->pid());
-  auto found =
-      find_listener(space() ? sockets_in(*space(), processes) : posix::sockets_of(with_docker_processes(processes)),
-                    wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
+  auto found = find_listener(space() ? sockets_in(*space(), processes)
+                                     : posix::sockets_of(with_docker_processes(processes)),
+                             wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
   found.request = {order().fence, wanted_port};
   if (found.is_exposed && exposed_ports_.insert(found.port).second)
     tell_user(format_exposure(found.port, site().offer.name));

@@ -5,13 +5,13 @@
 #include <string>
 #include <utility>
 
+#include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/client/port_forward.h"
 #include "gpl/net/dialer.h"
 #include "gpl/net/tunnel_end.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/tcp_sockets.h"
-#include "gpl/attempt/docker_lifeline.h"
 
 namespace gpl::client {
 namespace {
@@ -66,7 +66,9 @@ void LocalForward::connect(const std::shared_ptr<Relay>& relay) {
   };
   if (!is_listening() && next_search_ <= loop_.now()) {
     next_search_ = loop_.now() + server_search_interval;
-    server_ = attempt::find_listener(posix::sockets_of(attempt::with_docker_processes(posix::descendants(false))), job_port_, true);
+    server_ = attempt::find_listener(
+        posix::sockets_of(attempt::with_docker_processes(posix::descendants(false))), job_port_,
+        true);
     if (server_.is_exposed) listener_->warn(attempt::format_exposure(job_port_, "this machine"));
   }
   // The relay owns the timer and the dialer, so it is alive when they call.

@@ -54,7 +54,8 @@ std::vector<std::string> scope_launcher() {
   const std::size_t unit_at = cgroups.find("/gpl-worker", cgroups.find("/user@"));
   const posix::Program launcher = posix::find_program({{"systemd-run"}, {}, "/"});
   if (unit_at == std::string::npos || launcher.failure.errno_value != 0) return {};
-  const std::string unit = cgroups.substr(unit_at + 1, cgroups.find_first_of("/\n", unit_at + 1) - unit_at - 1);
+  const std::string unit =
+      cgroups.substr(unit_at + 1, cgroups.find_first_of("/\n", unit_at + 1) - unit_at - 1);
   return {launcher.path,
           "--user",
           "--scope",
@@ -64,7 +65,8 @@ std::vector<std::string> scope_launcher() {
           "--description=gpl jobs",
           "--property=Delegate=yes",
           "--property=TasksMax=infinity",
-          "--property=TimeoutStopSec=10min", "--property=Before=" + unit,
+          "--property=TimeoutStopSec=10min",
+          "--property=Before=" + unit,
           "--"};
 }
 
