@@ -368,7 +368,7 @@ void AttemptRun::take_turn(Moment now) {
       link_->reader = this;
       take_output(std::move(ready_->out), std::move(ready_->err));
       ready_.reset();
-      if (ending_) runner_->end(grace_.count_ms);
+      if (ending_) end(grace_);
       take_events(now);
       break;
     case Runner::Turn::missed:

@@ -167,7 +167,7 @@ def test_a_private_directory_is_refused_with_the_name_of_the_account(system):
 
 @pytest.mark.parametrize("line, owner, message", [
     ("local:ana gpl", "root", "cannot run jobs"), ("local:ana bob", "gpl", "only root can write"),
-    ("ana ana", "root", "line 1"),
+    ("ana ana", "root", "gpl-accounts:1:"),
 ])
 def test_a_job_waits_while_the_table_is_unusable(system, line, owner, message):
     system.output(f"echo {line} > /etc/gpl-accounts; chown {owner} /etc/gpl-accounts")

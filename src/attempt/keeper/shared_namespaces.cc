@@ -1,14 +1,17 @@
 #include "attempt/keeper/shared_namespaces.h"
 
+#include <sys/stat.h>
+
 #include <utility>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 
 namespace gpl::attempt {
 namespace {
 
 constexpr Duration namespace_idle_time = seconds(2);
-/// A namespace has a copy of /etc/passwd, which new attempts should not find outdated.
+/// So that new attempts do not depend on a mount of a home directory that was replaced long ago.
 constexpr Duration max_namespace_age = seconds(60);
 
 std::string namespace_key(const Isolation& isolation, const probe::DeviceNodes& hidden) {
@@ -17,6 +20,10 @@ std::string namespace_key(const Isolation& isolation, const probe::DeviceNodes& 
       {*isolation.owner, account.name, joined(hidden.nvidia, ","), joined(hidden.drm, ",")}, " ");
   for (const std::uint32_t id : {account.uid, account.gid}) key += " " + std::to_string(id);
   for (const std::uint32_t id : account.groups) key += "," + std::to_string(id);
+  // A namespace has copies of these, and loses its mounts of them when they are replaced.
+  for (const char* database : {"/etc/passwd", "/etc/group"})
+    if (struct stat file{}; ::stat(database, &file) == 0)
+      key += " " + std::to_string(posix::ctime_ns(file));
   return key;
 }
 
