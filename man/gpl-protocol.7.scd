@@ -1599,6 +1599,9 @@ sealed@4)
 	at most 100 inputs. The worker adds them to the tree, and sends its keeper a
 	description without inputs.
 
+*checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4)
+	The command of the same name.
+
 *checkpoint wish* (folder, every, rerun of@4, resumes@4, is given@4)
 	With _resumes_, the job inherits the newest checkpoints along the chain of _rerun of_.
 	_Is given_ means that an input from another job fills the directory.
