@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from capabilities import needs
 from cluster import Cluster
-from conftest import eventually
+from conftest import eventually, worker_cpus
 from processes import alive
 
 pytestmark = [pytest.mark.keeps_files, needs("ptrace_attach")]
@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.keeps_files, needs("ptrace_attach")]
 
 @pytest.fixture
 def node(run, gpl):
-    with Cluster(gpl, run.base, 1, ["cpus = 2\n"]) as cluster:
+    with Cluster(gpl, run.base, 1) as cluster:
         yield cluster.nodes[0]
 
 
@@ -39,9 +39,10 @@ def injected(node, fault):
 
 
 def test_a_stalled_sync_holds_up_only_outcomes(node):
+    if worker_cpus() < 2:
+        pytest.skip("needs two CPUs")
     pid_file = node.place.base / "pid"
-    printer = node.submit("--cpus", "0.1", "--", "sh", "-c",
-                          f"echo $$ >{pid_file}; while :; do echo tick; sleep 0.05; done")
+    printer = node.submit("--", "sh", "-c", f"echo $$ >{pid_file}; while :; do echo tick; sleep 0.05; done")
     pid = int(eventually(lambda: pid_file.exists() and pid_file.read_text()))
     with injected(node, "delay_enter=600s") as has_stalled:
         finished = node.submit("--", "echo", "done")

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 from cluster import Cluster
-from conftest import eventually
+from conftest import eventually, worker_cpus
 
 pytestmark = pytest.mark.keeps_files
 
@@ -36,10 +36,12 @@ def check_resumed(node, job, save=b"last"):
 
 
 def test_a_single_machine_resumes_from_the_last_save_and_a_job_that_must_not_repeat_is_lost(run, gpl):
+    if worker_cpus() < 2:
+        pytest.skip("needs two CPUs")
     with Cluster(gpl, run.base, 1) as cluster:
         [node] = cluster.nodes
-        again = start_job(node, "--cpus", "0.1", "--on-loss", "restart")
-        once = start_job(node, "--cpus", "0.1")
+        again = start_job(node, "--on-loss", "restart")
+        once = start_job(node)
         set_system_state(node, "stopping")
         assert node.stop() == 0
         eventually(lambda: not node.others())

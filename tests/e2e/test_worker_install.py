@@ -1,7 +1,9 @@
 """gpl worker install and uninstall, with stand-ins for systemctl, loginctl and launchctl."""
+import contextlib
 import os
 import plistlib
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -51,6 +53,10 @@ def place(run):
     (run.home / "Library/Logs").mkdir(parents=True)
     yield run
     run("worker", "stop")
+    for process in alive():
+        if process.name == "gpl-keeper":  # it may still be waiting for its first peer
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(process.pid, signal.SIGTERM)
     eventually(lambda: not alive())
 
 
