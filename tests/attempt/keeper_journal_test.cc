@@ -197,13 +197,14 @@ TEST_CASE("a journal is tidied while nobody waits, before it is full") {
   KeeperJournal journal = open_in(folder);
   const ino_t first = inode_of(folder / "exits");
   journal.tidy();
-  CHECK(inode_of(folder / "exits") == first);
+  CHECK_FALSE(journal.pending_sync());
   const std::string words(1000, 'w');
   for (std::uint64_t i = 1; inode_of(folder / "exits") == first; ++i) {
     REQUIRE(i < 230);
     REQUIRE(journal.keep({exit_of(i, Lost{words})}).ok());
     journal.discarded(fence(i));
     journal.tidy();
+    while (journal.pending_sync()) REQUIRE(journal.synced(success()).ok());
   }
   CHECK(numbers_in(folder).empty());
 }

@@ -11,6 +11,7 @@
 #include <fstream>
 #include <iterator>
 #include <map>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -510,8 +511,11 @@ TEST_CASE("no child stays a zombie") {
     scene.start(i, "(setsid sh -c 'exit 0' &) ; sh -c true &");
   for (std::uint64_t i = 1; i <= 20; ++i) CHECK(scene.outcome(i) == Outcome{Exited{0}});
   CHECK(eventually([&] {
-    return proc_file(scene.keeper(), "task/" + std::to_string(scene.keeper()) + "/children")
-        .empty();
+    std::istringstream children(
+        proc_file(scene.keeper(), "task/" + std::to_string(scene.keeper()) + "/children"));
+    for (pid_t pid = 0; children >> pid;)
+      if (!is_alive(pid) || proc_file(pid, "comm") != "gpl-sync\n") return false;
+    return true;
   }));
 }
 
