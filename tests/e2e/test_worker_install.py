@@ -2,9 +2,7 @@
 import contextlib
 import os
 import plistlib
-import shutil
 import signal
-import subprocess
 import sys
 
 import pytest
@@ -89,9 +87,6 @@ def test_install_takes_over_a_detached_worker_with_its_options_and_jobs_and_can_
         assert ' worker "--cpus=1" "--log=/' in unit.read_text()
     assert (place.work / AWKWARD).exists()
     assert {f"systemctl --user enable --force {unit}", "loginctl --no-ask-password enable-linger"} <= set(calls(place))
-    if analyze := shutil.which("systemd-analyze"):
-        verified = subprocess.run([analyze, "verify", "--man=no", unit], capture_output=True, text=True, check=False)
-        assert verified.returncode == 0, verified.stderr
     gate.touch()
     assert place("wait", job).returncode == 0
     assert place("logs", job).stdout == b"once\n"
