@@ -36,9 +36,12 @@ struct LogKeyScene : SessionScene {
     change(roster_change::Invite{std::string(32, 'h'), "w", MemberRole::worker, seconds(60), {}});
   }
   JobSpec sealed_spec() {
-    JobSpec spec = plain;
-    cluster->events().tick.publish();
-    until([&] { return cluster->log_keys().seal(state(), spec); });
+    JobSpec spec;
+    events.tick.publish();
+    until([&] {
+      spec = plain;
+      return keys.seal(state(), spec);
+    });
     return spec;
   }
   /// Whether a machine with this static key and without the cluster key can decrypt the spec.
@@ -47,11 +50,13 @@ struct LogKeyScene : SessionScene {
     options.key = key.derive(auth::Role::member).value();
     options.own = pair;
     peer::ClusterEvents unused;
-    peer::LogKeys keys(local, options, cluster->replicated(), unused);
-    return keys.unseal(state(), spec) && spec == plain;
+    peer::LogKeys other(local, options, cluster->replicated(), unused);
+    return other.unseal(state(), spec) && spec == plain;
   }
 
   JobSpec plain;
+  peer::ClusterEvents events;  ///< a tick here reaches no other component
+  peer::LogKeys keys{local, cluster->mesh().options(), cluster->replicated(), events};
 };
 
 MemberRecord admin_machine(const std::string& name, const auth::KeyPair& pair, PeerId peer) {
@@ -71,7 +76,7 @@ TEST_CASE_FIXTURE(
   const auth::KeyPair machine = auth::draw_key_pair();
   invite_worker();
   JobSpec early = plain;
-  CHECK_FALSE(cluster->log_keys().seal(state(), early));
+  CHECK_FALSE(keys.seal(state(), early));
   early = sealed_spec();
   CHECK(early.env == std::vector<EnvironmentVariable>{{"A", ""}, {"EMPTY", ""}});
   CHECK(early.calls == "");
@@ -84,7 +89,7 @@ TEST_CASE_FIXTURE(
   change(roster_change::Revoke{"new", {}});
   JobSpec late = sealed_spec();
   CHECK_FALSE(can_read(machine, late));
-  CHECK((cluster->log_keys().unseal(state(), late) && late == plain));
+  CHECK((keys.unseal(state(), late) && late == plain));
 }
 
 TEST_CASE_FIXTURE(LogKeyScene,
@@ -100,7 +105,7 @@ TEST_CASE_FIXTURE(LogKeyScene,
         {auth::bytes_of(reader), auth::seal(auth::bytes_of(next.secret), reader)});
   change(roster_change::AddLogKey{state().roster().log_keys->back().key, unchained, {}});
   CHECK_FALSE(can_read(machine, early));
-  cluster->events().tick.publish();
+  events.tick.publish();
   until([&] { return can_read(machine, early); });
 }
 
