@@ -3,11 +3,9 @@ import json
 import shlex
 
 import pytest
-from conftest import ROOT
 from container import poll
-from system_worker import private_system
+from system_worker import CAPABILITIES, private_system
 
-CAPABILITIES = "+chown,+dac_override,+fowner,+kill,+setgid,+setuid,+sys_admin,+sys_chroot,+sys_ptrace"
 # lab2 has its own account table, and another user ID for eve.
 START_LAB2 = f"""
 hostname lab2
@@ -20,12 +18,15 @@ setpriv --reuid=gpl --regid=gpl --init-groups --inh-caps={CAPABILITIES} --ambien
     env HOME=/var/lib/gpl gpl worker --join=127.0.0.1:7457 --listen 127.0.0.1:7458 --detach
 """
 # Results are cached for some seconds, so each test has its own users. Of lost, it knows only the ID.
+# It knows half for the worker, but at first not for the root helper.
 GETENT = """#!/bin/sh
 case "$1 $2" in
     "passwd nina" | "passwd 5001") echo nina:x:5001:100::/home/nina:/bin/sh ;;
     "passwd olga" | "passwd 5002") echo olga:x:5002:100::/home/olga:/bin/sh ;;
     "passwd 5003") echo lost:x:5003:100::/:/bin/sh ;;
     "passwd 5005") echo $$ >/tmp/getent-hangs; exec sleep 600 ;;
+    "passwd half" | "passwd 5006") [ -e /tmp/directory-is-back ] || [ "$(id -u)" != 0 ] || exit 2
+        echo half:x:5006:100::/:/bin/sh ;;
     "initgroups "*) echo "$2    0 100 7000" ;;
     *) exit 2 ;;
 esac
@@ -34,11 +35,8 @@ esac
 
 @pytest.fixture(scope="module")
 def system(gpl, tmp_path_factory):
-    unit = (ROOT / "share/systemd/system/gpl-worker.service.in").read_text().replace("@GPL_PROGRAM@", "/usr/bin/gpl")
-    directory = tmp_path_factory.mktemp("system")
-    with private_system(directory, gpl) as system:
-        system.output(f"""install payload /usr/bin/gpl; mkdir -p /usr/lib/systemd/system /etc/gpl
-            printf %s {shlex.quote(unit)} > /usr/lib/systemd/system/gpl-worker.service
+    with private_system(tmp_path_factory.mktemp("system"), gpl) as system:
+        system.output("""install payload /usr/bin/gpl; mkdir -p /etc/gpl
             printf 'mdns = false\\nlisten = "127.0.0.1:7457"\\n' > /etc/gpl/gpl.toml
             useradd --system --user-group --home-dir /var/lib/gpl gpl
             useradd --system --create-home --groups gpl robot""")
@@ -46,7 +44,7 @@ def system(gpl, tmp_path_factory):
             system.add_user(user)
         system.start_worker()
         # The state directory is on a file system that has ID-mapped mounts.
-        system.output(f"""rm /usr/bin/getent; printf %s {shlex.quote(GETENT)} > /usr/bin/getent; chmod 755 /usr/bin/getent
+        system.output(f"""printf %s {shlex.quote(GETENT)} | install /dev/stdin /usr/bin/getent
             install -d -o gpl -g gpl -m 750 /var/lib/gpl/lab2 /run/lab2/var/lib/gpl /run/lab2/run/gpl
             mount --bind /var/lib/gpl/lab2 /run/lab2/var/lib/gpl
             touch /etc/gpl-accounts /etc/machine-id /run/lab2/gpl-accounts
@@ -97,10 +95,10 @@ def test_a_job_runs_as_its_submitter_and_is_hers_on_the_other_machine(system):
 
 
 def test_the_owner_enters_updates_and_cancels_from_the_other_machine(system):
-    number = output(system, "gpl submit --on lab1 -- sh -c 'echo up; exec sleep 600'", "ana").strip()
+    number = output(system, "gpl submit --exclude lab2 -- sh -c 'echo up; exec sleep 600'", "ana").strip()
     poll(lambda: system.run(f"gpl logs {number}")[1], "the job's output")
     assert output(system, f"gpl exec {number} -- id -un; gpl cancel --wait {number} >&2", "ana", "lab2") == "ana\n"
-    serve = "gpl serve --name web -- python3 -m http.server --bind 127.0.0.1 {port}"
+    serve = "gpl serve --detach --name web -- sleep 600"
     output(system, serve, "ana")
     assert "another user" in run(system, serve, "bob", "lab2")[2]
     output(system, serve, "ana", "lab2")
@@ -125,9 +123,21 @@ def test_a_client_cannot_claim_an_account_by_its_name(system):
     assert output(system, script, "ana").startswith("gpl-")
 
 
+def test_a_rootless_worker_does_not_vouch_for_its_user(system):
+    key = system.output("gpl key show", "gpl").strip()
+    script = f"""echo {shlex.quote(key)} | gpl key set >&2; echo 'mdns = false' > ~/.config/gpl/gpl.toml
+                 gpl worker --join=127.0.0.1:7457 --listen 127.0.0.1:7459 --detach >&2
+                 trap 'gpl leave >&2' EXIT; gpl run --on lab2 -- id -un"""
+    assert output(system, script, "ana").startswith("gpl-")
+
+
+def test_a_job_submits_further_jobs_as_its_owner(system):
+    assert output(system, "gpl run --on lab2 -- gpl run --exclude lab2 -- id -un", "ana") == "ana\n"
+
+
 def test_a_line_of_the_table_takes_precedence(system):
     set_tables(system, "shared-accounts\nlocal:ana bob", "shared-accounts\nlocal:ana bob")
-    assert output(system, "gpl run --on lab1 -- id -un; gpl run --on lab2 -- id -un", "ana") == "bob\nana\n"
+    assert output(system, "gpl run --exclude lab2 -- id -un; gpl run --on lab2 -- id -un", "ana") == "bob\nana\n"
 
 
 def test_a_job_that_is_submitted_while_the_table_has_a_typo_keeps_its_account(system):
@@ -157,11 +167,17 @@ def test_a_quota_from_before_directory_users_had_names_still_applies(system):
 @pytest.mark.parametrize("row", ["local:olga olga", "local:olga olga 5002 100 /home/olga"])
 def test_the_table_can_name_a_directory_user(system, row):
     set_tables(system, row, "")
-    assert output(system, "gpl run --on lab1 -- id -u", 5002) == "5002\n"
+    assert output(system, "gpl run --exclude lab2 -- id -u", 5002) == "5002\n"
 
 
 def test_a_job_waits_while_the_directory_lacks_its_account(system):
     await_reason(system, output(system, "gpl submit -- true", 5003).strip(), "'getent passwd lost' finds no such user")
+
+
+def test_a_job_waits_if_the_directory_fails_just_before_its_start(system):
+    number = output(system, "gpl submit --exclude lab2 -- id -u", 5006).strip()
+    await_reason(system, number, "'getent passwd half' finds no such user")
+    assert system.output(f"touch /tmp/directory-is-back; gpl wait {number}; gpl logs {number}") == "5006\n"
 
 
 def test_a_user_without_a_name_cannot_submit(system):
@@ -173,6 +189,6 @@ def test_a_hung_directory_does_not_delay_other_users(system):
     """It comes last, because after a timeout the worker avoids the directory for a while."""
     with system.start(command("gpl submit -- true", 5005)) as hung:
         poll(lambda: system.run("test -s /tmp/getent-hangs")[0] == 0, "getent to start")
-        assert output(system, "gpl run --on lab1 -- id -un", "ana") == "ana\n"
+        assert output(system, "gpl run --exclude lab2 -- id -un", "ana") == "ana\n"
         system.output("kill $(cat /tmp/getent-hangs) || true")
         assert "cannot determine your account" in hung.communicate(timeout=60)[1]

@@ -14,7 +14,8 @@ ACCEPT = "rm /var/lib/gpl/*/peer/inode && systemctl start gpl-worker"
 
 
 def submit(guest, options):
-    return guest.out(f"mkdir -p work && cd work && echo input >file && gpl submit {options} -- cat file", "alice").strip()
+    script = f"mkdir -p work && cd work && echo input >file && gpl submit {options} -- cat file"
+    return guest.out(script, "alice").strip()
 
 
 def test_a_restored_worker_explains_itself_once_and_then_has_its_queue(guest):
