@@ -66,6 +66,13 @@ class Guest(Machine):
     def await_worker(self, name="lab1"):
         poll(lambda: self.succeeds(f"test -d /run/gpl && gpl peers | grep -q '^{name} .*up'"), f"the worker {name}")
 
+    def submit_held(self, arguments, user):
+        """Submits a job from ~/work that starts on lab1 after `gpl release`. Returns its number."""
+        self.run("gpl peers drain")
+        job = self.out(f"mkdir -p work && cd work && gpl submit --allow-pending --on lab1 {arguments}", user).strip()
+        self.run(f"gpl hold {job} && gpl peers resume")
+        return job
+
     def mount_nfs(self, mount_point="/srv/nfs", options="vers=4.2"):
         """Mounts a world-writable export with root_squash, also after a reboot. Returns the exported directory."""
         exported = "/srv/exports/" + mount_point.strip("/").replace("/", "-")

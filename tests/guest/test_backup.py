@@ -19,7 +19,7 @@ def submit(guest, options):
 
 
 def test_a_restored_worker_explains_itself_once_and_then_has_its_queue(guest):
-    ended, held = submit(guest, ""), submit(guest, "--hold")
+    ended, held = submit(guest, ""), guest.submit_held("-- cat file", "alice")
     guest.run(f"gpl wait {ended}")
     guest.run(BACK_UP)
     guest.await_worker()
@@ -38,7 +38,8 @@ def test_a_restored_worker_explains_itself_once_and_then_has_its_queue(guest):
 
 def test_a_cluster_continues_from_the_backup_of_one_machine(guest):
     lab2 = guest.add_worker()
-    held = submit(guest, "--hold")
+    submit(guest, "--on lab2")
+    held = guest.submit_held("-- cat file", "alice")
     guest.run(BACK_UP)
     guest.await_worker()
     guest.run(f"gpl wait {submit(guest, '--on lab2')}")

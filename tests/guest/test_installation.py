@@ -7,7 +7,7 @@ def test_a_user_who_logs_in_runs_a_job_under_an_account_of_its_own(guest):
 
 
 def test_a_queued_job_survives_a_power_cut(guest):
-    job = guest.out("mkdir -p work && cd work && gpl submit --hold -- echo survived", "alice").strip()
+    job = guest.submit_held("-- echo survived", "alice")
     guest.power_cut()
     guest.await_worker()
     guest.run(f"gpl release {job} && gpl wait {job}", "alice")

@@ -25,7 +25,7 @@ def test_a_job_reads_its_owners_home_on_another_machine_and_is_hers_there(guest)
 def test_a_directory_users_job_waits_through_an_outage_and_then_runs_as_her(guest):
     guest.put("/etc/gpl-accounts", "shared-accounts\n")
     add_nina(guest)
-    job = guest.out("gpl submit --hold --no-stage -- sh -c 'id -un; id -Gn'", "nina").strip()
+    job = guest.submit_held("--no-stage -- sh -c 'id -un; id -Gn'", "nina")
     guest.run(f"rm /etc/userdb/nina.user; gpl release {job}")
     poll(lambda: "finds no such user" in " ".join(guest.out(f"gpl explain {job}", check=False).split()), "the reason")
     add_nina(guest)
