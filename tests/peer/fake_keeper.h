@@ -57,7 +57,7 @@ class FakeKeeper {
   std::vector<T> heard() const {
     std::vector<T> some;
     for (const wire::PeerToKeeper& each : heard_) {
-      if (const T* one = std::get_if<T>(&each)) some.push_back(*one);
+      if (const T* match = std::get_if<T>(&each)) some.push_back(*match);
     }
     return some;
   }
