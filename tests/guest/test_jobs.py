@@ -27,7 +27,7 @@ def test_a_paused_nfs_server_holds_up_only_its_own_job(guest):
 
 def test_a_guard_ends_its_job_when_the_keeper_stalls_beyond_the_lease(guest):
     script = "echo $GPL_ATTEMPT; [ $GPL_ATTEMPT = 2 ] || exec sleep 777"
-    number = submit(guest, "--on-loss retry --lease 30s", script)
+    number = submit(guest, "--on-loss retry", script)
     first_output(guest, number)
     keeper = guest.out("pgrep -x gpl-keeper").strip()
     guest.run(f"kill -STOP {keeper}")

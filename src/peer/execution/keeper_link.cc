@@ -72,13 +72,13 @@ std::vector<std::string> scope_launcher() {
 
 /// Starts `program keeper STATE_FOLDER` in a session of its own, as nobody's child: it outlives
 /// this process. Its stderr goes to STATE_FOLDER/keeper.log. Safe with other threads. Code::io.
-/// With `own_scope`, it runs in a new scope of the user's service manager.
-Status start_keeper(const std::string& program, const std::string& state_folder, bool own_scope) {
+/// `words` come before the program.
+Status start_keeper(std::vector<std::string> words, const std::string& program,
+                    const std::string& state_folder) {
   const posix::Fd in(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   const std::string path = state_folder + "/keeper.log";
   const posix::Fd log(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!in.valid() || !log.valid()) return posix::io_error("cannot start the keeper: " + path);
-  std::vector<std::string> words = own_scope ? scope_launcher() : std::vector<std::string>();
   words.insert(words.end(), {program, "keeper", state_folder});
   std::vector<const char*> argv;
   argv.reserve(words.size() + 1);
@@ -97,6 +97,8 @@ constexpr Duration soon = milliseconds(5);
 constexpr Duration later = milliseconds(500);
 constexpr int eager_tries = 200;
 constexpr Duration starts_within = seconds(2);
+/// A second start has no scope, and must not overtake a first one that waits for systemd.
+constexpr Duration starts_in_scope_within = seconds(15);
 constexpr int starts_noted = 3;
 
 }  // namespace
@@ -196,9 +198,11 @@ void KeeperLink::dialled(Result<posix::Fd> socket) {
   // One that was started has a while to come up, or to find that another one has.
   const Moment now = loop_.now();
   if (socket.error().code == Code::not_found && !retiring_ &&
-      (!started_at_ || now - *started_at_ >= starts_within)) {
-    if (Status status = start_keeper(program_, state_folder_, wants_cgroups_ && starts_ == 0);
-        !status.ok())
+      (!started_at_ || now - *started_at_ >= start_timeout_)) {
+    std::vector<std::string> launcher =
+        wants_cgroups_ && starts_ == 0 ? scope_launcher() : std::vector<std::string>();
+    start_timeout_ = launcher.empty() ? starts_within : starts_in_scope_within;
+    if (Status status = start_keeper(std::move(launcher), program_, state_folder_); !status.ok())
       told_.note(status.error().message);
     started_at_ = now;
     ++failures_;

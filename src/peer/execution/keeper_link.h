@@ -131,6 +131,7 @@ class KeeperLink {
   posix::Timer timer_;
   int failures_ = 0;                  ///< since it was connected
   std::optional<Moment> started_at_;  ///< when a keeper was last started, in vain so far
+  Duration start_timeout_;            ///< of that start
   int starts_ = 0;                    ///< of keepers, since one was connected
   bool retiring_ = false;
   bool strange_ = false;  ///< of another protocol
