@@ -42,7 +42,12 @@ def test_a_local_run_has_its_user_streams_secrets_and_exit_code(run, docker):
     [call] = docker.calls
     assert {f"--user={os.geteuid()}:{os.getegid()}", "--cap-drop=ALL", "--rm"} <= set(call)
     assert "hidden" not in str(call)
-    assert "docker cannot start the command in tools" in refused(run, "run", *IMAGE, "absent", code=127)
+
+
+def test_a_missing_command_is_a_failed_start(run, docker, worker):
+    refused(run, "run", *IMAGE, "absent", code=127)
+    outcome = json.loads(ok(run, "status", "--json", "last"))["jobs"][0]["outcome"]
+    assert outcome["message"] == "docker cannot start the command in tools: absent: executable file not found"
 
 
 def test_a_container_gets_only_its_card(run, docker):
@@ -95,6 +100,8 @@ def test_no_container_outlives_a_killed_local_run(run, docker, victim):
         assert client.stdout.readline() == b"ready\n" and docker.running()
         os.kill(client.pid if victim == "client" else guard_of(client.pid), signal.SIGKILL)
         eventually(lambda: not docker.running())
+    # Listing the runs removes the files of a killed one.
+    eventually(lambda: run("history").returncode == 0 and not list(run.tmp.iterdir()))
 
 
 def test_no_container_outlives_a_killed_keeper(run, docker, worker):
@@ -102,6 +109,8 @@ def test_no_container_outlives_a_killed_keeper(run, docker, worker):
     eventually(lambda: ok(run, "logs", job) == "ready")
     os.kill(worker.keeper(), signal.SIGKILL)
     eventually(lambda: not docker.running())
+    assert run("wait", job).returncode != 0
+    eventually(lambda: not list(run.tmp.iterdir()))
 
 
 def test_ctrl_c_stops_a_pull(run, docker):

@@ -11,6 +11,7 @@ import time
 import zipfile
 
 import pytest
+from capabilities import require
 from conftest import CASES, eventually
 from machines import cluster, machines
 from namespaces import needs_namespaces
@@ -253,9 +254,10 @@ def test_all_begin_together_however_long_one_stages_or_it_is_named(lab):
 
 
 def test_a_node_that_cannot_connect_is_named_long_before_the_timeout(lab):
-    rule = ("ipproto", "tcp", "dport", "20000-29999", "blackhole")
+    require("nftables")
     for machine in lab:
-        machine.command("ip", "rule", "add", *rule, check=True)
+        machine.command("nft", "add table inet ports; add chain inet ports i { type filter hook input priority 0; };"
+                               "add rule inet ports i iif != lo tcp dport 20000-29999 drop", check=True)
     try:
         with lab[0].start("run", "-q", "--nodes", "3", "--start-timeout", "19s", "--", "true") as client:
             line = next(line for line in client.stderr if b"20000-29999" in line)
@@ -264,7 +266,7 @@ def test_a_node_that_cannot_connect_is_named_long_before_the_timeout(lab):
         assert b"still waiting to start" in line
     finally:
         for machine in lab:
-            machine.command("ip", "rule", "del", *rule, check=True)
+            machine.command("nft", "delete table inet ports", check=True)
 
 
 def test_a_port_that_is_taken_meanwhile_and_retries_restart_all(lab):

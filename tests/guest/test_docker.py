@@ -43,7 +43,7 @@ def test_a_local_run_belongs_to_its_user(docker):
 def test_a_terminal_and_a_missing_command(docker):
     assert alice(docker, f"gpl run --local -q --tty {IMAGE} sh -c tty").stdout.count("/dev/pts/") == 1
     done = alice(docker, f"gpl run --local {IMAGE} python3", check=False)
-    assert done.returncode == 127 and "docker cannot start the command in tools" in done.stderr
+    assert done.returncode == 127 and "python3: executable file not found" in done.stderr
 
 
 def test_the_system_worker_does_not_use_docker(docker):
