@@ -717,6 +717,7 @@ an image or a network, and each command gets 30 seconds.
 
 apptainer
 	Sets up an empty container. For NVIDIA cards, it does so again with *--nv*.
+	*gpl doctor* warns if the linker's cache lacks _libcuda.so_.
 
 podman
 	Runs *podman info*. For NVIDIA cards, an empty container must resolve the CDI devices.

@@ -100,16 +100,24 @@ bool shows_broken_apptainer(const ProbeAnswer& answer) {
          mentions(failure_text(answer), "starter");
 }
 
+/// --nv takes the driver from the linker's cache, and does not complain if it finds only libGL.
+bool is_libcuda_in_linker_cache() {
+  constexpr std::size_t max_cache_bytes = std::size_t{16} << 20;
+  return mentions(SystemRoot().read("/etc/ld.so.cache", max_cache_bytes).value_or(""),
+                  "libcuda.so");
+}
+
 void check_apptainer(RuntimeTrial& trial, RuntimeCheck& check) {
   const std::vector<std::string> exec = {"--nocolor", "exec", "--cleanenv", "--no-eval"};
   const ProbeAnswer plain = trial.run_empty_container(exec, {});
   if (shows_broken_apptainer(plain)) check.failure = failure_text(plain);
   if (!check.failure.empty() || !check.has_tested_cuda) return;
   const ProbeAnswer with_gpus = trial.run_empty_container(exec, all_nvidia_options(check.runtime));
-  if (mentions(with_gpus.err, "Could not find any nv libraries"))
-    check.cuda_failure = "--nv finds no driver libraries. Run ldconfig, or check nvliblist.conf";
-  else if (shows_broken_apptainer(with_gpus))
+  if (shows_broken_apptainer(with_gpus))
     check.cuda_failure = failure_text(with_gpus);
+  else if (!is_libcuda_in_linker_cache())  // A site may bind the driver in another way.
+    check.warning =
+        "--nv may not find the NVIDIA driver, because 'ldconfig -p' does not list libcuda.so";
 }
 
 void check_podman(RuntimeTrial& trial, RuntimeCheck& check) {

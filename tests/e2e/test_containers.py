@@ -118,6 +118,13 @@ def test_a_runtime_without_gpu_support_gets_only_other_jobs(run):
     peer.end()
 
 
+def test_doctor_warns_if_apptainer_cannot_find_the_driver(run):
+    has_driver = b"libcuda.so" in run.command("/sbin/ldconfig", "-p", check=True).stdout
+    install(run, "apptainer")
+    FakeGpus(run, 1)
+    assert ("also with NVIDIA GPUs" if has_driver else "does not list libcuda.so") in runtime_rows(run)["apptainer"]
+
+
 def test_podman_gets_only_the_card_of_the_job(run):
     install(run, "podman")
     FakeGpus(run, 2)
