@@ -13,7 +13,7 @@ USERS = ("alice", "bob")
 
 PACKAGES = ["linux-image-amd64", "systemd-sysv", "udev", "dbus", "dbus-user-session", "libpam-systemd",
             "libnss-systemd", "polkitd", "openssh-server", "nfs-kernel-server", "docker.io", "busybox-static",
-            "python3", "python3-venv", "iproute2", "nftables", "procps", "sudo", "acl"]
+            "python3", "python3-venv", "iproute2", "nftables", "procps", "sudo", "acl", "apparmor"]
 # Emulation makes each unit and each module cost seconds. No test needs these.
 MASKED_UNITS = ["apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer", "e2scrub_all.timer",
                 "e2scrub_reap.service", "fstrim.timer", "getty.target", "nfs-blkmap.service", "systemd-binfmt.service",
