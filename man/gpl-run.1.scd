@@ -738,9 +738,10 @@ machine that also has other cards, name their kind with *--gpu*.
 - The *gpl* binary is mounted as the container's process 1, so it must be the static build.
   The daemon must be able to reach it and the job's directory, which NFS with root_squash
   can prevent.
-- The container ends when the command does, and background processes get no extra time. It
-  also ends if the job's supervisor is killed. A SIGKILL just as the container is created
-  can leave it in the state "created", with a name that starts with "gpl-".
+- The container ends when the command does. Background processes get extra time only within
+  the grace period of a job that is being stopped. The container also ends if the job's
+  supervisor is killed. A SIGKILL just as the container is created can leave it in the
+  state "created", with a name that starts with "gpl-".
 - Only SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGURG and SIGXCPU
   reach the command. A command that a signal kills is reported as exit code 128+N.
 - *gpl* does not measure the container's CPU and memory use. A worker that enforces limits

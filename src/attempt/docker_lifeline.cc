@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <csignal>
+#include <optional>
 #include <utility>
 
 #include "attempt/container_launch.h"
@@ -122,12 +123,14 @@ int report_init_failure(const std::string& message, int exit_code) {
 }
 
 /// Delivers the signals that wait in the lifeline. Returns false if the proxy is gone.
-bool deliver_signals(int lifeline, pid_t command) {
+bool deliver_signals(int lifeline, pid_t command, bool& is_terminating) {
   unsigned char number = 0;
   ssize_t got = 0;
   // As without a container, SIGTERM goes to every process, and the others to the command's group.
-  while ((got = ::read(lifeline, &number, 1)) == 1)
+  while ((got = ::read(lifeline, &number, 1)) == 1) {
     ::kill(number == SIGTERM ? -1 : -command, number);
+    is_terminating = is_terminating || number == SIGTERM;
+  }
   return got < 0 && (errno == EAGAIN || errno == EINTR);
 }
 
@@ -199,10 +202,16 @@ int be_container_init(const std::string& lifeline_path, std::uint32_t umask,
     return report_init_failure(posix::io_error("cannot fork").message, exit_own_failure);
   if (first == 0) become_command(std::move(command));
   ::setpgid(first, first);
-  while (deliver_signals(lifeline.get(), first)) {
+  bool is_terminating = false;
+  std::optional<int> exit_code;
+  while (deliver_signals(lifeline.get(), first, is_terminating)) {
     int status = 0;
-    for (pid_t pid = 0; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;)
-      if (pid == first) return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    pid_t pid = 0;
+    while ((pid = ::waitpid(-1, &status, WNOHANG)) > 0)
+      if (pid == first)
+        exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    // SIGTERM ends a shell at once, but its children may be saving. The grace period limits this.
+    if (exit_code && (!is_terminating || pid < 0)) return *exit_code;
     pollfd events[] = {{lifeline.get(), POLLIN, 0}, {children.value().descriptor(), POLLIN, 0}};
     (void)::poll(events, 2, -1);
     (void)children.value().take();

@@ -84,6 +84,14 @@ def test_a_cancelled_job_gets_one_sigterm(run, docker, worker):
     assert ok(run, "logs", job) == "ready\nsaved" and not docker.running()
 
 
+def test_a_process_below_a_shell_gets_the_grace_period(run, docker, worker):
+    script = "trap 'sleep 0.3; echo saved; exit' TERM; echo ready; sleep 600 & wait"
+    job = ok(run, "submit", *IMAGE, "sh", "-c", 'sh -c "$0"; true', script)
+    eventually(lambda: ok(run, "logs", job) == "ready")
+    ok(run, "cancel", "--wait", job)
+    assert ok(run, "logs", job) == "ready\nsaved"
+
+
 def test_a_service_in_a_container_becomes_ready(run, docker, worker):
     ok(run, "serve", "--name", "web", *IMAGE, "python3", "-m", "http.server", "--bind", "127.0.0.1", "{port}")
     ok(run, "cancel", "--wait", "web")
