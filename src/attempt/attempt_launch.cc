@@ -82,19 +82,43 @@ void name_task_as_slurm(const EnvironmentSource& source, Variables& variables) {
     variables[each.name] = std::move(each.value);
 }
 
-/// The environment that the job was placed with, if any: a venv, conda's, or an installation that
-/// is neither.
+/// Tell what the environment at `root` is: a venv, conda's, or an installation that is neither.
+struct PythonTests {
+  std::string root;
+  PathTest program;
+  PathTest alias;  ///< `python` beside the program
+  PathTest travelled;
+  PathTest venv;
+  PathTest conda;
+};
+
+/// Nothing unless the job was placed with an environment.
+std::optional<PythonTests> python_tests_of(const AttemptOrder& order, const PeerOffer& offer) {
+  const JobPython* own = order.description.requirement.python.get();
+  const std::string& placed = order.allocation.environment;
+  const std::string& root = own != nullptr && placed.empty() ? own->environment.root : placed;
+  const auto known = std::ranges::find(offer.environments, root, &PythonEnvironment::root);
+  if (root.empty() || (known == offer.environments.end() && own == nullptr)) return std::nullopt;
+  const std::string program =
+      known != offer.environments.end() ? known->python : root + "/bin/python3";
+  return PythonTests{root,
+                     {program, X_OK},
+                     {program.substr(0, program.rfind('/')) + "/python", X_OK},
+                     {placed + travelled_mark, F_OK},
+                     {root + "/pyvenv.cfg", F_OK},
+                     {root + "/conda-meta", F_OK}};
+}
+
 void find_python(const AttemptOrder& order, const AttemptSite& site, Groundwork& found) {
-  const std::optional<PythonPlace> place = python_place_of(order, site.offer);
-  if (!place) return;
-  const auto known = site.python_files.find(*place);
-  const PythonFiles files =
-      known != site.python_files.end() ? known->second : inspect_python(*place);
-  found.python = place->program;
-  found.is_python3_alone = files.is_python3_alone;
-  found.has_travelled = files.has_travelled;
-  if (files.is_venv || files.is_conda)
-    found.python_root = {files.is_venv ? "VIRTUAL_ENV" : "CONDA_PREFIX", place->root};
+  const std::optional<PythonTests> tests = python_tests_of(order, site.offer);
+  if (!tests) return;
+  found.python = tests->program.first;
+  found.is_python3_alone = !site.can_access(tests->alias) && site.can_access(tests->program);
+  found.has_travelled = order.description.requirement.python && site.can_access(tests->travelled);
+  if (site.can_access(tests->venv))
+    found.python_root = {"VIRTUAL_ENV", tests->root};
+  else if (site.can_access(tests->conda))
+    found.python_root = {"CONDA_PREFIX", tests->root};
 }
 
 Status take_python(const AttemptOrder& order, const Groundwork& found, const AttemptFolder& attempt,
@@ -294,23 +318,21 @@ Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const Peer
   return variables;
 }
 
-std::optional<PythonPlace> python_place_of(const AttemptOrder& order, const PeerOffer& offer) {
-  const JobPython* own = order.description.requirement.python.get();
-  const std::string& placed = order.allocation.environment;
-  const std::string& root = own != nullptr && placed.empty() ? own->environment.root : placed;
-  const auto known = std::ranges::find(offer.environments, root, &PythonEnvironment::root);
-  if (root.empty() || (known == offer.environments.end() && own == nullptr)) return std::nullopt;
-  return PythonPlace{root,
-                     known != offer.environments.end() ? known->python : root + "/bin/python3",
-                     own != nullptr && !placed.empty()};
-}
-
-PythonFiles inspect_python(const PythonPlace& place) {
-  const auto is = [](const std::string& path, int how) { return ::access(path.c_str(), how) == 0; };
-  const std::string& program = place.program;
-  return {!is(program.substr(0, program.rfind('/')) + "/python", X_OK) && is(program, X_OK),
-          place.may_have_travelled && is(place.root + travelled_mark, F_OK),
-          is(place.root + "/pyvenv.cfg", F_OK), is(place.root + "/conda-meta", F_OK)};
+std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite& site) {
+  std::vector<PathTest> tests;
+  if (!site.groundwork.contains({order.fence.placing(), order.allocation.environment}))
+    if (const std::optional<PythonTests> python = python_tests_of(order, site.offer))
+      tests = {python->program, python->alias, python->travelled, python->venv, python->conda};
+  if (*order.description.requirement.image) {
+    static const std::string home = probe::current_user().home;
+    tests.emplace_back(home, F_OK);
+    for (const auto& [name, value] : order.description.spec.env)
+      if (name == "HOME" || name == "TMPDIR") tests.emplace_back(value, F_OK);
+  }
+  std::erase_if(tests, [&](const PathTest& each) {
+    return each.first.starts_with(site.options.state_folder + "/");
+  });
+  return tests;
 }
 
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {

@@ -30,10 +30,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
 /// until a card returns.
 Result<DeviceEnvironment> device_variables(const AttemptOrder& order, const PeerOffer& offer,
                                            OtherCards other_cards);
-/// Nothing if the job has no Python environment on this machine.
-std::optional<PythonPlace> python_place_of(const AttemptOrder& order, const PeerOffer& offer);
-/// Blocks if the environment is on a mount that hangs.
-PythonFiles inspect_python(const PythonPlace& place);
+/// The tests of paths outside the state directory that preparing the order's command will make.
+std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite& site);
 /// Valid until the next call.
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site);
 

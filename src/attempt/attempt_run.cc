@@ -48,6 +48,12 @@ posix::Watch AttemptSite::watch(int descriptor, posix::Ready ready,
   return watch.ok() ? std::move(watch).value() : posix::Watch();
 }
 
+bool AttemptSite::can_access(const PathTest& test) const {
+  const auto known = tested_paths.find(test);
+  return known != tested_paths.end() ? known->second
+                                     : ::access(test.first.c_str(), test.second) == 0;
+}
+
 AttemptRun::AttemptRun(AttemptSite& site, AttemptOrder order, AttemptFolder folder,
                        std::string temp_folder, std::unique_ptr<Runner> runner)
     : site_(site),
@@ -169,6 +175,10 @@ bool AttemptRun::mount(const std::string& lower) {
 void AttemptRun::begin(std::vector<wire::Secret> secrets) {
   if (phase_ != Phase::preparing) return;
   secrets_ = std::move(secrets);
+  // Only a guard follows such links, and a warm interpreter's is not involved in a call.
+  if (const JobSpec& spec = order_.description.spec;
+      spec.calls && has_outward_output_links(literal_outputs(spec), visible_work_path()))
+    runner_ = std::make_unique<GuardRunner>(site_.family);
   phase_ = Phase::placing;
 }
 
@@ -429,7 +439,7 @@ Status AttemptRun::prepare_command() {
   if (view_) command.value().view = view_->holder().pid;
   const std::optional<TerminalSize>& terminal = order_.description.spec.terminal;
   if (*order_.description.requirement.image) {
-    auto container = ContainerLaunch::prepare(order_, site_.offer, limits_, command.value());
+    auto container = ContainerLaunch::prepare(order_, site_, limits_, command.value());
     if (!container.ok()) return container.error();
     container_ = std::make_unique<ContainerLaunch>(std::move(container).value());
     container_->wrap(command.value(), terminal.has_value());
@@ -571,7 +581,7 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             decided_ = decided_.value_or(
                 Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
             stopping_since_ = stopping_since_.value_or(now);
-            ending_ = true;
+            ending_ = has_lease_expired_ = true;
           },
           [&](const AllGone& gone) {
             kill_notice_ = gone.kill_notice;
@@ -580,12 +590,17 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
           [&](const GuardLost& lost) {
             // It ended, or was ended, before it came to the next one.
             if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
+            if (!ended() || stopping_since_)
+              interruption_ = {Interruption::Kind::killed, now, stopping_since_};
             none_is_left(lost.survivors, "its guard process was killed");
           }},
       event);
 }
 
 Outcome AttemptRun::start_failure(const posix::SpawnFailure& failure) const {
+  if (failure.exit_status == ended_before_start && has_lease_expired_)
+    return FailedToStart{EBUSY, 125,
+                         "its lease ended while it waited for a mount on " + site_.offer.name};
   if (failure.exit_status == ended_before_start) return decided_.value_or(Cancelled{});
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =

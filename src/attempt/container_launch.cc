@@ -79,9 +79,10 @@ std::string bind_mount_option(const std::string& source, const std::string& dest
          csv_field("destination=" + destination);
 }
 
-Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, const PeerOffer& offer,
+Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, const AttemptSite& site,
                                                  const ResourceLimits& limits,
                                                  const posix::Command& command) {
+  const PeerOffer& offer = site.offer;
   ContainerLaunch launch;
   launch.image_ = **order.description.requirement.image;
   const std::optional<ContainerRuntime> runtime =
@@ -117,12 +118,11 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
 
   std::set<std::string> directories = {command.working_folder};
   const auto add_if_present = [&](const std::string& path) {
-    if (path.size() > 1 && path.starts_with('/') && ::access(path.c_str(), F_OK) == 0)
+    if (path.size() > 1 && path.starts_with('/') && site.can_access({path, F_OK}))
       directories.insert(path);
   };
   // The guard of an isolated job creates its TMPDIR later.
-  if (command.account &&
-      std::ranges::count(order.description.spec.env, "TMPDIR", &EnvironmentVariable::name) == 0)
+  if (command.account && !is_set_by_job(order, "TMPDIR"))
     directories.insert(inside["TMPDIR"]);
   else
     add_if_present(inside["TMPDIR"]);

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/attempt/attempt_run.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/posix/spawn.h"
@@ -21,7 +22,7 @@ std::string bind_mount_option(const std::string& source, const std::string& dest
 class ContainerLaunch {
  public:
   /// Requires an image. `command` is what would run without it.
-  static Result<ContainerLaunch> prepare(const AttemptOrder& order, const PeerOffer& offer,
+  static Result<ContainerLaunch> prepare(const AttemptOrder& order, const AttemptSite& site,
                                          const ResourceLimits& limits,
                                          const posix::Command& command);
 

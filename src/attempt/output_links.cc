@@ -66,6 +66,25 @@ Status replace_link(const AttemptFolder& attempt, const artifact::Entry& link) {
   return posix::io_error("cannot rewrite the symbolic link " + link.path, error);
 }
 
+/// Returns the links on the way to `outputs` that leave the directory `work`. Follows none.
+std::vector<std::string> outward_links(const std::vector<std::string>& outputs, int work) {
+  std::vector<std::string> links;
+  for (const std::string& literal : outputs) {
+    std::optional<std::string> target;
+    std::string path;
+    for (std::size_t end = 0; !target && end != std::string::npos;) {
+      end = literal.find('/', end + 1);
+      path = literal.substr(0, end);
+      target = artifact::read_link(work, path.c_str());
+    }
+    if (target &&
+        !lies_in_a_folder(
+            (std::filesystem::path(path).parent_path() / *target).lexically_normal().string()))
+      links.push_back(path);
+  }
+  return links;
+}
+
 }  // namespace
 
 std::optional<std::string> relative_link_target(const std::string& attempt_path,
@@ -104,25 +123,20 @@ std::vector<std::string> literal_outputs(const JobSpec& spec) {
   return {patterns.literal_paths().begin(), patterns.literal_paths().end()};
 }
 
+bool has_outward_output_links(const std::vector<std::string>& outputs, const std::string& work) {
+  if (outputs.empty()) return false;
+  const Result<posix::Fd> root = posix::open_folder(work);
+  return root.ok() && !outward_links(outputs, root.value().get()).empty();
+}
+
 void remove_dangling_output_links(const std::vector<std::string>& outputs,
                                   const std::string& work) {
   if (outputs.empty()) return;
   const Result<posix::Fd> root = posix::open_folder(work);
   if (!root.ok()) return;
-  for (const std::string& literal : outputs) {
-    std::optional<std::string> target;
-    std::string path;
-    for (std::size_t end = 0; !target && end != std::string::npos;) {
-      end = literal.find('/', end + 1);
-      path = literal.substr(0, end);
-      target = artifact::read_link(root.value().get(), path.c_str());
-    }
-    if (target &&
-        !lies_in_a_folder(
-            (std::filesystem::path(path).parent_path() / *target).lexically_normal().string()) &&
-        ::faccessat(root.value().get(), path.c_str(), F_OK, AT_EACCESS) != 0 && errno == ENOENT)
+  for (const std::string& path : outward_links(outputs, root.value().get()))
+    if (::faccessat(root.value().get(), path.c_str(), F_OK, AT_EACCESS) != 0 && errno == ENOENT)
       posix::unlink_job_path(root.value().get(), path);
-  }
 }
 
 }  // namespace gpl::attempt

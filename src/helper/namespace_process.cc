@@ -74,7 +74,11 @@ class NamespaceProcess {
   void obey(Received received) {
     if (received.is_end) return socket_.reset();
     const Request request = received.request.value_or(Open());
-    if (const auto* unmount = std::get_if<Unmount>(&request)) return mounts_.remove(unmount->path);
+    if (const auto* unmount = std::get_if<Unmount>(&request)) {
+      if (const pid_t child = mounts_.remove(unmount->path); child > 0)
+        children_.try_emplace(child);
+      return;
+    }
     if (const auto* mount = std::get_if<Mount>(&request)) {
       const Status added = mounts_.add(*mount);
       return respond(added.ok() ? Result<pid_t>(0) : added.error());

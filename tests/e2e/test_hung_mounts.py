@@ -1,5 +1,6 @@
 """A job whose files are on a mount that does not respond holds up no other job, and can be cancelled."""
 import contextlib
+import pathlib
 import subprocess
 
 import pytest
@@ -25,12 +26,13 @@ def hung_mount(path):
 
 
 def waits_for_mount(process):
-    with contextlib.suppress(OSError), open(f"/proc/{process.pid}/stat") as status:
-        return status.read().rsplit(") ", 1)[1].startswith("D")
+    with contextlib.suppress(OSError):
+        return any(path.read_text().rsplit(") ", 1)[1].startswith("D")
+                   for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/stat"))
 
 
 @pytest.mark.keeps_files
-@pytest.mark.parametrize("use", ["directory", "output link"])
+@pytest.mark.parametrize("use", ["directory", "output link", "environment"])
 def test_other_jobs_run_while_one_waits_for_a_mount(peer, use):
     run = peer.place
     project = run.base / "server/project"
@@ -38,6 +40,9 @@ def test_other_jobs_run_while_one_waits_for_a_mount(peer, use):
     if use == "directory":
         run.work = project
         number = submit_held(run, "--no-stage", "--", "true")
+    elif use == "environment":
+        run.command("python3", "-m", "venv", "--without-pip", project, check=True)
+        number = submit_held(run, "--environment", project, "--", "python", "-V")
     else:
         (run.work / "out").symlink_to(project)
         number = submit_held(run, "--out", "out", "--", "true")

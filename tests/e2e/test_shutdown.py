@@ -104,3 +104,16 @@ def test_the_jobs_own_grace_period_applies_and_a_save_that_it_cuts_short_is_not_
         eventually(lambda: not node.others())
         node.boot()
         check_resumed(node, job, save=b"\n")
+
+
+def test_a_save_is_not_used_if_its_guard_is_killed_meanwhile(run, gpl):
+    torn_save = "exec 3>ck/state; echo torn >&3; kill -KILL $PPID; sleep 5"
+    script = TRAIN.replace("sleep 0.2; echo last >ck/state", torn_save)
+    with Cluster(gpl, run.base, 1) as cluster:
+        [node] = cluster.nodes
+        job = start_job(node, "--on-loss", "restart", script=script)
+        set_system_state(node, "stopping")
+        assert node.stop() == 0
+        eventually(lambda: not node.others())
+        node.boot()
+        check_resumed(node, job, save=b"\n")

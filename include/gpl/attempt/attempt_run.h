@@ -36,20 +36,8 @@ class WriteSignals;
 /// A file in a Python environment that has travelled.
 inline constexpr const char* travelled_mark = "/.travelled";
 
-/// Where a job's Python environment is on this machine.
-struct PythonPlace {
-  std::string root;
-  std::string program;
-  bool may_have_travelled = false;
-  friend auto operator<=>(const PythonPlace&, const PythonPlace&) = default;
-};
-/// What the files there say about it.
-struct PythonFiles {
-  bool is_python3_alone = false;
-  bool has_travelled = false;
-  bool is_venv = false;
-  bool is_conda = false;
-};
+/// The arguments of access(2).
+using PathTest = std::pair<std::string, int>;
 
 /// What is looked up on this machine once for all tasks of a placing.
 struct Groundwork {
@@ -84,6 +72,8 @@ struct Interruption {
 struct AttemptSite {
   /// `task` runs whenever the descriptor is ready, and a step after it.
   posix::Watch watch(int descriptor, posix::Ready ready, std::function<void()> task) const;
+  /// Uses `tested_paths`. Any other path is tested now, which blocks if its mount hangs.
+  bool can_access(const PathTest& test) const;
 
   const KeeperOptions& options;
   posix::Loop& loop;
@@ -112,8 +102,7 @@ struct AttemptSite {
   std::shared_ptr<SaveEvents> save_events = {};  ///< once a job with a checkpoint has started
   /// The latest warnings about GPUs that a task of an array has printed.
   std::set<std::pair<JobId, std::string>> gpu_warnings = {};
-  /// What a keeper has looked up in the background. Other places are inspected when they are used.
-  std::map<PythonPlace, PythonFiles> python_files = {};
+  std::map<PathTest, bool> tested_paths = {};  ///< by a keeper, in the background
   /// See HeldAttempts::kill_at. Empty: no attempt has a lease.
   std::function<std::optional<Moment>(const Fence&)> kill_at = {};
 };
@@ -301,6 +290,7 @@ class AttemptRun {
   };
   std::optional<Pipes> ready_;
   bool has_command_ = false;
+  bool has_lease_expired_ = false;
   bool was_followed_ = false;        ///< another one was to begin after it: once is all
   bool has_followed_ = false;        ///< it began without this process, if it has
   Duration grace_;                   ///< for one that is to be ended when it begins

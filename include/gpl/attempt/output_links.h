@@ -26,7 +26,9 @@ Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::E
 /// nowhere on this one, it is removed from `work`, so that the job can create its output there.
 /// This follows the link, and so can wait for a hung mount.
 void remove_dangling_output_links(const std::vector<std::string>& outputs, const std::string& work);
-/// The `outputs` of a job for that function: the patterns that are plain paths.
+/// Whether that function would follow a link.
+bool has_outward_output_links(const std::vector<std::string>& outputs, const std::string& work);
+/// The `outputs` of a job for both functions: the patterns that are plain paths.
 std::vector<std::string> literal_outputs(const JobSpec& spec);
 
 }  // namespace gpl::attempt

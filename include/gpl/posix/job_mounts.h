@@ -34,8 +34,8 @@ class JobMounts {
 
   /// Both paths must be absolute and below the hidden directory. Mounts cannot be nested.
   Status add(const JobMount& mount);
-  /// May leave a short-lived child, which waits for the sync with which an overlay ends.
-  void remove(const std::string& path);
+  /// Returns a child that waits for the sync with which an overlay ends, or -1.
+  pid_t remove(const std::string& path);
   /// Adds the job's account to this namespace's copies of /etc/passwd and /etc/group.
   Status add_account_entries() const;
 

@@ -162,11 +162,14 @@ void serve_errand(int socket) {
   std::array<char, 1> packet{};
   std::vector<int> files;
   posix::receive_packet(socket, packet, posix::Blocking::yes, &files);
-  if (files.size() != 2 || !posix::leave_worker_account()) return;
+  if (files.size() != 2) return;
   ::lseek(files[0], 0, SEEK_SET);
   const ErrandWords words =
       unpack_errand(posix::read_bytes(files[0], max_errand_bytes).value_or(""));
   if (words.size() < 2) return;
+  // The keeper waits for these, so they keep the worker's real ID, and the job cannot stop them.
+  const bool is_awaited = words[1] == "sockets" || words[1] == "holders" || words[1] == "exists";
+  if (!is_awaited && !posix::leave_worker_account()) return;
   ErrandWords variables = unpack_errand(words[0]);
   std::vector<char*> environment;
   for (std::string& variable : variables) environment.push_back(variable.data());

@@ -9,6 +9,7 @@
 
 #include "attempt/isolation/errands.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/file_holders.h"
 #include "gpl/posix/process_usage.h"
 
@@ -33,9 +34,13 @@ void HiddenKills::search_in(std::shared_ptr<JobNamespace> space, std::string wor
 void HiddenKills::note_write(int work, const std::string& path) {
   constexpr std::size_t max_writers = 16;
   if (loop_.now() < next_search_) return;
-  next_search_ = loop_.now() + seconds(1);
+  const Instant began = posix::awake_clock();
   const std::vector<pid_t> holders =
       space_ ? holders_in(*space_, work_path_, path) : posix::descendants_holding(work, path);
+  // A slow search is repeated less often, because the keeper waits for it.
+  constexpr std::int64_t pause_factor = 20;
+  const Duration taken = posix::awake_clock() - began;
+  next_search_ = loop_.now() + std::max(seconds(1), milliseconds(taken.count_ms * pause_factor));
   if (holders.empty()) return;
   // The job has continued to write, so an earlier death did not end it.
   std::erase_if(writers_, [](const auto& writer) {

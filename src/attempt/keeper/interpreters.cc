@@ -11,7 +11,6 @@
 #include "attempt/attempt_launch.h"
 #include "attempt/guard.h"
 #include "attempt/isolation/errands.h"
-#include "gpl/attempt/output_links.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -105,7 +104,6 @@ struct Interpreters::Interpreter {
       launch.temp_folder = temp_folder;
     else
       temp_folder_lock = protect_from_cleaning(temp_folder);
-    launch.outputs.clear();
     int ends[2];
     if (!posix::make_packet_pair(ends))
       return posix::io_error("cannot create a socket for a Python interpreter");
@@ -187,7 +185,6 @@ class Interpreters::CallRunner : public Runner {
     }
     if (Status marked = posix::write_all(launch.mark_to, launch.mark); !marked.ok()) return marked;
     work_ = launch.command.working_folder;
-    remove_dangling_output_links(launch.outputs, work_);
     if (!swap_work())
       return posix::io_error("cannot hand over " + work_ + " to a Python interpreter");
     Status started = launch.space ? interpreter_->show_files(launch) : success();

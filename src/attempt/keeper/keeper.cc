@@ -549,7 +549,7 @@ void Keeper::admit(Queued::iterator queued) {
 bool Keeper::prepare(const Fence& fence, const wire::to_keeper::Start& start) {
   KeptAttempt* run = find(fence);
   if (run == nullptr || !run->preparing()) return true;
-  if (!pythons_.is_known(run->order())) return false;
+  if (!paths_.are_known(run->order())) return false;
   if (run->isolation() != nullptr) {
     posix::start_isolating_jobs();
     Result<std::shared_ptr<JobNamespace>> space = namespaces_.find(*run);

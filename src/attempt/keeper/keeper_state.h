@@ -18,8 +18,8 @@
 #include "attempt/keeper/keeper_link.h"
 #include "attempt/keeper/kept_attempt.h"
 #include "attempt/keeper/kept_ends.h"
+#include "attempt/keeper/path_lookups.h"
 #include "attempt/keeper/private_copies.h"
-#include "attempt/keeper/python_lookups.h"
 #include "attempt/keeper/shared_namespaces.h"
 #include "attempt/keeper/spare_room.h"
 #include "gpl/attempt/guard_runner.h"
@@ -87,7 +87,7 @@ class Keeper {
   /// there is no such placing.
   bool admit_due(int least, int most);
   void admit(Queued::iterator queued);
-  /// Continues the admission, unless the attempt waits for its namespace or its Python environment.
+  /// Continues the admission, unless the attempt waits for its namespace or tests of its paths.
   bool prepare(const Fence& fence, const wire::to_keeper::Start& start);
   void ask_for_files(const KeptAttempt& run);
   void take_staged(const wire::to_keeper::Staged& staged);
@@ -117,7 +117,7 @@ class Keeper {
   BackgroundSync sync_{site_, beginning_.folders.descriptor()};
   Interpreters interpreters_{site_, beginning_.folders};
   HidingCheck hiding_check_{site_};
-  PythonLookups pythons_{site_};
+  PathLookups paths_{site_};
   SharedNamespaces namespaces_{site_};
   /// Admitted, but `prepare` has to be called again.
   std::map<Fence, std::shared_ptr<const wire::to_keeper::Start>> unprepared_;

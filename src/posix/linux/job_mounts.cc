@@ -232,22 +232,24 @@ bool JobMounts::detach(const std::string& target) const {
   return true;
 }
 
-void JobMounts::remove(const std::string& path) {
+pid_t JobMounts::remove(const std::string& path) {
   const std::string target = relative(path);
-  if (target.empty()) return;
+  if (target.empty()) return -1;
   Fd mount = open_beneath(cover_.get(), target);
   struct statfs status = {};
   if (!detach(target) || ::fstatfs(mount.get(), &status) != 0 ||
       status.f_type != OVERLAYFS_SUPER_MAGIC)
-    return;
+    return -1;
   // Whoever closes an overlay last waits for a sync of the whole file system.
   const Result<Pipe> closed = make_pipe();
-  if (closed.ok() && ::fork() == 0) {
+  const pid_t child = closed.ok() ? ::fork() : -1;
+  if (child == 0) {
     close_descriptors_but({mount.get(), closed.value().read.get()});
     (void)read_bytes(closed.value().read.get(), 1);
     ::_exit(0);
   }
   mount.reset();
+  return child;
 }
 
 Status JobMounts::add_account_entries() const {

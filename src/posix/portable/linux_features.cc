@@ -27,7 +27,7 @@ Result<JobMounts> JobMounts::enter(const std::string&, const JobAccount&, const 
   return check_view_support().error();
 }
 Status JobMounts::add(const JobMount&) { return check_view_support(); }
-void JobMounts::remove(const std::string&) {}
+pid_t JobMounts::remove(const std::string&) { return -1; }
 Status JobMounts::add_account_entries() const { return check_view_support(); }
 
 bool has_privileges(pid_t) { return false; }
