@@ -2026,8 +2026,9 @@ warnings..., architectures...@3)
 *limit exceeded* (resource, limit, peak)
 	Resources: memory, processes. _Limit_ is 0 if the machine ran out.
 
-*isolation* (account, readable...)
-	_Readable_ lists directories of the worker that the job may read.
+*isolation* (account, readable..., owner@4)
+	_Readable_ lists directories of the worker that the job may read. From _owner_, the root
+	helper resolves the same account.
 
 *job account* (uid, gid, groups..., name, home)
 

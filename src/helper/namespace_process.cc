@@ -55,9 +55,7 @@ class NamespaceProcess {
 
  private:
   Status open(const Open& request) {
-    if (request.build != own_build())
-      return Error{Code::unsupported,
-                   "the installed gpl has changed. Run 'sudo systemctl restart gpl-worker'"};
+    if (request.build != own_build()) return Error{Code::unsupported, other_build_message};
     Result<JobAccount> account = config::resolve_account(request.owner, worker_.account);
     if (!account.ok()) return account.error();
     job_ = std::move(account).value();

@@ -212,12 +212,13 @@ int stop_worker(bool is_coordinator) {
     cli::complain(stopped.error().message);
     return exit_no_service;
   }
-  cli::complain(is_coordinator
-                    ? "the coordinator has stopped. Jobs on other machines and in pools "
-                      "continue; 'gpl coordinator --detach' starts it again"
-                    : "the worker has stopped. Running jobs continue; 'gpl worker --detach' "
-                      "starts the worker "
-                      "again and reattaches to them");
+  const std::string start = config::is_system_state(folders.value().state)
+                                ? "sudo systemctl start gpl-worker"
+                                : "gpl worker --detach";
+  cli::complain(is_coordinator ? "the coordinator has stopped. Jobs on other machines and in pools "
+                                 "continue; 'gpl coordinator --detach' starts it again"
+                               : "the worker has stopped. Running jobs continue; '" + start +
+                                     "' starts the worker again and reattaches to them");
   return 0;
 }
 

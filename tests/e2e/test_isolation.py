@@ -193,6 +193,25 @@ def test_a_killed_guard_leaves_no_process_and_the_job_cannot_kill_it(system):
     assert system.run("pgrep -f '^sleep 60[01]'")[0] == 1
 
 
+def test_a_deleted_home_returns_for_new_jobs(system):
+    start(system, "echo started")
+    system.output("rm -r /var/lib/gpl/accounts/*/home")
+    output(system, job("touch ~/new"))
+
+
+def test_a_killed_namespace_process_leaves_no_temporary_directory(system):
+    number, directory = start(system, "touch $TMPDIR/left; echo $TMPDIR")
+    system.output(f"pkill -KILL -x gpl-namespace; gpl cancel --wait {number}")
+    poll(lambda: system.run(f"test -e {directory}")[0] == 1, "the removal of TMPDIR")
+
+
+def test_a_keeper_that_has_lost_its_helper_gives_way_to_the_installed_binary(system):
+    system.output("cp /usr/bin/gpl /usr/bin/new; echo >> /usr/bin/new; mv /usr/bin/new /usr/bin/gpl\n"
+                  "pkill -KILL -x gpl-helper")
+    system.output("gpl worker restart", "gpl")
+    assert output(system, job("echo fine")) == "fine\n"
+
+
 def test_a_command_larger_than_a_packet_runs(system):
     assert output(system, "gpl run -- sh -c 'echo $#' sh $(seq 30000)") == "30000\n"
 
@@ -215,7 +234,7 @@ def test_jobs_wait_while_the_worker_has_no_helper(system):
     assert "separate account" in system.output("gpl doctor", "ana")
     restart(system, helper=False)
     number = output(system, job("id -un", verb="submit")).strip()
-    poll(lambda: "gpl-helper.socket" in system.output(f"gpl status {number}", "ana"), "the reason")
+    poll(lambda: "gpl-helper.socket" in system.run(f"gpl explain {number}", "ana")[1].split("\n")[0], "the reason")
     code, out, _ = system.run("gpl doctor", "ana")
     assert code == 1 and "cannot connect to the root helper" in out
     system.start_helper()

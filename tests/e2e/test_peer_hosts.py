@@ -188,7 +188,7 @@ def test_as_process_one_it_leaves_no_zombies(run):
         assert run("cancel", str(job)).returncode == 0
         assert run("wait", str(job)).returncode == 130
         names = {os.path.basename(run.gpl)[:15], "gpl-keeper"}  # the kernel keeps 15 bytes of a name
-        eventually(lambda: {one.name for one in in_pid_namespace(first)} - {"gpl-guard"} == names)
+        eventually(lambda: {one.name for one in in_pid_namespace(first)} - {"gpl-guard", "gpl-sync"} == names)
         eventually(lambda: not list(run.tmp.iterdir()), 30, "that the jobs' temporary folders are gone")
         os.kill(first, signal.SIGTERM)
         assert outer.wait(timeout=20) == 0

@@ -32,7 +32,7 @@ def test_a_guard_ends_its_job_when_the_keeper_stalls_beyond_the_lease(guest):
     keeper = guest.out("pgrep -x gpl-keeper").strip()
     guest.run(f"kill -STOP {keeper}")
     try:
-        poll(lambda: not guest.succeeds("pgrep -f '^sleep 777'"), "the end of the attempt", 60)
+        poll(lambda: not guest.succeeds("pgrep -f '^sleep 777'"), "the end of the 3-minute lease", 200)
     finally:
         guest.run(f"kill -CONT {keeper}")
     assert guest.out(f"gpl wait {number}; gpl logs {number}").split()[-1] == "2"

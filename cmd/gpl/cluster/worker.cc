@@ -172,7 +172,11 @@ int keep(Call& call) {
           configuration.value().hide_other_gpus.value_or(options.hides_other_gpus);
     }
   }
-  if (isolates_jobs) posix::start_isolating_jobs();
+  if (isolates_jobs) {
+    posix::start_isolating_jobs();
+    // Now the helper is still this binary. A failure is reported with the first job.
+    (void)attempt::connect_to_helper();
+  }
   const Status kept = attempt::run_keeper(options);
   if (kept.ok()) return 0;
   complain("keeper: " + kept.error().message);

@@ -56,5 +56,8 @@ Result<pid_t> decode_response(std::string_view packet);
 
 /// Distinguishes binaries, because a guard is forked from the helper and talks to the keeper.
 std::string own_build();
+inline constexpr const char* other_build_message =
+    "the installed gpl has changed. Run 'sudo systemctl restart gpl-worker', and let running jobs "
+    "end";
 
 }  // namespace gpl::helper

@@ -223,7 +223,12 @@ bool exists_in(JobNamespace& space, const std::string& path) {
 }
 
 void remove_temp_folder_in(JobNamespace& space, const std::string& path) {
-  if (posix::exists_at(AT_FDCWD, path).value_or(true)) start_errand(space, {"remove", path});
+  if (!posix::exists_at(AT_FDCWD, path).value_or(true) ||
+      start_errand(space, {"remove", path}).valid())
+    return;
+  const auto other = JobNamespace::open(space.owner());
+  if (other.ok() && other.value()->await_opening(quick_errand_timeout))
+    start_errand(*other.value(), {"remove", path});
 }
 
 probe::ProbeAnswer run_in(JobNamespace& space, const std::vector<std::string>& argv,

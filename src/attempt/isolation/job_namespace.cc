@@ -68,7 +68,7 @@ Result<std::shared_ptr<JobNamespace>> JobNamespace::open(const std::string& owne
                                                          const probe::DeviceNodes& hidden) {
   int ends[2];
   if (!posix::make_packet_pair(ends)) return posix::io_error("cannot create a socket");
-  std::shared_ptr<JobNamespace> space(new JobNamespace(posix::Fd(ends[0])));
+  std::shared_ptr<JobNamespace> space(new JobNamespace(owner, posix::Fd(ends[0])));
   const posix::Fd helpers(ends[1]);
   const std::string request =
       helper::encode_request(helper::Open{helper::own_build(), owner, hidden.nvidia, hidden.drm});
@@ -108,7 +108,9 @@ Result<pid_t> JobNamespace::call(const helper::Request& request,
     return receive_helper_response(socket_.get());
   // A late response would be taken for that of the next request.
   socket_.reset();
-  return Error{Code::busy, "the root helper does not respond"};
+  return Error{Code::busy,
+               "the job's gpl-namespace process was killed or is stuck. Its running commands "
+               "continue, but no other can join them"};
 }
 
 Status JobNamespace::mount(const posix::JobMount& mount) {

@@ -36,6 +36,8 @@ class JobNamespace {
   /// The parent of all of its guards.
   pid_t pid() const { return pid_; }
 
+  const std::string& owner() const { return owner_; }
+
   /// Counts the users of each path. Mounts it again if its source has been replaced on disk.
   Status mount(const posix::JobMount& mount);
   void unmount(const std::string& path);
@@ -48,10 +50,12 @@ class JobNamespace {
     ino_t source = 0;
     int users = 0;
   };
-  explicit JobNamespace(posix::Fd socket) : socket_(std::move(socket)) {}
+  JobNamespace(std::string owner, posix::Fd socket)
+      : owner_(std::move(owner)), socket_(std::move(socket)) {}
   Result<pid_t> call(const helper::Request& request, const std::vector<int>& descriptors = {});
   void send_unmount(const std::string& path);
 
+  std::string owner_;
   posix::Fd socket_;
   std::optional<Status> opened_;
   pid_t pid_ = 0;

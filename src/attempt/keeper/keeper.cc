@@ -517,10 +517,19 @@ bool Keeper::admit_due(int least, int most) {
   const auto ahead = [&] {
     return attempts_.size() >= roomy ? 1 : attempts_.size() >= few_attempts ? least : most;
   };
+  // Attempts keep their descriptors until their outcomes are durable, so arrays wait for a slow
+  // disk.
+  const bool awaits_sync =
+      attempts_.size() >= roomy && ends_.is_syncing() &&
+      std::cmp_greater_equal(
+          std::ranges::count_if(attempts_, [](const auto& each) { return each.second->over(); }),
+          roomy);
   const std::size_t queued = queued_.size();
   for (auto next = queued_.begin(); next != queued_.end();) {
     const auto end = queued_.upper_bound(last_placed_with(next->first));
-    if (is_among_next(attempts_, next->first, least))
+    const bool waits =
+        awaits_sync && std::holds_alternative<Array>(next->second.start->order.description.shape);
+    if (!waits && is_among_next(attempts_, next->first, least))
       while (next != end && is_among_next(attempts_, next->first, ahead())) admit(next++);
     next = end;
   }
@@ -554,6 +563,8 @@ bool Keeper::prepare(const Fence& fence, const wire::to_keeper::Start& start) {
     posix::start_isolating_jobs();
     Result<std::shared_ptr<JobNamespace>> space = namespaces_.find(*run);
     if (!space.ok()) {
+      // Its successor will be the installed binary, like the helper.
+      if (space.error().message == helper::other_build_message) retiring_ = true;
       run->end_as(FailedToStart{EBUSY, 125,
                                 "cannot isolate jobs on " + site_.offer.name + ": " +
                                     space.error().message},

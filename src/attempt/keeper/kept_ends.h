@@ -62,6 +62,8 @@ class KeptEnds {
   bool is_busy() const {
     return !inherited_.empty() || !ended_.empty() || !unkept_.empty() || syncs_.is_busy();
   }
+  /// Outcomes are on their way to the disk. Those that it has refused do not count.
+  bool is_syncing() const { return !ended_.empty() || (batch_ && !batch_->is_retry); }
   bool is_inherited(const Fence& fence) const { return inherited_.contains(fence); }
   /// It is inherited, or has ended.
   bool has(const Fence& fence) const;

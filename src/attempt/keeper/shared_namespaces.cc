@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "gpl/config/job_accounts.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 
@@ -11,7 +12,7 @@ namespace gpl::attempt {
 namespace {
 
 constexpr Duration namespace_idle_time = seconds(2);
-/// So that new attempts do not depend on a mount of a home directory that was replaced long ago.
+/// Limits how long an earlier resolution of the account serves new attempts.
 constexpr Duration max_namespace_age = seconds(60);
 
 std::string namespace_key(const Isolation& isolation, const probe::DeviceNodes& hidden) {
@@ -24,6 +25,10 @@ std::string namespace_key(const Isolation& isolation, const probe::DeviceNodes& 
   for (const char* database : {"/etc/passwd", "/etc/group"})
     if (struct stat file{}; ::stat(database, &file) == 0)
       key += " " + std::to_string(posix::ctime_ns(file));
+  // An administrator may delete a generated home directory, which the peer then creates again.
+  if (struct stat home{};
+      config::is_reserved_id(account.uid) && ::stat(account.home.c_str(), &home) == 0)
+    key += " " + std::to_string(home.st_ino);
   return key;
 }
 

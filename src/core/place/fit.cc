@@ -58,7 +58,9 @@ void judge_contact(const PeerView& peer, Instant now, std::vector<Reason>& reaso
   if (!peer.closed.empty()) {
     reason.code = ReasonCode::closed;
     reason.text = peer.closed;
-    reason.remedies = {{"it accepts new jobs again"}};
+    // Unlike a drain or the owner's hours, a fault needs somebody's attention.
+    const bool is_fault = peer.closed.starts_with("cannot ");
+    reason.remedies = {{"it accepts new jobs again" + (is_fault ? " (" + peer.closed + ")" : "")}};
     reasons.push_back(reason);
   }
   if (!peer.reported_at) {

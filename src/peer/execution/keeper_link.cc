@@ -79,7 +79,9 @@ Status start_keeper(std::vector<std::string> words, const std::string& program,
   const std::string path = state_folder + "/keeper.log";
   const posix::Fd log(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!in.valid() || !log.valid()) return posix::io_error("cannot start the keeper: " + path);
-  words.insert(words.end(), {program, "keeper", state_folder});
+  const bool needs_other_path = !words.empty() && program == posix::own_program();
+  words.insert(words.end(), {needs_other_path ? posix::own_program_for_others() : program, "keeper",
+                             state_folder});
   std::vector<const char*> argv;
   argv.reserve(words.size() + 1);
   for (const std::string& word : words) argv.push_back(word.c_str());
