@@ -84,7 +84,7 @@ Status run_manager(const ManagerCommand& command) {
 }
 
 Status check_manager(const Registration& registration) {
-  const Status reached =
+  Status reached =
       run_manager(registration.is_systemd
                       ? ManagerCommand{"systemctl", "--user", "show-environment"}
                       : ManagerCommand{"launchctl", "print", "gui/" + std::to_string(::getuid())});
@@ -171,7 +171,7 @@ Status replace_worker(const Registration& registration, const std::string& state
 Status enable_lingering() {
   const std::string user = probe::current_user().name;
   if (::access(("/var/lib/systemd/linger/" + user).c_str(), F_OK) == 0) return success();
-  const Status enabled = run_manager({"loginctl", "--no-ask-password", "enable-linger"});
+  Status enabled = run_manager({"loginctl", "--no-ask-password", "enable-linger"});
   if (enabled.ok()) return enabled;
   return Error{Code::denied,
                enabled.error().message +
