@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <map>
 
 #include "attempt/attempt_launch.h"
 #include "gpl/artifact/unpacked_trees.h"
@@ -32,6 +33,28 @@ Result<std::string> private_bytecode_cache(const std::string& shared, const JobA
   return path;
 }
 
+/// Empty directories are reused, and a process of another owner may still have this one open. It is
+/// replaced unless this account was the last to get it, because that is slow.
+Status claim_work(const AttemptFolder& folder, const JobAccount& account, bool has_no_files,
+                  bool is_overlay) {
+  constexpr std::size_t max_remembered = 4096;
+  static std::map<ino_t, std::uint32_t> last_accounts;  // the keeper has one thread
+  const auto inode = [&] {
+    struct stat work = {};
+    return ::fstatat(folder.descriptor(), "work", &work, AT_SYMLINK_NOFOLLOW) == 0 ? work.st_ino
+                                                                                   : 0;
+  };
+  const auto last = last_accounts.find(inode());
+  const bool is_own =
+      last != last_accounts.end() && last->first != 0 && last->second == account.uid;
+  if ((is_overlay || (has_no_files && !is_own)) &&
+      (!folder.remove_work().ok() || ::mkdirat(folder.descriptor(), "work", 0700) != 0))
+    return posix::io_error("cannot create directory " + folder.work_path());
+  if (last_accounts.size() >= max_remembered) last_accounts.clear();
+  last_accounts[inode()] = account.uid;
+  return success();
+}
+
 }  // namespace
 
 Result<std::vector<posix::JobMount>> prepare_isolated_files(const AttemptOrder& order,
@@ -39,10 +62,10 @@ Result<std::vector<posix::JobMount>> prepare_isolated_files(const AttemptOrder& 
                                                             const AttemptFolder& folder,
                                                             const Isolation& isolation,
                                                             const std::string& lower) {
-  // Empty directories are reused, and a process of the previous owner may still have this one open.
-  if ((order.description.tree.empty() || !lower.empty()) &&
-      (!folder.remove_work().ok() || ::mkdirat(folder.descriptor(), "work", 0700) != 0))
-    return posix::io_error("cannot create directory " + folder.work_path());
+  if (Status claimed =
+          claim_work(folder, isolation.account, order.description.tree.empty(), !lower.empty());
+      !claimed.ok())
+    return claimed.error();
   using Kind = posix::JobMount::Kind;
   static_assert(std::string_view(posix::JobMount::overlay_scratch) == AttemptFolder::overlay_name);
   const std::string work = folder.work_path();
