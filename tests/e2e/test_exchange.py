@@ -103,6 +103,8 @@ def test_a_job_whose_worker_fills_up_while_its_files_come_goes_to_another(gpl):
         home("peers", "drain")
         eventually(lambda: home("run", "--", "hostname").stdout == b"lab2\n", 20)
         write_noise(home.work / "big", 30)
+        # The submission's second copy of the files must not arrive before the disk is full.
+        worker.slow_down("20mbit")
         keeper = worker.bash("pgrep --ns $$ --nslist net -f ^gpl-keeper").stdout.split()
         worker.command("kill", "-STOP", *map(int, keeper))
         job = home.start("run", "--", "hostname")
