@@ -177,7 +177,8 @@ Compute mode Prohibited
 Cards are named by index. A card in MIG mode and a faulty card make later indexes
 uncertain, so the cards after them are named by UUID. So does a card that is outside an
 ephemeral worker's allocation or the inherited *CUDA_VISIBLE_DEVICES*. DeepSpeed's launcher
-and older versions of vLLM do not accept UUIDs.
+and older versions of vLLM do not accept UUIDs. With *--offer*, the worker also samples the
+cards before the offered ones, to notice such a fault.
 
 ## Locks
 

@@ -107,7 +107,10 @@ def test_a_jobs_memory_is_not_outside_use_but_that_of_a_foreign_process_is(clust
 def test_offered_cards_are_named_by_index_while_the_others_work(cluster):
     lab1 = gpu_node(cluster, 3)
     cluster.add(options=["--offer", "cuda:1,cuda:2"], node=lab1)
-    assert ok(lab1, "run", "--gpus", "2", "--", "printenv", "CUDA_VISIBLE_DEVICES") == "1,2"
+    names = ("run", "--gpus", "2", "--", "printenv", "CUDA_VISIBLE_DEVICES")
+    assert ok(lab1, *names) == "1,2"
+    lab1.gpus.lose(0)
+    eventually(lambda: ok(lab1, *names).count("GPU-") == 2, 30, "that the cards are named by UUID")
 
 
 def test_jobs_wait_for_a_failing_driver_only_if_its_cards_are_known_or_named(cluster):

@@ -202,8 +202,7 @@ PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   deps_.cards.keep_offered(offer.accelerators);
-  // The cards outside an allocation belong to others, so a UUID is the safer name there.
-  if (lending_.devices && !deps_.local.is_ephemeral)
+  if (deps_.cards.trusts_preceding_cards())
     mark_certain_indexes(offer.accelerators, probed_->accelerators);
   offer.feature_level = std::min(offer.feature_level, configuration_.max_feature_level);
   offer.version = GPL_VERSION;

@@ -62,6 +62,25 @@ void LiveCards::keep_offered(std::vector<Accelerator>& cards) const {
   keep_lent_cards(deps_.lending, cards);
 }
 
+std::vector<Accelerator> LiveCards::preceding_cards() const {
+  if (!names_by_index()) return {};
+  std::vector<Accelerator> cards = inventory_.cards();
+  std::erase_if(cards, [&](const Accelerator& card) {
+    return !card.usable || card_with_id(watched_, card.id) != nullptr ||
+           std::ranges::none_of(watched_, [&](const Accelerator& offered) {
+             return offered.kind == card.kind && offered.index > card.index;
+           });
+  });
+  return cards;
+}
+
+void LiveCards::watch_preceding_cards(const probe::GpuReadings& readings) {
+  const bool has_fault = std::ranges::any_of(preceding_cards(), [&](const Accelerator& card) {
+    return readings.faults.contains(card.id);
+  });
+  if (std::exchange(has_preceding_fault_, has_fault) != has_fault) changed.publish();
+}
+
 ProbeSchedule::Needs LiveCards::probe_needs() const {
   ProbeSchedule::Needs needs;
   // Probes would disturb the owner of a drained machine, who may be reloading the driver.
@@ -215,6 +234,7 @@ void LiveCards::take(const probe::GpuReadings& readings) {
     }
   }
   log_events(readings);
+  watch_preceding_cards(readings);
   publish();
   attribute(std::move(samples), readings);
   probe_if_due();

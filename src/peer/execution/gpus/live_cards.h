@@ -64,6 +64,10 @@ class LiveCards {
   const std::vector<Accelerator>& all() const { return published_; }
   /// Removes the cards and slices that this worker does not offer.
   void keep_offered(std::vector<Accelerator>& cards) const;
+  /// The working cards that are not offered, but whose loss would renumber an offered card.
+  std::vector<Accelerator> preceding_cards() const;
+  /// Whether jobs may get offered cards by index although some cards before them are not offered.
+  bool trusts_preceding_cards() const { return names_by_index() && !has_preceding_fault_; }
   const std::vector<ProbeProblem>& problems() const { return problems_; }
   /// See PeerOffer::awaits_gpus.
   bool awaits_gpus() const { return awaits_gpus_; }
@@ -72,7 +76,7 @@ class LiveCards {
   /// Counts the probes that have ended an outage.
   std::uint64_t recoveries() const { return recoveries_; }
 
-  /// One of `is_probed`, `all`, `problems` and `awaits_gpus` has changed.
+  /// One of `is_probed`, `all`, `problems`, `awaits_gpus` and `trusts_preceding_cards` has changed.
   Event<> changed;
 
  private:
@@ -93,6 +97,9 @@ class LiveCards {
   using Samples = std::map<std::string, CardSample>;
 
   const PeerRecord* own_record() const;
+  /// The cards outside an allocation belong to others, so a UUID is the safer name there.
+  bool names_by_index() const { return deps_.lending.devices && !deps_.local.is_ephemeral; }
+  void watch_preceding_cards(const probe::GpuReadings& readings);
   void probe_if_due();
   ProbeSchedule::Needs probe_needs() const;
   void take_probe(Probed probed, Moment started_at);
@@ -127,6 +134,7 @@ class LiveCards {
   bool is_probing_ = false;
   bool is_attributing_ = false;
   bool has_forgotten_ = false;
+  bool has_preceding_fault_ = false;
   /// Interrupts a probe that runs on the pool.
   std::shared_ptr<std::atomic<bool>> is_ending_ = std::make_shared<std::atomic<bool>>(false);
   Strand writes_{deps_.pool};

@@ -44,8 +44,15 @@ void GpuMonitor::choose_cards(const PeerOffer& offer) {
       uuids[card.id] = card.uuid;
     }
   }
+  std::vector<std::string> preceding;
+  if (!cards.empty())
+    for (Accelerator& card : deps_.cards.preceding_cards())
+      preceding.push_back(cards.emplace_back(std::move(card)).uuid);
   // After a recovery, the old sampler may wait for a long time before it tries again.
-  if (uuids == sampled_uuids_ && recoveries_ == deps_.cards.recoveries()) return;
+  if (uuids == sampled_uuids_ && preceding == preceding_uuids_ &&
+      recoveries_ == deps_.cards.recoveries())
+    return;
+  preceding_uuids_ = std::move(preceding);
   sampled_uuids_ = std::move(uuids);
   recoveries_ = deps_.cards.recoveries();
   sampler_.reset();

@@ -42,7 +42,8 @@ class GpuMonitor {
   void record();
 
   Dependencies deps_;
-  std::map<std::string, std::string> sampled_uuids_;  ///< of the cards of `sampler_`, by ID
+  std::map<std::string, std::string> sampled_uuids_;  ///< of the offered cards of `sampler_`, by ID
+  std::vector<std::string> preceding_uuids_;          ///< of its other cards
   std::uint64_t recoveries_ = 0;                      ///< as of the start of `sampler_`
   std::string pause_;                                 ///< why some cards are not sampled
   std::optional<probe::GpuSampler> sampler_;
