@@ -18,6 +18,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/process_info.h"
+#include "gpl/posix/process_settings.h"
 #include "gpl/posix/signals.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/startup/enrolment.h"
@@ -32,9 +33,10 @@ namespace {
 /// The units do not restart the worker after this exit code.
 constexpr int exit_without_restart = 2;
 
-bool is_run_by_systemd() {
+bool is_run_by_gpl_unit() {
   const char* pid = std::getenv("SYSTEMD_EXEC_PID");
-  return pid != nullptr && pid == std::to_string(::getpid());
+  return pid != nullptr && pid == std::to_string(::getpid()) &&
+         posix::control_groups_of(::getpid()).find("/gpl-worker.service") != std::string::npos;
 }
 
 std::string describe(const peer::Peer& peer, const Service& service) {
@@ -138,7 +140,7 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   if (!opened.ok()) {
     // With it every command would look for a cluster that never was.
     if (service.new_key) std::remove(config::key_file_path(service.folders.configuration).c_str());
-    if (is_run_by_systemd() && peer::find_copy_error(service.folders.state)) {
+    if (is_run_by_gpl_unit() && peer::find_copy_error(service.folders.state)) {
       announcement.tell(opened.error().message, exit_without_restart);
       return exit_without_restart;
     }
