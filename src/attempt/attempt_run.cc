@@ -229,7 +229,9 @@ void AttemptRun::send_warning() {
 bool AttemptRun::has_killed_ranks() const {
   if (!is_gang(order_.description)) return false;
   const std::string marker = temp_folder_ + wire::ranks_killed_marker;
-  return space_ ? exists_in(*space_, marker) : ::access(marker.c_str(), F_OK) == 0;
+  // In doubt, an open save is set aside, because it may be torn.
+  return space_ ? exists_in(*space_, marker).value_or(stopping_since_.has_value())
+                : ::access(marker.c_str(), F_OK) == 0;
 }
 
 void AttemptRun::end_as(Outcome outcome, Duration grace) {

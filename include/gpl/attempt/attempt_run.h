@@ -201,7 +201,7 @@ class AttemptRun {
   virtual std::string sole_error_output() = 0;
 
   AttemptSite& site() const { return site_; }
-  /// What the command and those of `gpl exec` have in common.
+  /// The launch settings that the command shares with `gpl exec`.
   Launch common_launch() const;
   /// Null unless it has an `isolation`.
   const std::shared_ptr<JobNamespace>& space() const { return space_; }

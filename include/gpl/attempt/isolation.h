@@ -11,7 +11,7 @@
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/python_env.h"
 
-/// What the system worker does with the rights of a job's account, through the root helper. The
+/// Operations that the system worker performs as a job's account, through the root helper. The
 /// functions block, and any thread may call them.
 namespace gpl::attempt {
 
@@ -21,7 +21,7 @@ Status connect_to_helper();
 struct IsolationSupport {
   bool has_cgroups = false;  ///< otherwise guards enforce limits by sampling
 };
-/// Tries what the start of a job needs. The error names the remedy.
+/// Tests the steps that start a job. The error names the remedy.
 Result<IsolationSupport> check_isolation(const std::string& state_folder);
 
 /// probe::activate_conda with the job's account and mounts, because the scripts are its owner's.

@@ -2,6 +2,7 @@
 
 #include <sys/types.h>
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,8 +14,8 @@ namespace gpl::posix {
 /// the directory `at`. It returns none where the system does not say. `root` names another process.
 std::vector<pid_t> descendants_holding(int at, const std::string& path, pid_t root = 0);
 /// Whether a process of any account has this file of the caller open for writing. Only Linux can
-/// tell.
-bool is_open_for_writing(int at, const std::string& path);
+/// tell, and only if it grants leases.
+std::optional<bool> is_open_for_writing(int at, const std::string& path);
 
 /// Returns a descriptor that becomes readable when the process has exited. It need not be a child.
 Fd watch_exit(pid_t process);

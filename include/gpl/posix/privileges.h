@@ -28,7 +28,7 @@ std::vector<gid_t> supplementary_groups();
 /// Returns the IDs and groups of the process that connected this Unix socket.
 std::optional<JobAccount> account_at_other_end(int socket);
 
-/// Turns a root process into a supervisor for good. Refuses root's IDs. Returns false with errno
+/// Turns a root process into a supervisor permanently. Refuses root's IDs. Returns false with errno
 /// set, and the process must then exit.
 bool become_supervisor(const JobAccount& worker, const JobAccount& job);
 /// Makes a supervisor an ordinary process of the job's account, and leaves others as they are. Safe

@@ -138,7 +138,8 @@ ErrandWords answer_errand(const std::string& name, std::span<const std::string> 
            posix::descendants_holding(directory.value().get(), words[1], ::getppid()))
         response.push_back(std::to_string(pid));
   } else if (name == "exists" && words.size() == 1) {
-    if (posix::exists_at(AT_FDCWD, words[0]).value_or(false)) response = {"yes"};
+    if (const auto exists = posix::exists_at(AT_FDCWD, words[0]); exists.ok())
+      response = {exists.value() ? "yes" : "no"};
   } else if (name == "remove" && words.size() == 1) {
     (void)TempFolder::remove(words[0]);
   } else if (name == "run" && words.size() > 1) {
@@ -218,8 +219,9 @@ std::vector<pid_t> holders_in(JobNamespace& space, const std::string& directory,
   return holders;
 }
 
-bool exists_in(JobNamespace& space, const std::string& path) {
-  return !ask_errand(space, {"exists", path}, quick_errand_timeout).empty();
+std::optional<bool> exists_in(JobNamespace& space, const std::string& path) {
+  const ErrandWords response = ask_errand(space, {"exists", path}, quick_errand_timeout);
+  return response.empty() ? std::nullopt : std::optional(response.front() == "yes");
 }
 
 void remove_temp_folder_in(JobNamespace& space, const std::string& path) {

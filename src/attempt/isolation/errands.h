@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,7 +26,8 @@ std::map<std::uint64_t, std::string> sockets_in(JobNamespace& space,
 /// posix::descendants_holding, for the processes of the namespace.
 std::vector<pid_t> holders_in(JobNamespace& space, const std::string& directory,
                               const std::string& path);
-bool exists_in(JobNamespace& space, const std::string& path);
+/// Returns nothing if the errand fails.
+std::optional<bool> exists_in(JobNamespace& space, const std::string& path);
 /// TempFolder::remove. Does not wait.
 void remove_temp_folder_in(JobNamespace& space, const std::string& path);
 /// Runs a program with a time limit, in this process's environment.

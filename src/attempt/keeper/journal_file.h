@@ -12,7 +12,7 @@
 
 namespace gpl::attempt {
 
-/// What the keeper writes in place goes into frames, each of
+/// The keeper appends its records as frames, which consist of
 ///
 ///   4 bytes  length of the payload, little endian; 0: here is the end
 ///   8 bytes  XXH64 of the payload, little endian; its seed is the checksum of the frame before

@@ -36,18 +36,26 @@ constexpr std::uint64_t max_log_bytes = std::uint64_t{256} << 20U;
 constexpr int max_changes_in_save = 4;
 constexpr std::uint64_t max_progress_file_bytes = std::uint64_t{1} << 20U;
 
+/// Where the kernel does not tell, a file that has changed this recently counts as open.
+constexpr Duration presumed_open_time = seconds(10);
+
 /// Returns the relative paths of files below this directory that are open for writing, including
 /// all such `files`.
 std::set<std::string> open_for_writing(const std::string& path,
-                                       const std::vector<artifact::Entry>& files) {
+                                       const std::vector<artifact::Entry>& files, bool has_ended) {
   std::set<std::string> open;
   // The processes of an isolated job belong to another account, and cannot be inspected.
   if (posix::isolates_jobs()) {
     const Result<posix::Fd> directory = posix::open_folder(path);
-    for (const artifact::Entry& file : files)
-      if (directory.ok() && file.type == artifact::EntryType::file &&
-          posix::is_open_for_writing(directory.value().get(), file.path))
+    const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
+    for (const artifact::Entry& file : files) {
+      if (!directory.ok() || file.type != artifact::EntryType::file) continue;
+      const bool is_recent =
+          std::abs(now_ms - file.ctime_ns / 1'000'000) < presumed_open_time.count_ms;
+      if (posix::is_open_for_writing(directory.value().get(), file.path)
+              .value_or(!has_ended && is_recent))
         open.insert(file.path);
+    }
     return open;
   }
   std::error_code gone;
@@ -81,7 +89,8 @@ class CheckpointSnapshot {
     if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
       return save_only_outputs();
     if (!files.ok()) return files.error();
-    const std::set<std::string> open = open_for_writing(work_, files.value().entries);
+    const std::set<std::string> open =
+        open_for_writing(work_, files.value().entries, order_.has_ended);
     for (const artifact::Entry& file : files.value().entries)
       if (open.contains(file.path)) note_writing(file);
     if (may_be_between_files(files.value().entries) || is_disturbed_ || awaits_survival())

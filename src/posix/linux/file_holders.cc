@@ -47,10 +47,11 @@ std::vector<pid_t> descendants_holding(int at, const std::string& path, pid_t ro
 
 /// The kernel refuses a read lease on a file that has a writer. If one opens the file during the
 /// lease, it waits for the descriptor to close, and this process gets a signal that is ignored.
-bool is_open_for_writing(int at, const std::string& path) {
+std::optional<bool> is_open_for_writing(int at, const std::string& path) {
   const Fd file = open_job_path(at, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-  if (!file.valid() || ::fcntl(file.get(), F_SETSIG, SIGURG) != 0) return false;
-  if (::fcntl(file.get(), F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
+  if (!file.valid() || ::fcntl(file.get(), F_SETSIG, SIGURG) != 0) return std::nullopt;
+  if (::fcntl(file.get(), F_SETLEASE, F_RDLCK) != 0)
+    return errno == EAGAIN ? std::optional(true) : std::nullopt;
   // Closing is not enough while a child that another thread has forked holds the descriptor.
   ::fcntl(file.get(), F_SETLEASE, F_UNLCK);
   return false;

@@ -47,7 +47,7 @@ std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; 
 
 std::uint64_t count_oom_kills() { return 0; }
 std::vector<pid_t> descendants_holding(int, const std::string&, pid_t) { return {}; }
-bool is_open_for_writing(int, const std::string&) { return false; }
+std::optional<bool> is_open_for_writing(int, const std::string&) { return std::nullopt; }
 std::vector<pid_t> own_children() { return {}; }
 Fd watch_exit(pid_t) { return {}; }
 bool has_died_of_sigkill(int) { return false; }
