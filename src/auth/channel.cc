@@ -18,6 +18,10 @@ constexpr std::size_t most_plain_bytes = record_limit_bytes - record_tag_bytes;
 
 static_assert(tag_bytes == crypto_aead_chacha20poly1305_IETF_ABYTES);
 
+std::size_t count_records(std::size_t plain_bytes) {
+  return (plain_bytes + most_plain_bytes - 1) / most_plain_bytes;
+}
+
 using Nonce = std::array<unsigned char, crypto_aead_chacha20poly1305_IETF_NPUBBYTES>;
 
 Nonce nonce_of(std::uint64_t number) {
@@ -80,6 +84,13 @@ bool CipherState::decrypt(std::string_view associated, std::string_view sealed, 
   return genuine;
 }
 
+CipherState CipherState::split_off(std::uint64_t messages) {
+  CipherState part(key_, rekey_after_);
+  part.nonce_ = nonce_;
+  for (; messages > 0; --messages) count();
+  return part;
+}
+
 /// A message is done. The new key is Rekey's of section 4.2.
 void CipherState::count() {
   if (++nonce_ % rekey_after_ != 0) return;
@@ -90,9 +101,16 @@ void CipherState::count() {
   wipe(next);
 }
 
+std::size_t Sealer::sealed_size(std::size_t plain_bytes) {
+  return plain_bytes + count_records(plain_bytes) * (head_bytes + record_tag_bytes);
+}
+
+Sealer Sealer::split_off(std::size_t plain_bytes) {
+  return Sealer(cipher_.split_off(count_records(plain_bytes)));
+}
+
 void Sealer::seal(std::string_view plain, std::string& out) {
-  const std::size_t records = (plain.size() + most_plain_bytes - 1) / most_plain_bytes;
-  out.reserve(out.size() + plain.size() + records * (head_bytes + record_tag_bytes));
+  out.reserve(out.size() + sealed_size(plain.size()));
   while (!plain.empty()) {
     const std::string_view part = plain.substr(0, most_plain_bytes);
     plain.remove_prefix(part.size());
@@ -100,6 +118,22 @@ void Sealer::seal(std::string_view plain, std::string& out) {
     append_big_endian(out, static_cast<std::uint16_t>(length));
     cipher_.encrypt({}, part, out);
   }
+}
+
+Opener Opener::split_off(std::string_view bytes, std::string& records) {
+  records.reserve(held_.size() + bytes.size());
+  records.assign(held_).append(bytes);
+  std::size_t end = 0;
+  std::uint64_t count = 0;
+  while (records.size() - end >= head_bytes) {
+    const std::size_t whole = head_bytes + read_big_endian<std::uint16_t>(records, end);
+    if (records.size() - end < whole) break;
+    end += whole;
+    ++count;
+  }
+  held_.assign(records, end);
+  records.resize(end);
+  return Opener(cipher_.split_off(count));
 }
 
 Status Opener::open(std::string_view bytes, std::string& plain) {

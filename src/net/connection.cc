@@ -20,6 +20,8 @@
 #include "gpl/posix/loop_state.h"
 #include "gpl/posix/tcp_options.h"
 #include "gpl/wire/frame.h"
+#include "net/cipher_jobs.h"
+#include "net/outgoing.h"
 
 namespace gpl::net {
 namespace {
@@ -52,68 +54,10 @@ ReadBuffers& read_buffers() {
   return buffers;
 }
 
-// Of frames, at a time. More than a socket mostly takes, so that a turn goes out by one call.
-constexpr std::size_t sealed_at_once_bytes = std::size_t{256} * 1024;
+/// A smaller read is decrypted on the loop, unless earlier ones are still with other threads.
+constexpr std::size_t min_offloaded_read_bytes = read_buffer_bytes;
 
 }  // namespace
-
-/// What a connection has still to write: frames, and over a channel the records that hold them. Of
-/// these no more are made ahead than one call writes: the rest waits as frames.
-class Outgoing {
- public:
-  void seal_with(auth::Sealer sealer) { sealer_.emplace(std::move(sealer)); }
-
-  /// As of wire::FrameWriter.
-  void add(std::string payload) { frames_.add(std::move(payload)); }
-  std::size_t gather(std::span<std::string_view> pieces);
-  void wrote(std::size_t bytes);
-  void clear();
-  std::size_t queued_bytes() const { return frames_.queued_bytes() + sealed_.size() - written_; }
-
- private:
-  void seal();
-
-  wire::FrameWriter frames_;
-  std::optional<auth::Sealer> sealer_;
-  std::string sealed_;       ///< records, none while nothing is to be written
-  std::size_t written_ = 0;  ///< of sealed_
-};
-
-std::size_t Outgoing::gather(std::span<std::string_view> pieces) {
-  if (!sealer_.has_value()) return frames_.gather(pieces);
-  if (sealed_.empty()) seal();
-  if (sealed_.empty() || pieces.empty()) return 0;
-  pieces[0] = std::string_view(sealed_).substr(written_);
-  return 1;
-}
-
-void Outgoing::seal() {
-  std::size_t room = sealed_at_once_bytes;
-  while (room > 0 && frames_.queued_bytes() > 0) {
-    std::array<std::string_view, 1> piece;
-    if (frames_.gather(piece) == 0) return;
-    const std::string_view part = piece[0].substr(0, room);
-    sealer_->seal(part, sealed_);
-    room -= part.size();
-    frames_.wrote(part.size());
-  }
-}
-
-void Outgoing::wrote(std::size_t bytes) {
-  if (!sealer_.has_value()) return frames_.wrote(bytes);
-  written_ += bytes;
-  total_sent_bytes.fetch_add(bytes, std::memory_order_relaxed);
-  if (written_ < sealed_.size()) return;
-  written_ = 0;
-  // Not by `clear`, which keeps the memory.
-  std::string().swap(sealed_);
-}
-
-void Outgoing::clear() {
-  frames_.clear();
-  written_ = 0;
-  std::string().swap(sealed_);
-}
 
 /// A Connection but for its handle. The loop refers to it weakly, and holds it while it is called:
 /// so its callbacks may drop the handle.
@@ -150,7 +94,10 @@ struct Connection::State : std::enable_shared_from_this<Connection::State> {
   void wait_to_write();
   void close_socket();
   bool read();
+  void reading_failed(const asio::error_code& error);
   void take(std::string_view bytes);
+  void take_opened();
+  std::function<void()> posting(void (State::*method)());
   bool within_message() const;
   void deliver();
   void ended_by_peer(std::string message);
@@ -174,7 +121,9 @@ struct Connection::State : std::enable_shared_from_this<Connection::State> {
   std::optional<auth::Opener> opener_;
   std::optional<Error> forged_;  ///< what came before it is still told
   wire::FrameReader reader_;
-  Outgoing outgoing_;
+  Outgoing outgoing_{posting(&State::flush)};
+  CipherJobs opening_{posting(&State::take_opened)};
+  std::optional<asio::error_code> read_error_;  ///< it counts once `opening_` has been delivered
   Phase phase_ = Phase::open;
   bool paused_ = false;
   bool reading_ = false;  ///< waits for something to read
@@ -202,6 +151,11 @@ std::function<void()> Connection::State::weakly(F method) {
   };
 }
 
+/// The same for another thread to call, while this object lives.
+std::function<void()> Connection::State::posting(void (State::*method)()) {
+  return [this, method] { asio::post(loop_->context, weakly(method)); };
+}
+
 void Connection::State::secure(auth::Channel channel) {
   outgoing_.seal_with(std::move(channel.sealer));
   opener_.emplace(std::move(channel.opener));
@@ -224,6 +178,8 @@ void Connection::State::drop() {
   phase_ = Phase::ended;
   farewell_.cancel();
   close_socket();
+  outgoing_.clear();
+  opening_.clear();
 }
 
 void Connection::State::close_socket() {
@@ -233,6 +189,8 @@ void Connection::State::close_socket() {
 }
 
 void Connection::State::wait_to_read() {
+  // The system holds the rest back until the threads have caught up.
+  if (read_error_ || opening_.size() > 2 * CipherJobs::thread_count()) return;
   if (phase_ == Phase::ended || (phase_ == Phase::open && paused_) || std::exchange(reading_, true))
     return;
   socket_.async_wait(socket_.wait_read, [weak = weak_from_this()](const asio::error_code& error) {
@@ -265,14 +223,22 @@ bool Connection::State::read() {
     if (phase_ == Phase::open) take({buffer, count});
     return true;
   }
+  if (error == asio::error::would_block || error == asio::error::interrupted) return false;
+  if (opening_.empty())
+    reading_failed(error);
+  else
+    read_error_ = error;
+  return false;
+}
+
+void Connection::State::reading_failed(const asio::error_code& error) {
   if (error == asio::error::eof) {
     ended_by_peer("closed by the peer");
   } else if (gone(error)) {
     ended_by_peer("reading: " + posix::errno_text(error.value()));
-  } else if (error != asio::error::would_block && error != asio::error::interrupted) {
+  } else {
     end(CloseCause::failed, "reading: " + posix::errno_text(error.value()));
   }
-  return false;
 }
 
 /// Bytes as they came.
@@ -281,14 +247,34 @@ void Connection::State::take(std::string_view bytes) {
     reader_.feed(bytes);
     return deliver();
   }
+  total_received_bytes.fetch_add(bytes.size(), std::memory_order_relaxed);
+  if (forged_) return deliver();
+  if (!opening_.empty() ||
+      (bytes.size() >= min_offloaded_read_bytes && CipherJobs::thread_count() > 0)) {
+    const auto records = std::make_shared<std::string>();
+    const auto opener = std::make_shared<auth::Opener>(opener_->split_off(bytes, *records));
+    return opening_.add([records, opener](std::string& plain) {
+      plain.reserve(records->size());
+      return opener->open(*records, plain);
+    });
+  }
   std::string& opened = read_buffers().opened;
   opened.clear();
-  total_received_bytes.fetch_add(bytes.size(), std::memory_order_relaxed);
   if (Status status = opener_->open(bytes, opened); !status.ok()) {
     forged_ = std::move(status).error();
   }
   reader_.feed(opened);
   deliver();
+}
+
+void Connection::State::take_opened() {
+  if (opening_.finished(0) == nullptr) return;
+  while (const CipherJobs::Output* opened = opening_.finished(0)) {
+    reader_.feed(opened->bytes);
+    if (!opened->status.ok()) forged_ = opened->status.error();
+    forged_ ? opening_.clear() : opening_.pop_front();
+  }
+  resumed();
 }
 
 void Connection::State::deliver() {
@@ -361,6 +347,7 @@ void Connection::State::write() {
     std::array<std::string_view, pieces_per_write> pieces;
     std::array<asio::const_buffer, pieces_per_write> buffers;
     const std::size_t count = outgoing_.gather(pieces);
+    if (count == 0) return;
     std::size_t offered = 0;
     for (std::size_t i = 0; i < count; ++i) {
       buffers[i] = asio::buffer(pieces[i]);
@@ -375,6 +362,7 @@ void Connection::State::write() {
       return;
     }
     outgoing_.wrote(taken);
+    if (outgoing_.is_encrypted()) total_sent_bytes.fetch_add(taken, std::memory_order_relaxed);
     if (taken == offered) continue;
     blocked_ = true;
     return wait_to_write();
@@ -388,10 +376,10 @@ void Connection::State::read_rest() {
                "writing: " + posix::errno_text(broken_->value()));
   }
   for (int reads = 0; reads < last_reads && phase_ == Phase::open; ++reads) {
-    if (paused_) return;  // `resume` comes back here
+    if (paused_ || !opening_.empty()) return;  // `resumed` comes back here
     if (!read()) break;
   }
-  if (phase_ != Phase::open || paused_) return;
+  if (phase_ != Phase::open || paused_ || !opening_.empty()) return;
   const std::string message = "writing: " + posix::errno_text(broken_->value());
   if (gone(*broken_)) return ended_by_peer(message);
   end(CloseCause::failed, message);
@@ -416,6 +404,8 @@ void Connection::State::resume() {
 /// What was kept comes before what is read, or before that there is no more to read.
 void Connection::State::resumed() {
   deliver();
+  if (read_error_ && opening_.empty() && !paused_ && phase_ == Phase::open)
+    return reading_failed(*read_error_);
   wait_to_read();
   if (broken_.has_value() && phase_ == Phase::open && !paused_) read_rest();
 }
@@ -423,6 +413,8 @@ void Connection::State::resumed() {
 void Connection::State::finish() {
   if (phase_ != Phase::open) return;
   phase_ = Phase::writing_rest;
+  opening_.clear();
+  read_error_.reset();
   farewell_ = loop_->after(options_.farewell, weakly(&State::farewell_over));
   wait_to_read();
   ask_flush();
@@ -442,6 +434,7 @@ void Connection::State::end(CloseCause cause, std::string message) {
   farewell_.cancel();
   close_socket();
   outgoing_.clear();
+  opening_.clear();
   loop_->at_end_of_turn(weakly(&State::tell_closed));
 }
 

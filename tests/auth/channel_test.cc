@@ -85,6 +85,37 @@ TEST_CASE("what is sealed comes out in pieces of any size, with any number of re
   }));
 }
 
+TEST_CASE("parts that are split off give the same stream in any order, also across new keys") {
+  constexpr std::uint64_t records_a_key = 3;
+  const std::vector<std::string> texts{std::string(200'000, 'a'), "b", std::string(65'519, 'c'),
+                                       "d"};
+  Sealer serial(key, records_a_key);
+  Sealer sealer(key, records_a_key);
+  std::string expected;
+  std::vector<Sealer> sealers;
+  for (const std::string& text : texts) {
+    serial.seal(text, expected);
+    sealers.push_back(sealer.split_off(text.size()));
+  }
+  std::string stream;
+  for (std::size_t i = texts.size(); i-- > 0;) {
+    std::string part;
+    sealers[i].seal(texts[i], part);
+    CHECK(part.size() == Sealer::sealed_size(texts[i].size()));
+    stream.insert(0, part);
+  }
+  REQUIRE(stream == expected);
+
+  Opener opener(key, records_a_key);
+  std::string records;
+  Opener first = opener.split_off(std::string_view(stream).substr(0, 140'001), records);
+  std::string head;
+  std::string tail;
+  REQUIRE(opener.open(std::string_view(stream).substr(140'001), tail).ok());
+  REQUIRE(first.open(records, head).ok());
+  CHECK(head + tail == texts[0] + texts[1] + texts[2] + texts[3]);
+}
+
 TEST_CASE("as few records as possible hold what is sealed, and none hold nothing") {
   const auto overhead = [](std::size_t size) {
     Sealer sealer(key);

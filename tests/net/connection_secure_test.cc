@@ -41,6 +41,25 @@ TEST_CASE("frames of any size cross a channel, in order and both ways") {
   CHECK(both.one->queued_bytes() == 0);
 }
 
+TEST_CASE("large frames arrive in order through pauses, and before the end of the connection") {
+  SecureBoth both;
+  Words sent;
+  for (std::size_t i = 0; i < 24; ++i) {
+    sent.emplace_back(i % 2 == 0 ? mebibyte + i : i, static_cast<char>('a' + i));
+    both.one->send(sent.back());
+  }
+  both.one->close_after_writing();
+  for (std::size_t count = 1; count < sent.size(); count += 5) {
+    run_until(*both.loop, [&] { return both.two.frames.size() >= count; });
+    both.two->pause();
+    run_ready(*both.loop);
+    both.two->resume();
+  }
+  run_until(*both.loop, [&] { return both.two.closed(); });
+  CHECK(both.two.frames == sent);
+  CHECK(both.two.closings[0].cause == CloseCause::peer);
+}
+
 TEST_CASE("nothing of a frame is seen on the way") {
   SecureSingle single;
   single.end->send("the secret word");
@@ -137,12 +156,13 @@ TEST_CASE("for a peer that does not read, frames wait unsealed but for one call'
   SecureSingle single(options);
   const int small = 4096;
   ::setsockopt(single.end->descriptor(), SOL_SOCKET, SO_SNDBUF, &small, sizeof small);
-  const std::string payload(mebibyte, 'x');
+  // Larger frames are encrypted at once, on other threads.
+  const std::string payload(mebibyte / 4, 'x');
   for (int i = 0; i < 8; ++i) single.end->send(payload);
   run_ready(*single.loop);
   CHECK(single.end.pressures == std::vector<bool>{true});
-  // A record adds 18 bytes to 65519: so it shows how many were sealed: 6 of the 17 of one frame.
-  const std::size_t plain = 8 * (mebibyte + wire::frame_header_bytes);
+  // A record adds 18 bytes to 65519: so it shows how many were sealed.
+  const std::size_t plain = 8 * (payload.size() + wire::frame_header_bytes);
   const std::string first = take(single.pair.two);
   CHECK(single.end->queued_bytes() + first.size() < plain + 200);
 

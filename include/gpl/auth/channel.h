@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "gpl/auth/key.h"
 #include "gpl/core/result.h"
@@ -32,6 +33,8 @@ class CipherState {
   void encrypt(std::string_view associated, std::string_view plain, std::string& out);
   /// Appends to `out`. False, and nothing appended: it was not encrypted so.
   bool decrypt(std::string_view associated, std::string_view sealed, std::string& out);
+  /// Returns a state for the next `messages`, which this one skips. It must be used for no more.
+  CipherState split_off(std::uint64_t messages);
 
  private:
   void count();
@@ -48,8 +51,14 @@ class Sealer {
       : cipher_(key, rekey_after) {}
   /// Appends records that hold `plain` to `out`: as few as possible. Nothing for nothing.
   void seal(std::string_view plain, std::string& out);
+  /// Returns a sealer for one call of `seal` with this many bytes, which may run on another thread.
+  /// This one continues after those records.
+  Sealer split_off(std::size_t plain_bytes);
+  static std::size_t sealed_size(std::size_t plain_bytes);
 
  private:
+  explicit Sealer(CipherState cipher) : cipher_(std::move(cipher)) {}
+
   CipherState cipher_;
 };
 
@@ -62,11 +71,16 @@ class Opener {
   /// records hold. It keeps what is not a whole record, at most one. Code::denied when a record was
   /// changed, left out or doubled, Code::invalid for one that is too short; the same ever after.
   Status open(std::string_view bytes, std::string& plain);
+  /// Takes the next bytes like `open`, but sets `records` to the whole records among them. Returns
+  /// the opener for those, which may run on another thread. A failure there must end the stream.
+  Opener split_off(std::string_view bytes, std::string& records);
   /// A record has begun that is not whole: an end of the stream now cuts it short.
   bool within_record() const { return !held_.empty(); }
   std::size_t held_bytes() const { return held_.capacity(); }
 
  private:
+  explicit Opener(CipherState cipher) : cipher_(std::move(cipher)) {}
+
   CipherState cipher_;
   std::string held_;
   std::optional<Error> failure_;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -32,6 +33,12 @@ class Pool {
   /// Of work on so many bytes. Bulk never takes the last thread, which the log needs.
   static Length length_of(std::uint64_t bytes) {
     return bytes < (1U << 18U) ? Length::brief : Length::lengthy;
+  }
+
+  /// Enough to hash on every CPU while two more threads wait for the disk.
+  static unsigned threads_for_machine() {
+    constexpr unsigned max_threads = 34;
+    return std::clamp(std::thread::hardware_concurrency() + 2, 4U, max_threads);
   }
 
   /// Requires at least 2 threads.

@@ -24,7 +24,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
       disk_(local.state_folder),
       store_(std::move(store)),
       unpacked_(store_, local.state_folder + "/unpacked", probe::boot_id()),
-      pool_(local.loop),
+      pool_(local.loop, Pool::threads_for_machine()),
       attempts_([&news = cluster.news()](JobId job) { news.changed(job); }),
       pins_(pool_, store_),
       input_pins_(pins_, cluster.replicated(), cluster.events()),
