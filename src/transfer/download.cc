@@ -9,8 +9,6 @@
 namespace gpl::transfer {
 namespace {
 
-constexpr std::size_t max_requested_batches = 4;
-constexpr std::size_t max_open_batches = 8;  ///< requested or being written; bounds the memory
 /// Fewer than a bundle may have, so that many small files are written while more are read.
 constexpr std::size_t max_batch_chunks = 512;
 constexpr Duration holder_retry_delay = milliseconds(500);
@@ -33,28 +31,46 @@ artifact::Digest id_of(const Files& files, FileChunk chunk) {
   return *artifact::chunk_id_at(files[chunk.file].stored->value().content, chunk.index);
 }
 
-}  // namespace
-
-struct Download::Written {
-  bool is_corrupt = false;  ///< then nothing was written
-  std::vector<std::size_t> unreadable;
-  std::vector<std::pair<std::size_t, Error>> failed_files;
-  std::uint64_t bytes = 0;
-};
-
-template <class F>
-auto Download::guarded(F callback) const {
-  return [alive = std::weak_ptr(alive_), callback = std::move(callback)](auto... args) mutable {
-    if (!alive.expired()) callback(std::move(args)...);
-  };
+wire::FetchChunks request_for(JobId job, const Files& files, const std::vector<FileChunk>& chunks,
+                              PeerId holder, bool verify) {
+  wire::FetchChunks fetch;
+  wire::ResultChunks source{job, holder, {}, verify};
+  for (const FileChunk chunk : chunks) {
+    const wire::ResultFile& file = files[chunk.file];
+    fetch.chunks.emplace_back(id_of(files, chunk).bytes());
+    source.locations.push_back({file.attempt, file.path, chunk.index});
+  }
+  fetch.results = std::optional(std::move(source));
+  return fetch;
 }
+
+}  // namespace
 
 template <class Work, class Done>
 void Download::offload(Work work, Done done) {
   const auto result = std::make_shared<decltype(work())>();
-  dependencies_.offload(
-      [result, work = std::move(work)]() mutable { *result = work(); },
-      guarded([result, done = std::move(done)]() mutable { done(std::move(*result)); }));
+  dependencies_.offload([result, work = std::move(work)]() mutable { *result = work(); },
+                        [alive = std::weak_ptr(alive_), result, done = std::move(done)]() mutable {
+                          if (!alive.expired()) done(std::move(*result));
+                        });
+}
+
+std::optional<wire::FetchChunks> Download::sole_request(JobId job, const Files& files) {
+  std::vector<FileChunk> chunks;
+  std::uint64_t bytes = 0;
+  std::optional<PeerId> holder;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    if (files[i].is_link || files[i].size_bytes == 0) continue;
+    chunks.push_back({i, 0});
+    bytes += files[i].size_bytes;
+    if (check_listing(files[i]) || chunks.size() > max_batch_chunks ||
+        bytes > artifact::chunk_size_bytes)
+      return std::nullopt;
+    const PeerId first = files[i].stored->value().holders.front();
+    if (std::exchange(holder, first).value_or(first) != first) return std::nullopt;
+  }
+  if (!holder) return std::nullopt;
+  return request_for(job, files, chunks, *holder, false);
 }
 
 Download::Download(Dependencies dependencies, JobId job, Files files,
@@ -63,7 +79,13 @@ Download::Download(Dependencies dependencies, JobId job, Files files,
       job_(job),
       files_(std::make_shared<const Files>(std::move(files))),
       target_(std::move(target)),
-      done_(std::move(done)) {
+      done_(std::move(done)),
+      scheduler_({dependencies_.loop,
+                  [this](PeerId, wire::FetchChunks fetch, Response respond) {
+                    dependencies_.request(std::move(fetch), std::move(respond));
+                    return Task();
+                  },
+                  dependencies_.offload, [this] { return next_order(); }}) {
   offload(
       [listed = files_, to = target_] {
         Failures failures;
@@ -102,21 +124,42 @@ void Download::assign(Wanted wanted) {
 }
 
 void Download::request_more() {
-  bool is_waiting = false;
-  for (bool has_sent = true; std::exchange(has_sent, false);) {
-    is_waiting = false;
-    for (auto& [peer, holder] : holders_) {
-      const bool has_room =
-          requested_ < max_requested_batches && requested_ + writing_ < max_open_batches;
-      if (has_room && !holder.pause.pending()) {
-        Batch batch = next_batch(peer, holder);
-        has_sent = has_sent || !batch.chunks.empty();
-        if (!batch.chunks.empty()) request(std::move(batch));
-      }
-      is_waiting = is_waiting || !holder.queue.empty();
-    }
+  scheduler_.fill();
+  const auto is_waiting = [](const auto& each) { return !each.second.queue.empty(); };
+  if (scheduler_.is_idle() && std::ranges::none_of(holders_, is_waiting)) finish();
+}
+
+/// The holders take turns.
+std::optional<BundleOrder> Download::next_order() {
+  Batch batch;
+  if (!to_verify_.empty()) {
+    batch = std::move(to_verify_.front());
+    to_verify_.pop_front();
   }
-  if (!is_waiting && requested_ + writing_ == 0) finish();
+  for (std::size_t left = holders_.size(); batch.chunks.empty() && left > 0; --left) {
+    auto next = holders_.upper_bound(last_asked_);
+    if (next == holders_.end()) next = holders_.begin();
+    last_asked_ = next->first;
+    if (!next->second.pause.pending()) batch = next_batch(next->first, next->second);
+  }
+  if (batch.chunks.empty()) return std::nullopt;
+  std::vector<FileChunk> places;
+  BundleOrder order;
+  for (const Wanted& wanted : batch.chunks) {
+    places.push_back(wanted.chunk);
+    order.sizes.push_back(size_of(*files_, wanted.chunk));
+  }
+  order.source = batch.holder;
+  order.request = request_for(job_, *files_, places, batch.holder, batch.verify);
+  order.store = [files = files_, target = target_, places](std::size_t position,
+                                                           const artifact::Chunk& chunk) {
+    return target->put(*files, places[position], chunk);
+  };
+  order.done = [this, batch = std::move(batch)](const FetchedBundle& result) {
+    result.no_response ? holder_failed(batch, *result.no_response) : fetched(batch, result);
+    request_more();
+  };
+  return order;
 }
 
 Download::Batch Download::next_batch(PeerId peer, Holder& holder) {
@@ -133,28 +176,6 @@ Download::Batch Download::next_batch(PeerId peer, Holder& holder) {
   return batch;
 }
 
-void Download::request(Batch batch) {
-  wire::FetchChunks fetch;
-  wire::ResultChunks source{job_, batch.holder, {}, batch.verify};
-  for (const Wanted& wanted : batch.chunks) {
-    const wire::ResultFile& file = (*files_)[wanted.chunk.file];
-    fetch.chunks.emplace_back(id_of(*files_, wanted.chunk).bytes());
-    source.locations.push_back({file.attempt, file.path, wanted.chunk.index});
-  }
-  fetch.results = std::optional(std::move(source));
-  ++requested_;
-  dependencies_.request(
-      std::move(fetch),
-      guarded([this, batch = std::move(batch)](Result<wire::ChunksAre> response) mutable {
-        --requested_;
-        if (response.ok())
-          write(std::move(batch), std::move(response).value());
-        else
-          holder_failed(std::move(batch), response.error());
-        request_more();
-      }));
-}
-
 void Download::holder_failed(Batch batch, const Error& error) {
   Holder& holder = holders_[batch.holder];
   const Moment now = dependencies_.loop.now();
@@ -168,57 +189,25 @@ void Download::holder_failed(Batch batch, const Error& error) {
   holder.pause = dependencies_.loop.after(holder_retry_delay, [this] { request_more(); });
 }
 
-void Download::write(Batch batch, wire::ChunksAre response) {
+void Download::fetched(Batch batch, const FetchedBundle& result) {
   holders_[batch.holder].failing_since.reset();
-  std::vector<FileChunk> places;
-  places.reserve(batch.chunks.size());
-  for (const Wanted& wanted : batch.chunks) places.push_back(wanted.chunk);
-  ++writing_;
-  offload(
-      [files = files_, target = target_, places = std::move(places),
-       response = std::move(response)] {
-        Written result;
-        std::vector<FileChunk> sent;
-        for (std::size_t i = 0; i < places.size(); ++i) {
-          if (std::ranges::binary_search(*response.unreadable, i))
-            result.unreadable.push_back(i);
-          else
-            sent.push_back(places[i]);
-        }
-        const Result<std::vector<artifact::Chunk>> chunks = artifact::Bundle::open(response.bundle);
-        const auto matches = [&](FileChunk place, const artifact::Chunk& chunk) {
-          return chunk.id() == id_of(*files, place) &&
-                 chunk.bytes().size() == size_of(*files, place);
-        };
-        result.is_corrupt = !chunks.ok() || !std::ranges::equal(sent, chunks.value(), matches);
-        for (std::size_t i = 0; !result.is_corrupt && i < sent.size(); ++i) {
-          if (Status put = target->put(*files, sent[i], chunks.value()[i]); !put.ok())
-            result.failed_files.emplace_back(sent[i].file, std::move(put).error());
-          result.bytes += size_of(*files, sent[i]);
-        }
-        return result;
-      },
-      [this, batch = std::move(batch)](const Written& result) mutable {
-        --writing_;
-        written(std::move(batch), result);
-        request_more();
-      });
-}
-
-void Download::written(Batch batch, const Written& result) {
   // A holder sends chunks unchecked. Only after a mismatch is it asked to find the damaged ones.
-  if (result.is_corrupt && !std::exchange(batch.verify, true)) return request(std::move(batch));
-  for (const auto& [file, error] : result.failed_files)
-    if (!failures_[file]) failures_[file] = error;
-  done_bytes_ += result.bytes;
+  if (result.is_corrupt && !std::exchange(batch.verify, true))
+    return to_verify_.push_back(std::move(batch));
+  for (const auto& [position, error] : result.not_stored)
+    if (std::optional<Error>& failure = failures_[batch.chunks[position].chunk.file]; !failure)
+      failure = error;
+  for (std::size_t i = 0; i < batch.chunks.size(); ++i) {
+    if (!result.is_corrupt && !std::ranges::binary_search(result.unreadable, i)) {
+      done_bytes_ += size_of(*files_, batch.chunks[i].chunk);
+      continue;
+    }
+    batch.chunks[i].lacking.push_back(batch.holder);
+    assign(batch.chunks[i]);
+  }
   if (dependencies_.progress)
     dependencies_.progress((*files_)[batch.chunks.back().chunk.file].path, done_bytes_,
                            needed_bytes_);
-  for (std::size_t i = 0; i < batch.chunks.size(); ++i) {
-    if (!result.is_corrupt && !std::ranges::binary_search(result.unreadable, i)) continue;
-    batch.chunks[i].lacking.push_back(batch.holder);
-    assign(std::move(batch.chunks[i]));
-  }
 }
 
 void Download::finish() {

@@ -186,6 +186,7 @@ TEST_CASE("at most some parts are asked for at a time") {
   };
   scene.bring(PeerId{2});
   scene.until([&] { return chunks_asked_of(peer) >= 4; });
+  scene.until([&] { return scene.pulls->marks_of(scene.tree)->find('+') != std::string::npos; });
   run_ready(*scene.loop);
   CHECK(chunks_asked_of(peer) == 4);
   std::string marks = *scene.pulls->marks_of(scene.tree);

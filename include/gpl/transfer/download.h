@@ -15,20 +15,19 @@
 #include "gpl/core/time.h"
 #include "gpl/posix/loop.h"
 #include "gpl/transfer/download_target.h"
+#include "gpl/transfer/fetch_scheduler.h"
 #include "gpl/wire/client_message.h"
 
 namespace gpl::transfer {
 
 /// Downloads output files from the peers that hold them, for a client or for another peer.
 ///
-/// Several bundles of chunks are requested at a time, and each is verified and written on another
-/// thread, so the network, hashing and the disk overlap. A chunk that one holder cannot send is
-/// requested from the next. The object lives on the loop's thread. Destroying it cancels the
-/// download, and no callback is called afterwards.
+/// A chunk that one holder cannot send is requested from the next. The object lives on the loop's
+/// thread. Destroying it cancels the download, and no callback is called afterwards.
 class Download {
  public:
-  using Task = std::function<void()>;
-  using Response = std::function<void(Result<wire::ChunksAre>)>;
+  using Task = FetchScheduler::Task;
+  using Response = FetchScheduler::Response;
 
   struct Dependencies {
     posix::Loop& loop;
@@ -49,6 +48,9 @@ class Download {
   Download(const Download&) = delete;
   Download& operator=(const Download&) = delete;
 
+  /// The only request that a download of these files makes, if it is likely to need just one.
+  static std::optional<wire::FetchChunks> sole_request(JobId job, const Files& files);
+
  private:
   struct Wanted {
     FileChunk chunk;
@@ -65,20 +67,16 @@ class Download {
     std::optional<Error> given_up;
     posix::Timer pause;
   };
-  struct Written;
 
-  template <class F>
-  auto guarded(F callback) const;
   template <class Work, class Done>
   void offload(Work work, Done done);
 
   void assign(Wanted wanted);
   void request_more();
+  std::optional<BundleOrder> next_order();
   Batch next_batch(PeerId peer, Holder& holder);
-  void request(Batch batch);
   void holder_failed(Batch batch, const Error& error);
-  void write(Batch batch, wire::ChunksAre response);
-  void written(Batch batch, const Written& result);
+  void fetched(Batch batch, const FetchedBundle& result);
   void finish();
 
   Dependencies dependencies_;
@@ -88,10 +86,11 @@ class Download {
   std::function<void(Failures)> done_;
   Failures failures_;
   std::map<PeerId, Holder> holders_;
-  std::size_t requested_ = 0;  ///< batches
-  std::size_t writing_ = 0;
+  PeerId last_asked_;
+  std::deque<Batch> to_verify_;  ///< they arrived damaged, and are requested again
   std::uint64_t done_bytes_ = 0;
   std::uint64_t needed_bytes_ = 0;
+  FetchScheduler scheduler_;
   std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 

@@ -1,6 +1,7 @@
 #include "peer/storage/tree_pull.h"
 
 #include <algorithm>
+#include <mutex>
 #include <unordered_set>
 #include <utility>
 
@@ -14,6 +15,10 @@ constexpr char part_coming = '>';
 constexpr char part_there = '+';
 constexpr Duration ask_fellows_every = milliseconds(50);
 constexpr std::size_t most_sources = 16;
+constexpr std::uint64_t pull_commit_bytes = std::uint64_t{256} << 20U;
+constexpr Duration pull_commit_interval = seconds(1);
+/// Other peers can fetch a part from here only after its commit.
+constexpr Duration shared_pull_commit_interval = milliseconds(100);
 
 using PullPlan = Result<std::vector<TreePull::Part>>;
 
@@ -63,30 +68,46 @@ PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
   return missing_parts(store, manifest.value());
 }
 
-/// Code::invalid: they are not those that were asked for.
-Status keep_bundle(const artifact::ChunkStore& store, const TreePull::Part& part,
-                   const std::string& bundle) {
-  const std::vector<ContentId>& asked = part.chunks;
-  const Result<std::vector<artifact::Chunk>> chunks = artifact::Bundle::open(bundle);
-  if (!chunks.ok()) return chunks.error();
-  const auto is_it = [](const ContentId& id, const artifact::Chunk& chunk) {
-    return chunk.id().bytes() == id;
-  };
-  if (!std::equal(asked.begin(), asked.end(), chunks.value().begin(), chunks.value().end(), is_it))
-    return Error{Code::invalid, "the peer sent chunks that were not requested"};
-  Result<artifact::Intake> intake = store.intake();
-  if (!intake.ok()) return intake.error();
-  for (std::size_t i = 0; i < asked.size(); ++i) {
-    const artifact::Chunk& chunk = chunks.value()[i];
-    const std::optional<artifact::FilePosition>& position = part.positions[i];
-    Status put = position ? intake.value().put_at(chunk, *position) : intake.value().put(chunk);
-    if (!put.ok()) return put;
-  }
-  const Result<artifact::Committed> kept = intake.value().commit();
-  return kept.ok() ? success() : kept.error();
-}
-
 }  // namespace
+
+/// The one intake of a pull. Its methods run on the pool.
+struct TreePull::Store {
+  explicit Store(const artifact::ChunkStore& store) : chunks(store) {}
+  Store(const Store&) = delete;
+  Store& operator=(const Store&) = delete;
+  /// A pull that breaks off keeps what it has.
+  ~Store() {
+    if (intake && has_uncommitted) (void)intake->commit();
+  }
+
+  Status put(const artifact::Chunk& chunk, const std::optional<artifact::FilePosition>& position) {
+    const std::lock_guard lock(mutex);
+    if (status.ok() && !intake) {
+      Result<artifact::Intake> begun = chunks.intake();
+      if (!begun.ok()) return status = begun.error();
+      intake.emplace(std::move(begun).value());
+    }
+    if (status.ok()) status = position ? intake->put_at(chunk, *position) : intake->put(chunk);
+    has_uncommitted = status.ok();
+    return status;
+  }
+
+  /// The last commit closes the intake, so that its files can be linked at once.
+  Status commit(bool is_last) {
+    const std::lock_guard lock(mutex);
+    if (status.ok() && intake)
+      if (const auto committed = intake->commit(); !committed.ok()) status = committed.error();
+    has_uncommitted = false;
+    if (is_last) intake.reset();
+    return status;
+  }
+
+  const artifact::ChunkStore& chunks;
+  std::mutex mutex;
+  std::optional<artifact::Intake> intake;
+  bool has_uncommitted = false;
+  Status status = success();  ///< an error may have dropped earlier chunks, so it is final
+};
 
 TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Digest& id,
                    std::function<void(Status)> done)
@@ -95,13 +116,27 @@ TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Dige
       id_(id),
       done_(std::move(done)),
       chance_(posix::some_number()),
-      transfer_{ContentId(id.bytes()), site.name, 0, 0} {
+      store_(std::make_shared<Store>(site.store)),
+      transfer_{ContentId(id.bytes()), site.name, 0, 0},
+      scheduler_({site.loop,
+                  [this](PeerId peer, wire::FetchChunks fetch,
+                         transfer::FetchScheduler::Response respond) {
+                    return request(peer, std::move(fetch), std::move(respond));
+                  },
+                  [this](Pool::Task work, Pool::Task then) {
+                    site_.pool.submit(ticket_, std::move(work), std::move(then),
+                                      Pool::length_of(transfer_.all_bytes));
+                  },
+                  [this] { return next_order(); }, limits.outstanding}) {
   // Once it is pinned, so that what is there stays.
   site_.pins.then(ticket_.guard([this] { make_plan(""); }));
 }
 
 TreePull::~TreePull() {
-  for (auto& [peer, source] : sources_) drop(source);
+  for (auto& [peer, source] : sources_) site_.far.forget(source.asking);
+  // Its destructor may wait for the disk.
+  if (transfer_.all_bytes > 0)
+    site_.pool.submit([store = std::move(store_)] {}, Pool::Length::lengthy);
 }
 
 void TreePull::search(std::optional<PeerId> first) {
@@ -169,28 +204,31 @@ void TreePull::look() {
   timer_ = site_.loop.after(ask_fellows_every, [this] { look(); });
   bool is_asking = false;
   for (auto& [peer, source] : sources_) {
-    if ((!source.fetching.empty() || source.asking != 0) &&
-        now - source.heard_at >= limits_.silence)
-      drop(source);
+    const bool is_silent = scheduler_.requests_to(peer) > 0
+                               ? scheduler_.silence_of(peer) >= limits_.silence
+                               : source.asking != 0 && now - source.asked_at >= limits_.silence;
+    if (is_silent) drop(peer);
     is_asking = is_asking || source.ask_at == Moment{};
   }
-  fetch_more();
-  if (under_way_ == 0 && !is_asking && now >= give_up_at_) return give_up();
+  scheduler_.fill();
+  commit_if_due();
+  if (!is_under_way() && !is_asking && now >= give_up_at_) return give_up();
   // Of what one holder sends in a moment nobody else need hear.
-  if (under_way_ == 0 || marks_.find(part_absent) != std::string::npos) ask_what_they_have(now);
+  if (!is_under_way() || marks_.find(part_absent) != std::string::npos) ask_what_they_have(now);
 }
 
 /// Who has nothing is asked less and less often.
 void TreePull::ask_what_they_have(Moment now) {
   for (const PeerId peer : site_.others(transfer_.tree))
-    if (sources_.size() < most_sources || under_way_ == 0) sources_.try_emplace(peer);
+    if (sources_.size() < most_sources || !is_under_way()) sources_.try_emplace(peer);
   for (auto& [peer, source] : sources_) {
     if (source.has.whole || source.lied || source.asking != 0 || now < source.ask_at) continue;
-    if (source.fetching.empty()) source.heard_at = now;
+    source.asked_at = now;
     source.asking = site_.far.ask(
-        peer, wire::AskParts{transfer_.tree}, [this, &asked = source](Result<wire::Answer> said) {
+        peer, wire::AskParts{transfer_.tree},
+        [this, id = peer, &asked = source](Result<wire::Answer> said) {
           auto* has = said.ok() ? std::get_if<wire::PartsAre>(&said.value()) : nullptr;
-          if (has == nullptr) return drop(asked);
+          if (has == nullptr) return drop(id);
           if (has->parts.size() != marks_.size()) has->parts.clear();
           asked.asking = 0;
           asked.has = std::move(*has);
@@ -200,26 +238,29 @@ void TreePull::ask_what_they_have(Moment now) {
                              limits_.ask_again)
                   : Duration{};
           asked.ask_at = site_.loop.now() + asked.pause;
-          fetch_more();
+          scheduler_.fill();
         });
   }
 }
 
-/// One part from each who has some; more from one only while nobody else fetches the tree, for whom
-/// that one's line would be the longer.
-void TreePull::fetch_more() {
-  const bool has_fellows = std::any_of(sources_.begin(), sources_.end(), [](const auto& each) {
-    return !each.second.has.parts.empty();
-  });
-  const std::size_t most_each = has_fellows || transfer_.here_bytes == 0 ? 1 : limits_.outstanding;
+bool TreePull::has_fellows() const {
+  return std::ranges::any_of(sources_,
+                             [](const auto& each) { return !each.second.has.parts.empty(); });
+}
+
+/// Each source gets one request. It gets more only while no other peer fetches the tree, because
+/// that one would wait longer for it.
+std::optional<transfer::BundleOrder> TreePull::next_order() {
+  const std::size_t most_each =
+      has_fellows() || transfer_.here_bytes == 0 ? 1 : limits_.outstanding;
   for (std::size_t each = 1; each <= most_each; ++each)
     for (const bool whole : {true, false})
       for (auto& [peer, source] : sources_) {
-        if (under_way_ >= limits_.outstanding) return;
-        if (source.has.whole != whole || source.fetching.size() >= each) continue;
+        if (source.has.whole != whole || scheduler_.requests_to(peer) != each - 1) continue;
         if (const auto part = choose_part(source); part && may_learn_hashes(peer, source))
-          fetch(peer, *part);
+          return order_part(peer, *part);
       }
+  return std::nullopt;
 }
 
 /// Starts the check if the peer needs one.
@@ -227,10 +268,10 @@ bool TreePull::may_learn_hashes(PeerId peer, Source& source) {
   if (source.knows_tree || !site_.needs_proof || !site_.needs_proof(peer, transfer_.tree))
     return source.knows_tree = true;
   if (!source.proof)
-    fetch_manifest(source.proof, peer, [this, &source](const Result<std::string>& manifest) {
+    fetch_manifest(source.proof, peer, [this, peer, &source](const Result<std::string>& manifest) {
       source.proof.reset();
       source.knows_tree = manifest.ok();
-      manifest.ok() ? fetch_more() : drop(source);
+      manifest.ok() ? scheduler_.fill() : drop(peer);
     });
   return false;
 }
@@ -257,52 +298,70 @@ std::optional<std::size_t> TreePull::choose_part(const Source& source) {
   return rarest;
 }
 
-void TreePull::fetch(PeerId peer, std::size_t part) {
-  Source& source = sources_.at(peer);
-  if (source.fetching.empty()) source.heard_at = site_.loop.now();
+transfer::BundleOrder TreePull::order_part(PeerId peer, std::size_t part) {
   marks_[part] = part_coming;
-  ++under_way_;
-  source.fetching[part] = site_.far.ask(
-      peer, wire::FetchChunks{parts_[part].chunks, transfer_},
-      [this, peer, part, &source](Result<wire::Answer> said) {
+  return {
+      peer,
+      {parts_[part].chunks, transfer_},
+      {},
+      [store = store_, positions = parts_[part].positions](std::size_t position,
+                                                           const artifact::Chunk& chunk) {
+        return store->put(chunk, positions[position]);
+      },
+      [this, peer, part](const transfer::FetchedBundle& result) { fetched(peer, part, result); },
+      part};
+}
+
+transfer::FetchScheduler::Task TreePull::request(PeerId peer, wire::FetchChunks fetch,
+                                                 transfer::FetchScheduler::Response respond) {
+  const FarSessions::Number number = site_.far.ask(
+      peer, std::move(fetch), [respond = std::move(respond)](Result<wire::Answer> said) {
         auto* chunks = said.ok() ? std::get_if<wire::ChunksAre>(&said.value()) : nullptr;
-        if (chunks == nullptr) return drop(source);
-        source.fetching.erase(part);
-        source.heard_at = site_.loop.now();
-        keep(peer, part, std::move(chunks->bundle));
-        fetch_more();
+        chunks != nullptr ? respond(std::move(*chunks)) : respond(FarSessions::why_not(said));
       });
+  return [&far = site_.far, number] { far.forget(number); };
 }
 
-void TreePull::keep(PeerId peer, std::size_t part, std::string bundle) {
-  site_.pool.ask(
-      ticket_,
-      [&store = site_.store, asked = parts_[part], bundle = std::move(bundle)] {
-        return keep_bundle(store, asked, bundle);
-      },
-      [this, peer, part](const Status& kept) {
-        if (!kept.ok() && kept.error().code != Code::invalid) return end(kept);
-        --under_way_;
-        marks_[part] = kept.ok() ? part_there : part_absent;
-        if (!kept.ok()) {
-          sources_.at(peer).lied = true;
-          return drop(sources_.at(peer));
-        }
-        give_up_at_ = site_.loop.now() + limits_.look;
-        transfer_.here_bytes += parts_[part].bytes;
-        transfer_.here_bytes == transfer_.all_bytes ? end(success()) : fetch_more();
-      },
-      Pool::length_of(parts_[part].bytes));
-}
-
-/// What it was asked for is for others; after a while it is asked what it has.
-void TreePull::drop(Source& source) {
-  site_.far.forget(std::exchange(source.asking, 0));
-  for (const auto& [part, number] : std::exchange(source.fetching, {})) {
-    site_.far.forget(number);
+void TreePull::fetched(PeerId peer, std::size_t part, const transfer::FetchedBundle& result) {
+  if (!result.not_stored.empty()) return end(result.not_stored.front().second);
+  if (result.no_response || result.is_corrupt || !result.unreadable.empty()) {
     marks_[part] = part_absent;
-    --under_way_;
+    if (!result.no_response) sources_.at(peer).lied = true;
+    return drop(peer);
   }
+  give_up_at_ = site_.loop.now() + limits_.look;
+  transfer_.here_bytes += parts_[part].bytes;
+  written_bytes_ += parts_[part].bytes;
+  written_.push_back(part);
+  commit_if_due();
+  scheduler_.fill();
+}
+
+void TreePull::commit_if_due() {
+  const bool is_last = transfer_.here_bytes == transfer_.all_bytes;
+  const Duration interval = has_fellows() ? shared_pull_commit_interval : pull_commit_interval;
+  if (is_committing_ || written_.empty() ||
+      (!is_last && written_bytes_ < pull_commit_bytes && committed_at_ &&
+       site_.loop.now() < *committed_at_ + interval))
+    return;
+  is_committing_ = true;
+  site_.pool.ask(
+      ticket_, [store = store_, is_last] { return store->commit(is_last); },
+      [this, is_last, parts = std::exchange(written_, {})](const Status& committed) {
+        if (!committed.ok() || is_last) return end(committed);
+        is_committing_ = false;
+        committed_at_ = site_.loop.now();
+        for (const std::size_t part : parts) marks_[part] = part_there;
+        commit_if_due();
+      },
+      Pool::length_of(std::exchange(written_bytes_, 0)));
+}
+
+/// Its parts go to other sources. After a while, it is asked again what it has.
+void TreePull::drop(PeerId peer) {
+  Source& source = sources_.at(peer);
+  site_.far.forget(std::exchange(source.asking, 0));
+  for (const std::size_t part : scheduler_.withdraw(peer)) marks_[part] = part_absent;
   source.has = {};
   source.ask_at = site_.loop.now() + limits_.ask_again;
 }

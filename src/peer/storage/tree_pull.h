@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/core/prng.h"
 #include "gpl/posix/loop.h"
+#include "gpl/transfer/fetch_scheduler.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/storage/manifest_fetch.h"
@@ -22,7 +24,7 @@ struct PullLimits {
   Duration silence = seconds(30);  ///< of a holder; then it is another one's turn
   Duration look = seconds(60);     ///< without any progress; then it is given up
   Duration ask_again = seconds(2);
-  std::size_t outstanding = 4;  ///< parts that are asked for, or not written yet
+  std::size_t outstanding = transfer::FetchScheduler::max_window;  ///< requested parts
 };
 
 /// What pulls work with; it outlives them.
@@ -71,13 +73,13 @@ class TreePull {
   };
 
  private:
+  struct Store;
   struct Source {
     wire::PartsAre has;
-    std::map<std::size_t, FarSessions::Number> fetching;  ///< by part
-    FarSessions::Number asking = 0;                       ///< what it has
+    FarSessions::Number asking = 0;  ///< what it has
     Moment ask_at;
     Duration pause;
-    Moment heard_at;
+    Moment asked_at;
     bool lied = false;
     bool knows_tree = false;  ///< see PullSite::needs_proof
     std::optional<ManifestFetch> proof;
@@ -89,12 +91,17 @@ class TreePull {
   void fetch_manifest(std::optional<ManifestFetch>& fetch, PeerId peer, ManifestFetch::Done done);
   void look();
   void ask_what_they_have(Moment now);
-  void fetch_more();
+  bool has_fellows() const;
+  bool is_under_way() const { return !scheduler_.is_idle() || !written_.empty() || is_committing_; }
+  std::optional<transfer::BundleOrder> next_order();
   bool may_learn_hashes(PeerId peer, Source& source);
   std::optional<std::size_t> choose_part(const Source& source);
-  void fetch(PeerId peer, std::size_t part);
-  void keep(PeerId peer, std::size_t part, std::string bundle);
-  void drop(Source& source);
+  transfer::BundleOrder order_part(PeerId peer, std::size_t part);
+  transfer::FetchScheduler::Task request(PeerId peer, wire::FetchChunks fetch,
+                                         transfer::FetchScheduler::Response respond);
+  void fetched(PeerId peer, std::size_t part, const transfer::FetchedBundle& result);
+  void commit_if_due();
+  void drop(PeerId peer);
   void give_up();
   void end(Status how);
 
@@ -111,10 +118,15 @@ class TreePull {
   std::vector<Part> parts_;
   std::string marks_;
   std::map<PeerId, Source> sources_;
-  std::size_t under_way_ = 0;  ///< parts
+  std::shared_ptr<Store> store_;
+  std::vector<std::size_t> written_;  ///< parts that the next commit makes durable
+  std::uint64_t written_bytes_ = 0;
+  bool is_committing_ = false;
+  std::optional<Moment> committed_at_;
   wire::Transfer transfer_;
   Moment give_up_at_;  ///< unless something comes
   posix::Timer timer_;
+  transfer::FetchScheduler scheduler_;
   Ticket ticket_;
 };
 
