@@ -17,7 +17,7 @@
 namespace gpl::attempt {
 namespace {
 
-constexpr std::size_t exec_chunk_bytes = std::size_t{32} * 1024;
+constexpr std::size_t exec_chunk_bytes = std::size_t{64} * 1024;
 constexpr Duration drop_grace = seconds(2);
 constexpr Duration take_within = seconds(10);
 
@@ -33,7 +33,7 @@ void AttemptInput::attach(posix::Fd pipe) {
 }
 
 bool AttemptInput::put(std::uint64_t offset, std::string_view data, bool end) {
-  const std::uint64_t next = taken_ + waiting_.size();
+  const std::uint64_t next = this->next();
   if (ended_ || offset > next) return true;
   const std::uint64_t known = next - offset;
   if (known > data.size()) return true;
@@ -45,7 +45,7 @@ bool AttemptInput::put(std::uint64_t offset, std::string_view data, bool end) {
   }
   waiting_.append(data);
   if (ended_ && waiting_.empty()) pipe_.reset();
-  return waiting_.size() <= limit_bytes;
+  return waiting_.size() - written_ <= limit_bytes;
 }
 
 void AttemptInput::end() {
@@ -57,10 +57,11 @@ int AttemptInput::wanted() const { return waiting_.empty() ? -1 : pipe_.get(); }
 
 void AttemptInput::write() {
   if (wanted() < 0) return;
-  const ssize_t put = ::write(pipe_.get(), waiting_.data(), waiting_.size());
+  const ssize_t put = ::write(pipe_.get(), waiting_.data() + written_, waiting_.size() - written_);
   if (put > 0) {
     taken_ += static_cast<std::uint64_t>(put);
-    waiting_.erase(0, static_cast<std::size_t>(put));
+    written_ += static_cast<std::size_t>(put);
+    if (2 * written_ >= waiting_.size()) waiting_.erase(0, std::exchange(written_, 0));
     if (ended_ && waiting_.empty()) pipe_.reset();
   } else if (put < 0 && errno != EAGAIN && errno != EINTR) {
     close();
@@ -69,7 +70,7 @@ void AttemptInput::write() {
 
 void AttemptInput::close() {
   closed_ = true;
-  taken_ += waiting_.size();
+  taken_ += waiting_.size() - std::exchange(written_, 0);
   waiting_.clear();
   pipe_.reset();
 }
@@ -152,11 +153,17 @@ void AttemptExec::drop() {
   end(drop_grace);
 }
 
+/// After Ctrl-C, a terminal should not show much more.
+std::uint64_t AttemptExec::window_bytes() const {
+  constexpr std::uint64_t terminal_window_bytes = std::uint64_t{256} << 10U;
+  return has_terminal_ ? terminal_window_bytes : wire::to_keeper::exec_window_bytes;
+}
+
 void AttemptExec::step() {
   if (over_) return;
   carry_input();
   if (started_ && !gone_ && runner_.wait_ms() >= 0) take_events();
-  const bool room = sent_bytes_ - taken_bytes_ < wire::to_keeper::exec_window_bytes;
+  const bool room = sent_bytes_ - taken_bytes_ < window_bytes();
   for (std::size_t i = 0; i < pipes_.size(); ++i) {
     if (!pipes_[i].valid()) continue;
     watches_[i].want(room);
@@ -171,7 +178,7 @@ void AttemptExec::step() {
 std::optional<Moment> AttemptExec::wake_at(Moment at) const {
   if (over_) return std::nullopt;
   if (started_ && !gone_ && runner_.wait_ms() >= 0) return at + milliseconds(runner_.wait_ms());
-  const bool room = sent_bytes_ - taken_bytes_ < wire::to_keeper::exec_window_bytes;
+  const bool room = sent_bytes_ - taken_bytes_ < window_bytes();
   if (gone_ && room) return at;
   return gone_ ? give_up_at_ : std::nullopt;
 }
@@ -209,10 +216,8 @@ void AttemptExec::take_events() {
 void AttemptExec::read(std::size_t stream) {
   if (!pipes_[stream].valid()) return;
   const std::uint64_t on_their_way = sent_bytes_ - taken_bytes_;
-  if (on_their_way >= wire::to_keeper::exec_window_bytes) return;
-  std::string chunk(
-      std::min<std::uint64_t>(exec_chunk_bytes, wire::to_keeper::exec_window_bytes - on_their_way),
-      '\0');
+  if (on_their_way >= window_bytes()) return;
+  std::string chunk(std::min<std::uint64_t>(exec_chunk_bytes, window_bytes() - on_their_way), '\0');
   const ssize_t got = ::read(pipes_[stream].get(), chunk.data(), chunk.size());
   if (got > 0) {
     chunk.resize(static_cast<std::size_t>(got));

@@ -29,7 +29,7 @@ class AttemptInput {
   /// earlier attempt. False when more is on its way than anyone may send.
   bool put(std::uint64_t offset, std::string_view data, bool end);
   /// All before it has come.
-  std::uint64_t next() const { return taken_ + waiting_.size(); }
+  std::uint64_t next() const { return taken_ + waiting_.size() - written_; }
 
   /// Nobody gives it any more: the job reads what has come, and then the end.
   void end();
@@ -47,6 +47,7 @@ class AttemptInput {
  private:
   posix::Fd pipe_;
   std::string waiting_;
+  std::size_t written_ = 0;  ///< of `waiting_`; less than half of it
   std::uint64_t taken_ = 0;
   bool ended_ = false;   ///< after `waiting_` comes nothing
   bool closed_ = false;  ///< by the job
@@ -81,6 +82,7 @@ class AttemptExec {
  private:
   Result<posix::Fd> open_input(bool is_given);
   void carry_input();
+  std::uint64_t window_bytes() const;
   void take_events();
   void read(std::size_t stream);
   void settle(Outcome outcome);

@@ -7,6 +7,7 @@
 #include <limits>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,7 @@
 #include "gpl/core/time.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/transfer/fetch_scheduler.h"
 #include "gpl/views/json.h"
 
 namespace gpl::cmd {
@@ -111,6 +113,22 @@ class Getting {
     failed_ = true;
   }
 
+  /// Returns the files to download, and adds the built environments that are left out to `omitted`.
+  std::vector<artifact::Entry> select(const std::vector<artifact::Entry>& files,
+                                      std::set<std::string>& omitted) {
+    std::vector<artifact::Entry> wanted;
+    const artifact::UnnamedEnvironments environments(files, patterns_);
+    for (const artifact::Entry& file : files) {
+      const bool matches = patterns_.empty() || client::matches_any(patterns_, file.path);
+      const std::string environment = environments.root_of(file.path);
+      if (environment.empty() && !example_) example_ = file.path;
+      if (matches && environment.empty()) wanted.push_back(file);
+      if (matches && !environment.empty()) omitted.insert(environment);
+    }
+    has_environment_ = has_environment_ || !environments.roots().empty();
+    return wanted;
+  }
+
   /// `several`: its files go below a folder with its number.
   void get(const KeptJob& job, bool several) {
     std::string target = options_.last("into");
@@ -118,18 +136,9 @@ class Getting {
     if (several) target += "/" + job.name;
     last_ = job.name;
     some_runs_ = some_runs_ || job.runs;
-    std::vector<artifact::Entry> wanted;
-    const artifact::UnnamedEnvironments environments(job.files, patterns_);
     std::set<std::string> omitted;
-    for (const artifact::Entry& file : job.files) {
-      const bool matches = patterns_.empty() || client::matches_any(patterns_, file.path);
-      const std::string environment = environments.root_of(file.path);
-      if (environment.empty() && !example_) example_ = file.path;
-      if (matches && environment.empty()) wanted.push_back(file);
-      if (matches && !environment.empty()) omitted.insert(environment);
-    }
+    const std::vector<artifact::Entry> wanted = select(job.files, omitted);
     client::report_environments(omitted, job.name, client::Voice(quiet()));
-    has_environment_ = has_environment_ || !environments.roots().empty();
     std::vector<artifact::Entry> done;
     if (!wanted.empty()) done = bring(job, wanted, target);
     if (!quiet() && !done.empty()) say_got(job, done, target);
@@ -190,42 +199,88 @@ class Getting {
   std::optional<std::string> example_;  ///< of a stored file
 };
 
-std::optional<JobSpec> spec_of(client::Session& session, JobId job) {
-  const Result<client::ChosenJob> chosen =
-      client::choose_job(session, std::to_string(job.value), {.details = true});
-  if (!chosen.ok() || !chosen.value().job.description) return std::nullopt;
-  return chosen.value().job.description->spec;
+/// A job of the cluster, with the files that it has.
+struct ListedJob {
+  const client::ChosenJob& chosen;
+  Result<client::JobFiles> files;
+  std::optional<JobSpec> spec = {};  ///< only if it has declared files
+  std::size_t skipped = 0;           ///< files that --out has delivered
+};
+
+wire::AskResults results_request(const client::ChosenJob& chosen) {
+  const auto& [job, tasks] = chosen;
+  wire::AskResults request{
+      job.id, tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt, false,
+      true};
+  request.tasks = tasks;
+  return request;
 }
 
-void get_job(client::Session& session, const client::ChosenJob& chosen, bool several,
-             Getting& getting) {
-  const auto& [job, tasks] = chosen;
-  const auto task = tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt;
-  Result<client::JobFiles> files =
-      client::JobFiles::ask(session, {job.id, task, false, true}, tasks);
-  if (!files.ok()) return getting.fail(files.error());
-  const std::optional<JobSpec> spec =
-      files.value().has_declared() ? spec_of(session, job.id) : std::nullopt;
-  if (!getting.has_patterns() && files.value().has_delivered()) {
-    const std::string directory = spec ? spec->folder : ".";
-    const std::size_t before = files.value().entries().size();
-    files.value().exclude_delivered(directory);
-    const std::size_t skipped = before - files.value().entries().size();
-    if (skipped > 0 && getting.has_target() && !getting.quiet())
-      complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
-               printable(directory) + ". Add the pattern '**' to download all files");
+/// One round trip lists the files of all jobs, and finds the descriptions that some of them need.
+std::vector<ListedJob> list_files(client::Session& session, std::span<const client::ChosenJob> jobs,
+                                  const Getting& getting) {
+  const auto details_of = [](JobId job) {
+    return wire::ListJobs{client::ask_about(job).queries, true};
+  };
+  std::vector<wire::Question> requests;
+  for (const client::ChosenJob& chosen : jobs) {
+    requests.emplace_back(results_request(chosen));
+    requests.emplace_back(details_of(chosen.job.id));
   }
+  session.prefetch(requests);
+  std::vector<ListedJob> all;
+  all.reserve(jobs.size());
+  for (const client::ChosenJob& chosen : jobs) {
+    ListedJob& listed = all.emplace_back(
+        ListedJob{chosen, client::JobFiles::ask(session, results_request(chosen), chosen.tasks)});
+    if (!listed.files.ok() || !listed.files.value().has_declared()) continue;
+    client::JobFiles& files = listed.files.value();
+    if (const auto found = client::list_jobs(session, details_of(chosen.job.id).queries, true);
+        found.ok() && !found.value().empty() && found.value().front().description)
+      listed.spec = found.value().front().description->spec;
+    if (getting.has_patterns() || !files.has_delivered()) continue;
+    const std::size_t before = files.entries().size();
+    files.exclude_delivered(listed.spec ? listed.spec->folder : ".");
+    listed.skipped = before - files.entries().size();
+  }
+  return all;
+}
+
+/// Jobs with few bytes get them in one round trip together.
+void prefetch_small_jobs(client::Session& session, const std::vector<ListedJob>& jobs,
+                         Getting& getting) {
+  constexpr std::uint64_t max_job_bytes = std::uint64_t{1} << 20U;
+  std::vector<wire::Question> requests;
+  for (const ListedJob& job : jobs) {
+    if (jobs.size() == 1 || !job.files.ok()) continue;
+    std::set<std::string> omitted;
+    const std::vector<artifact::Entry> wanted =
+        getting.select(job.files.value().entries(), omitted);
+    std::uint64_t bytes = 0;
+    for (const artifact::Entry& file : wanted) bytes += file.size_bytes;
+    if (auto request =
+            bytes <= max_job_bytes ? job.files.value().sole_request(wanted) : std::nullopt)
+      requests.emplace_back(*std::move(request));
+  }
+  session.prefetch(requests);
+}
+
+void get_job(ListedJob& listed, bool several, Getting& getting) {
+  auto& [chosen, files, spec, skipped] = listed;
+  const wire::JobSummary& job = chosen.job;
+  if (!files.ok()) return getting.fail(files.error());
+  if (skipped > 0 && getting.has_target() && !getting.quiet())
+    complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
+             printable(spec ? spec->folder : ".") + ". Add the pattern '**' to download all files");
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
   const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
-    return files.value().bring(wanted, target, shows, sparing);
+    return listed.files.value().bring(wanted, target, shows, sparing);
   };
   getting.get({job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
                files.value().entries(), bring,
                spec && job.is_own ? spec->outputs : std::vector<std::string>()},
               several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);
-  // The peers only use it to choose what to delete first on a full disk.
-  (void)files.value().report_use(wire::FileUse::fetched);
   const std::string& lacking = files.value().lacking();
   if (lacking.empty()) return;
   // A task that never finished has promised nothing beyond its checkpoint.
@@ -235,6 +290,21 @@ void get_job(client::Session& session, const client::ChosenJob& chosen, bool sev
         return missing.cause == wire::MissingFiles::Cause::interrupted;
       });
   has_checkpoint_only ? complain(lacking) : getting.fail({Code::not_found, lacking});
+}
+
+void get_jobs(client::Session& session, std::span<const client::ChosenJob> jobs, bool several,
+              Getting& getting) {
+  std::vector<ListedJob> listed = list_files(session, jobs, getting);
+  prefetch_small_jobs(session, listed, getting);
+  std::vector<wire::ForgetFiles> reports;
+  for (ListedJob& job : listed) {
+    get_job(job, several, getting);
+    if (job.files.ok())
+      std::ranges::move(job.files.value().take_reports(wire::FileUse::fetched),
+                        std::back_inserter(reports));
+  }
+  // The peers only use them to choose what to delete first on a full disk.
+  (void)client::send_reports(session, std::move(reports));
 }
 
 int get(Call& call) {
@@ -249,7 +319,10 @@ int get(Call& call) {
   const auto& [jobs, runs, folders] = meant.value();
   const bool several = jobs.size() + runs.size() > 1;
   Getting getting(call.options, {patterns, words.end()});
-  for (const client::ChosenJob& job : jobs) get_job(*call.session, job, several, getting);
+  constexpr std::size_t together = transfer::FetchScheduler::max_window;
+  for (std::size_t at = 0; at < jobs.size(); at += together)
+    get_jobs(*call.session, std::span(jobs).subspan(at, std::min(together, jobs.size() - at)),
+             several, getting);
   for (const client::KeptRun& run : runs) {
     const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
       return client::deliver_kept_run(run, wanted, target, sparing);

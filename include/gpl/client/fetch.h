@@ -18,6 +18,9 @@
 
 namespace gpl::client {
 
+/// Sends what JobFiles::take_reports has returned, many at a time.
+Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports);
+
 /// The output files of a job, as its cluster lists them. The session must outlive the object.
 class JobFiles {
  public:
@@ -51,7 +54,10 @@ class JobFiles {
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
   /// Reports the files downloaded since the last call to the peers that hold them.
-  Status report_use(wire::FileUse use);
+  Status report_use(wire::FileUse use) { return send_reports(session_, take_reports(use)); }
+  std::vector<wire::ForgetFiles> take_reports(wire::FileUse use);
+  /// The one request for chunks that `bring` is likely to make, for Session::prefetch.
+  std::optional<wire::FetchChunks> sole_request(const std::vector<artifact::Entry>& wanted) const;
 
  private:
   using FileId = std::pair<dev_t, ino_t>;

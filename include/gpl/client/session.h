@@ -84,6 +84,10 @@ class Session {
   /// answer of interest. Dropped while there is no connection.
   void say(std::uint32_t question, wire::Question body);
 
+  /// Sends requests that change nothing all at once, and waits for their responses. The next `ask`
+  /// of each gets those without a round trip. Responses of earlier calls are dropped.
+  void prefetch(const std::vector<wire::Question>& questions);
+
   /// Turns the loop until `done()`. An Error when the peer is gone for good.
   Status run_until(const std::function<bool()>& done);
   /// Asks and waits for the one answer, which is a T: another kind, or a refusal, is an Error.
@@ -187,6 +191,7 @@ class Session {
   std::uint32_t connections_ = 0;
   std::optional<Error> lost_;  ///< for good
   std::map<std::uint32_t, Outstanding> outstanding_;
+  std::map<std::string, std::vector<wire::Answer>> prefetched_;  ///< by encoded request
   std::uint32_t next_question_ = 1;
   std::optional<JobId> job_;
   Asked cluster_;  ///< of learn_peers

@@ -21,6 +21,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signals.h"
+#include "gpl/transfer/download.h"
 
 namespace gpl::client {
 namespace {
@@ -202,9 +203,7 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   TransferLine line(shows_progress);
   transfer::Failures failures =
       download_chunks(session_, job_, std::move(verified), landing.value(), line, interrupted);
-  std::uint64_t unverified_bytes = 0;
-  for (const wire::ResultFile* file : unverified) unverified_bytes += file->size_bytes;
-  PieceDownload pieces(session_, job_, line, unverified_bytes, interrupted);
+  PieceDownload pieces(session_, job_, unverified, line, interrupted);
   for (const wire::ResultFile* file : unverified) {
     Status brought = pieces.bring(*file, landing.value().path());
     if (brought.ok() && pieces.was_changing())
@@ -252,7 +251,15 @@ void JobFiles::record_downloaded(const Selection& selection, const artifact::Del
   for (const auto& [path, file] : selection.duplicates) record(*file);
 }
 
-Status JobFiles::report_use(wire::FileUse use) {
+std::optional<wire::FetchChunks> JobFiles::sole_request(
+    const std::vector<artifact::Entry>& wanted) const {
+  transfer::Files verified;
+  for (const wire::ResultFile* file : select(wanted).files)
+    if (*file->stored) verified.push_back(*file);
+  return transfer::Download::sole_request(job_, verified);
+}
+
+std::vector<wire::ForgetFiles> JobFiles::take_reports(wire::FileUse use) {
   const bool only_fetched = use == wire::FileUse::fetched;
   std::vector<wire::ForgetFiles> reports;
   std::ranges::stable_sort(downloaded_, {}, &Downloaded::attempt);
@@ -265,19 +272,23 @@ Status JobFiles::report_use(wire::FileUse use) {
       reports.push_back({job_, file.task, {}, only_fetched, std::optional(file.attempt)});
     reports.back().paths.push_back(std::move(file.path));
   }
+  return reports;
+}
+
+Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports) {
   Status status = success();
   std::list<Asked> requests;
   std::size_t open = 0;
   for (wire::ForgetFiles& report : reports) {
     ++open;
-    requests.push_back(session_.ask(std::move(report), [&](wire::Answer&& answer) {
+    requests.push_back(session.ask(std::move(report), [&](wire::Answer&& answer) {
       --open;
       if (!std::holds_alternative<wire::Done>(answer)) status = Session::unexpected(answer);
     }));
-    if (Status waited = session_.run_until([&] { return open < max_open_reports; }); !waited.ok())
+    if (Status waited = session.run_until([&] { return open < max_open_reports; }); !waited.ok())
       return waited;
   }
-  const Status waited = session_.run_until([&] { return open == 0; });
+  const Status waited = session.run_until([&] { return open == 0; });
   return waited.ok() ? status : waited;
 }
 

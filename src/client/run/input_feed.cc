@@ -10,9 +10,11 @@
 namespace gpl::client {
 namespace {
 
-constexpr std::size_t most_unconfirmed = std::size_t{256} * 1024;
+constexpr std::size_t min_input_window = std::size_t{256} * 1024;
 constexpr std::size_t most_kept = 16 << 20;  // for a job that is started again
 constexpr std::size_t piece_bytes = std::size_t{64} * 1024;
+/// A keeper takes 4 MiB, and the last piece may reach beyond the window.
+constexpr std::size_t max_input_window = (std::size_t{4} << 20U) - piece_bytes;
 constexpr Duration first_pause = milliseconds(5);
 constexpr Duration longest_pause = milliseconds(500);
 
@@ -95,7 +97,7 @@ void InputFeed::told(const wire::Answer& answer) {
     }
     confirmed_ = std::min(taken->offset, end());
     sent_ = std::max(sent_, confirmed_);
-    if (kept_at_ > 0 || kept_.size() > most_kept) {
+    if (kept_at_ > 0 ? confirmed_ - kept_at_ >= unconfirmed().size() : confirmed_ > most_kept) {
       kept_.erase(0, confirmed_ - kept_at_);
       kept_at_ = confirmed_;
     }
@@ -111,12 +113,19 @@ void InputFeed::told(const wire::Answer& answer) {
   pause_ = std::min(longest_pause, milliseconds(pause_.count_ms * 2));
 }
 
+/// It grows with what the job has read, because all of it is sent again while the job is queued.
+/// Ctrl-C on a terminal must not wait behind much.
+std::size_t InputFeed::window() const {
+  return reads_ ? min_input_window
+                : std::clamp<std::uint64_t>(4 * confirmed_, min_input_window, max_input_window);
+}
+
 void InputFeed::pump() {
-  while (!ended_ && unconfirmed().size() < most_unconfirmed && (readable_ || !watched_)) {
+  while (!ended_ && unconfirmed().size() < window() && (readable_ || !watched_)) {
     read_some();
     send_rest();
   }
-  watch_.want(!ended_ && unconfirmed().size() < most_unconfirmed);
+  watch_.want(!ended_ && unconfirmed().size() < window());
 }
 
 void InputFeed::read_some() {

@@ -32,6 +32,7 @@ class InputFeed {
 
  private:
   void begin();
+  std::size_t window() const;
   void pump();
   void read_some();
   void send_rest();

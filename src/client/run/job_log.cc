@@ -43,6 +43,11 @@ class LogReading {
     ask();
   }
 
+  /// Until this is called, responses are held back. The peer's window limits their size.
+  void start_printing() {
+    if (std::exchange(is_printing_, true)) return;
+    for (wire::Answer& answer : std::exchange(held_, {})) told(std::move(answer));
+  }
   int write_error() const { return lines_ ? lines_->error() : write_error_; }
   bool is_over() const { return ended_ && (!bytes_ || bytes_->drained()); }
   const std::optional<Error>& refused() const { return refused_; }
@@ -50,6 +55,7 @@ class LogReading {
  private:
   void ask() {
     const auto anew = [this]() -> wire::Question {
+      held_.clear();
       follow_.from = lines_ ? lines_->positions() : bytes_->begin_anew();
       return follow_;
     };
@@ -62,6 +68,7 @@ class LogReading {
   }
 
   void told(wire::Answer&& answer) {
+    if (!is_printing_) return held_.push_back(std::move(answer));
     if (auto* some = std::get_if<wire::Output>(&answer)) {
       if (bytes_) return bytes_->take(std::move(*some));
       lines_->take(*some);
@@ -96,7 +103,15 @@ class LogReading {
   std::optional<Error> refused_;
   int write_error_ = 0;
   bool ended_ = false;
+  bool is_printing_ = false;
+  std::vector<wire::Answer> held_;
 };
+
+/// An array or a gang would hold many files open on its peers while it waits.
+bool may_read_ahead(const LogWish& wish, std::size_t open_readings) {
+  constexpr std::size_t max_open_readings = 10;
+  return open_readings < max_open_readings && !wish.targets.tags_tasks && !wish.targets.of_gang;
+}
 
 }  // namespace
 
@@ -112,8 +127,12 @@ Result<int> read_logs(Session& session, const std::vector<LogWish>& wishes, cons
   int code = 0;
   for (auto next = wishes.begin(); next != wishes.end() || !readings.empty();
        readings.pop_front()) {
-    while (next != wishes.end() && (follows || readings.empty()))
+    while (next != wishes.end() &&
+           (follows || readings.empty() || may_read_ahead(*next, readings.size()))) {
       readings.emplace_back(session, *next++, bar, voice);
+      if (follows) readings.back().start_printing();
+    }
+    readings.front().start_printing();
     int error = 0;
     const Status waited = session.run_until([&] {
       for (const LogReading& each : readings) error = std::max(error, each.write_error());

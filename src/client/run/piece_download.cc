@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -16,6 +17,10 @@
 namespace gpl::client {
 namespace {
 
+constexpr std::uint64_t piece_window_bytes = std::uint64_t{16} << 20U;
+/// A small file may have grown since it was listed.
+constexpr std::uint64_t min_piece_bytes = std::uint64_t{64} << 10U;
+
 Error changes_too_fast() {
   return {Code::busy,
           "changes faster than it can be downloaded. Try again, or wait until the job ends"};
@@ -23,7 +28,54 @@ Error changes_too_fast() {
 
 }  // namespace
 
+PieceDownload::PieceDownload(Session& session, JobId job,
+                             std::vector<const wire::ResultFile*> files, TransferLine& line,
+                             const bool& interrupted)
+    : session_(session),
+      job_(job),
+      files_(std::move(files)),
+      line_(line),
+      interrupted_(interrupted) {
+  for (const wire::ResultFile* file : files_) all_bytes_ += file->size_bytes;
+}
+
+void PieceDownload::send(Request& request) {
+  request.asked = session_.ask(
+      wire::FetchFile{job_, request.file->task, request.file->path, request.offset,
+                      request.size_bytes},
+      [&request](wire::Answer&& answer) { request.response.emplace(std::move(answer)); });
+}
+
+void PieceDownload::request_ahead() {
+  while (next_file_ < files_.size() && ahead_bytes_ < piece_window_bytes && !interrupted_) {
+    const wire::ResultFile& file = *files_[next_file_];
+    const auto size = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
+        file.size_bytes - next_offset_, min_piece_bytes, wire::piece_limit_bytes));
+    send(ahead_.emplace_back(Request{&file, next_offset_, size}));
+    ahead_bytes_ += size;
+    next_offset_ += size;
+    if (next_offset_ < file.size_bytes) continue;
+    ++next_file_;
+    next_offset_ = 0;
+  }
+}
+
+void PieceDownload::drop_requests_of(const wire::ResultFile& file) {
+  for (; !ahead_.empty() && ahead_.front().file == &file; ahead_.pop_front())
+    ahead_bytes_ -= ahead_.front().size_bytes;
+  if (next_file_ == files_.size() || files_[next_file_] != &file) return;
+  ++next_file_;
+  next_offset_ = 0;
+}
+
 Status PieceDownload::bring(const wire::ResultFile& file, const std::string& directory) {
+  Status brought = bring_with_retries(file, directory);
+  drop_requests_of(file);
+  return brought;
+}
+
+Status PieceDownload::bring_with_retries(const wire::ResultFile& file,
+                                         const std::string& directory) {
   if (!lies_in_a_folder(file.path))
     return Error{Code::denied, "has a path that leads out of the target directory"};
   const std::string path = directory + "/" + file.path;
@@ -41,10 +93,17 @@ Status PieceDownload::bring(const wire::ResultFile& file, const std::string& dir
 }
 
 Result<wire::FilePiece> PieceDownload::piece(const wire::ResultFile& file, std::uint64_t offset) {
-  std::optional<wire::Answer> response;
-  const Asked asked =
-      session_.ask(wire::FetchFile{job_, file.task, file.path, offset, wire::piece_limit_bytes},
-                   [&](wire::Answer&& answer) { response.emplace(std::move(answer)); });
+  request_ahead();
+  std::list<Request> taken;
+  if (!ahead_.empty() && ahead_.front().file == &file && ahead_.front().offset == offset) {
+    ahead_bytes_ -= ahead_.front().size_bytes;
+    taken.splice(taken.end(), ahead_, ahead_.begin());
+  } else {
+    // The file has changed since it was listed, so what was requested of it is out of date.
+    drop_requests_of(file);
+    send(taken.emplace_back(Request{&file, offset, wire::piece_limit_bytes}));
+  }
+  std::optional<wire::Answer>& response = taken.front().response;
   Status waited = session_.run_until([&] { return response || interrupted_; });
   if (!waited.ok()) return std::move(waited).error();
   if (interrupted_) return Error{Code::busy, "was not downloaded: interrupted"};
@@ -73,7 +132,8 @@ Status PieceDownload::bring_file(const wire::ResultFile& file, const std::string
     if (!got.ok()) return std::move(got).error();
     last = got.value().last;
     if (offset == 0) first = got.value();
-    was_changing_ = got.value().changed_ns != first.changed_ns;
+    // The peer may read the pieces in any order.
+    was_changing_ = (offset > 0 && was_changing_) || got.value().changed_ns != first.changed_ns;
     if (got.value().inode != first.inode) return changes_too_fast();
     if (!last && got.value().data.empty())
       return Error{Code::io, "cannot be downloaded: the peer sent an empty block"};
@@ -84,7 +144,7 @@ Status PieceDownload::bring_file(const wire::ResultFile& file, const std::string
     line_.show(file.path, here_bytes_, all_bytes_);
   }
   if (was_changing_)
-    if (const auto now = piece(file, 0); !now.ok() || now.value().data != first.data)
+    if (const auto now = piece(file, 0); !now.ok() || !now.value().data.starts_with(first.data))
       return changes_too_fast();
   const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.mtime_ns)};
   if (::fchmod(to.get(), file.mode & 0777U) != 0 || ::futimens(to.get(), times) != 0)

@@ -1,7 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "gpl/client/progress_line.h"
 #include "gpl/client/session.h"
@@ -11,18 +14,14 @@
 
 namespace gpl::client {
 
-/// Downloads files that have no manifest, one piece at a time: those that gpl 0.1.0 stored or
-/// serves, and those that a running task may still be writing.
+/// Downloads files that have no manifest: those that gpl 0.1.0 stored or serves, and those that a
+/// running task may still be writing. It requests pieces ahead, also those of the next files.
 class PieceDownload {
  public:
-  /// `session`, `line` and `interrupted` must outlive the object.
-  PieceDownload(Session& session, JobId job, TransferLine& line, std::uint64_t all_bytes,
-                const bool& interrupted)
-      : session_(session),
-        job_(job),
-        line_(line),
-        all_bytes_(all_bytes),
-        interrupted_(interrupted) {}
+  /// `bring` must be called for each of `files`, in order. They, `session`, `line` and
+  /// `interrupted` must outlive the object.
+  PieceDownload(Session& session, JobId job, std::vector<const wire::ResultFile*> files,
+                TransferLine& line, const bool& interrupted);
 
   /// Writes the file at its path below `directory`. An error's message follows the path in a
   /// sentence.
@@ -32,14 +31,31 @@ class PieceDownload {
   bool was_changing() const { return was_changing_; }
 
  private:
+  struct Request {
+    const wire::ResultFile* file = nullptr;
+    std::uint64_t offset = 0;
+    std::uint32_t size_bytes = 0;
+    std::optional<wire::Answer> response = {};
+    Asked asked = {};
+  };
+
+  void send(Request& request);
+  void request_ahead();
+  void drop_requests_of(const wire::ResultFile& file);
   Result<wire::FilePiece> piece(const wire::ResultFile& file, std::uint64_t offset);
+  Status bring_with_retries(const wire::ResultFile& file, const std::string& directory);
   Status bring_link(const wire::ResultFile& file, const std::string& path);
   Status bring_file(const wire::ResultFile& file, const std::string& path);
 
   Session& session_;
   JobId job_;
+  std::vector<const wire::ResultFile*> files_;
+  std::list<Request> ahead_;
+  std::uint64_t ahead_bytes_ = 0;
+  std::size_t next_file_ = 0;  ///< of the next request
+  std::uint64_t next_offset_ = 0;
   TransferLine& line_;
-  std::uint64_t all_bytes_;
+  std::uint64_t all_bytes_ = 0;
   std::uint64_t here_bytes_ = 0;
   const bool& interrupted_;
   bool was_changing_ = false;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <csignal>
 #include <map>
+#include <span>
 
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -104,6 +105,16 @@ Result<JobSelector> selector_by_name(Session& session, const std::string& name,
     return Error{Code::invalid, "several jobs are named " + in_quotes(name) + " (" +
                                     selector_of(named) + "). Select one by its number"};
   return parse_job_selector(selector_of(named));
+}
+
+/// For the words that are single job numbers, as a shell's expansion gives them.
+void prefetch_listings(Session& session, std::span<const std::string> words,
+                       const JobScope& scope) {
+  std::vector<wire::Question> listings;
+  for (const std::string& word : words)
+    if (const auto number = number_in<std::uint64_t>(word))
+      listings.emplace_back(wire::ListJobs{ask_about(JobId{*number}).queries, scope.details});
+  session.prefetch(listings);
 }
 
 }  // namespace
@@ -261,6 +272,9 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
   std::map<std::pair<JobId, std::optional<TaskRange>>, ChosenJob> chosen;
   std::vector<Error> missing;
   for (const std::string& word : words) {
+    if (const auto at = static_cast<std::size_t>(&word - words.data()); at % at_a_time == 0)
+      prefetch_listings(
+          session, std::span(words).subspan(at, std::min(at_a_time, words.size() - at)), scope);
     Result<JobSelector> selector =
         is_job_name(word) ? selector_by_name(session, word, scope) : parse_job_selector(word);
     if (!selector.ok()) return std::move(selector).error();

@@ -29,6 +29,10 @@ constexpr int most_silent_looks = 3;
 
 Duration sum(Duration one, Duration other) { return milliseconds(one.count_ms + other.count_ms); }
 
+std::string request_key(const wire::Question& question) {
+  return wire::encode(wire::ClientMessage{0, question});
+}
+
 /// A job must not be made twice, nor refused when it was made.
 void note_asked_before(wire::Question& question) {
   if (auto* submit = std::get_if<wire::SubmitJob>(&question)) submit->again = true;
@@ -104,12 +108,39 @@ Result<std::unique_ptr<Session>> Session::connect(PeerPlace place, const Voice& 
 
 Asked Session::ask(wire::Question question, Told told, Anew anew) {
   const std::uint32_t number = next_question_++;
-  say(number, question);
+  if (auto found = prefetched_.empty() ? decltype(prefetched_)::node_type()
+                                       : prefetched_.extract(request_key(question)))
+    for (wire::Answer& answer : found.mapped())
+      loop_->post([this, number, answer = std::move(answer)]() mutable {
+        deliver(number, std::move(answer));
+      });
+  else
+    say(number, question);
   const wire::Course course(question);
   outstanding_.insert_or_assign(
       number,
       Outstanding{std::move(question), course, std::move(told), std::move(anew), greeted_, {}, {}});
   return {*this, number};
+}
+
+void Session::prefetch(const std::vector<wire::Question>& questions) {
+  prefetched_.clear();
+  if (questions.size() < 2) return;
+  std::vector<std::vector<wire::Answer>> answers(questions.size());
+  std::vector<Asked> open;
+  open.reserve(questions.size());
+  for (std::size_t i = 0; i < questions.size(); ++i)
+    open.push_back(ask(
+        questions[i],
+        [&answers, i](wire::Answer&& answer) { answers[i].push_back(std::move(answer)); },
+        [&, i] {
+          answers[i].clear();
+          return questions[i];
+        }));
+  const auto is_open = [this](const Asked& asked) { return outstanding_.contains(asked.number()); };
+  if (!run_until([&] { return std::ranges::none_of(open, is_open); }).ok()) return;
+  for (std::size_t i = 0; i < questions.size(); ++i)
+    prefetched_.emplace(request_key(questions[i]), std::move(answers[i]));
 }
 
 void Session::forget(std::uint32_t question) { outstanding_.erase(question); }
