@@ -106,9 +106,15 @@ bool JobPythons::is_offered(const std::string& root) const {
   return machine && std::ranges::count(machine->environments, root, &PythonEnvironment::root) > 0;
 }
 
+/// Requests that arrive during a reading share the next one.
+void JobPythons::read(const std::string& folder, Read told) {
+  const auto [waiting, is_first] = waiting_reads_.try_emplace(folder);
+  waiting->second.push_back(std::move(told));
+  if (is_first) start_reading(folder);
+}
+
 /// A job asks twice, when it is submitted and when it begins, and a shell's loop all the time.
-void JobPythons::read(std::string folder,
-                      std::function<void(std::optional<PythonEnvironment>)> told) {
+void JobPythons::start_reading(const std::string& folder) {
   constexpr Duration holds_for = seconds(2);
   const Moment now = deps_.local.loop.now();
   const bool is_fresh = last_read_.folder == folder && now - last_read_.at < holds_for;
@@ -116,15 +122,19 @@ void JobPythons::read(std::string folder,
   const bool is_untrusted = posix::isolates_jobs() && !is_offered(folder);
   deps_.pool.ask(
       ticket_,
-      [read = is_fresh ? last_read_ : Reading{std::move(folder), now}, now,
-       is_untrusted]() mutable {
+      [read = is_fresh ? last_read_ : Reading{folder, now}, now, is_untrusted]() mutable {
         const std::int64_t stamp = read.python.stamp;
         read.python = attempt::read_environment(read.folder, std::move(read.python), is_untrusted);
         if (read.python.stamp != stamp || stamp == -1) read.at = now;
         return read;
       },
-      [this, told = std::move(told)](Reading read) {
-        told((last_read_ = std::move(read)).python.found);
+      [this, waiters = std::exchange(waiting_reads_.at(folder), {})](Reading read) {
+        last_read_ = std::move(read);
+        for (const Read& told : waiters) told(last_read_.python.found);
+        if (waiting_reads_.at(last_read_.folder).empty())
+          waiting_reads_.erase(last_read_.folder);
+        else
+          start_reading(last_read_.folder);
       },
       Pool::Length::lengthy);
 }

@@ -57,8 +57,9 @@ class JobPythons {
   bool is_offered(const std::string& root) const;
   /// Nobody waits for that job's any more.
   void give_up(JobId job);
+  using Read = std::function<void(const std::optional<PythonEnvironment>&)>;
   /// Tells the environment in that folder, if there is one.
-  void read(std::string folder, std::function<void(std::optional<PythonEnvironment>)> told);
+  void read(const std::string& folder, Read told);
 
  private:
   struct Search {
@@ -79,6 +80,7 @@ class JobPythons {
     Instant at;
     std::optional<JobAccount> account;
   };
+  void start_reading(const std::string& folder);
   void bring(JobId job, bool again);
   void unpack(JobId job, const JobPython& python, const ContentId& tree);
   void tell(JobId job, const Result<Found>& found);
@@ -86,6 +88,7 @@ class JobPythons {
   Dependencies deps_;
   std::map<JobId, Search> searches_;
   Reading last_read_;
+  std::map<std::string, std::vector<Read>> waiting_reads_;  ///< has each folder that is being read
   /// Only the work of `activating_` uses it.
   std::shared_ptr<LastActivation> last_activation_ = std::make_shared<LastActivation>();
   std::optional<Strand> activating_;
