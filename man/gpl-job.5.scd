@@ -147,6 +147,9 @@ variables of *--env* and *--env-file*.
 *preemptible* = true|false
 	Same as *--preemptible*. A service cannot have it.
 
+*assign_ahead* = true|false
+	Same as *--assign-ahead*.
+
 *after* = ["_JOB_[:ok|any|fail|each]", ...]
 	Same as *--after*.
 

@@ -132,7 +132,7 @@ copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume
 files in checkpoints, editable installs on the submitting machine, *gpl data prune*,
 disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *--min-ready*,
 *--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
-log keys and proofs of checkpoints.
+log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -865,7 +865,7 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 # FLOW CONTROL
 
 Output
-	A follow may have 4 MiB, and an exec 256 KiB, that the client has not acknowledged
+	A follow or an exec may have 4 MiB that the client has not acknowledged
 	with taken. The peer then waits. A client acknowledges bytes after writing them,
 	not after receiving them, so a stalled reader blocks the job as a pipe would. For
 	an attached client, only acknowledged bytes may be dropped from the job's stored
@@ -873,7 +873,7 @@ Output
 
 Input
 	At most 4 MiB may be in flight to an attempt. A sender that exceeds this is
-	disconnected. *gpl* sends 256 KiB, and more as the job accepts it.
+	disconnected. *gpl* starts with 256 KiB, and raises that as the job reads.
 
 Tunnels
 	Each direction starts with 16 KiB of credit, and never has more than 2 MiB. Exceeding
@@ -956,18 +956,21 @@ as lost otherwise.
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
 	_Instance_ is "".
 
-*1 start* (order, secrets..., followed, remark, submitter, others..., limits@3, isolation?@3)
+*1 start* (order, secrets..., followed, remark, submitter, others..., limits@3, isolation?@3,
+may journal output@4)
 	Runs an attempt. It is ignored if the keeper already knows the attempt. If the
 	attempt has files, the keeper requests them with needs files. _Followed_ acts as a
 	follow from offset 0. _Remark_ is written at the start of standard error. _Others_
 	are further tasks of the same assignment, to be started in the same way. Those
-	that are not due to start soon are dropped when the connection ends.
+	that are not due to start soon are dropped when the connection ends. _May journal
+	output_ lets the keeper store small output in its journal from then on.
 
-*2 end* (attempt, only waiting, kind@4)
+*2 end* (attempt, only waiting, kind@4, revokes@4)
 	Terminates an attempt with SIGTERM and then SIGKILL. Kinds: prompt (at most 10 s
 	apart), with grace (the job's own time), with warning (its signal first). An attempt that
 	has not started never will. With _only waiting_, an attempt that has started or is
-	about to start is left alone.
+	about to start is left alone. If _revokes_ names a job, an unknown attempt is recorded
+	as a cancelled one of that job.
 
 *3 forget* (attempt)
 	The cluster has recorded the attempt's outcome or does not need it. The keeper
@@ -1007,8 +1010,8 @@ as lost otherwise.
 	stops further messages about it.
 
 *12 exec taken* (exec, bytes)
-	Acknowledges _bytes_ more bytes of the command's output. At most 256 KiB are
-	unacknowledged.
+	Acknowledges _bytes_ more bytes of the command's output. At most 4 MiB are
+	unacknowledged, or 256 KiB for a terminal.
 
 *13 discard* (attempt)
 	The attempt's output files have been dealt with. The keeper removes its directory
@@ -1380,6 +1383,12 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Level 3. The alternatives of _change_ are add, set paused, remove, request, observe,
 	release allocation, finish and set engine problem.
 
+*29 place ahead* (peer, slot, jobs..., at)
+	Level 4. Assigns single jobs to run one after another on the allocation of the
+	assignment _slot_. Each gets an assignment without resources, and the oldest one that
+	is left holds the allocation. A job stays queued if it cannot share the slot, or if 64
+	wait there already. It is refused if the slot has ended.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -1455,12 +1464,24 @@ on a connection is a kind, a number, an extra number, a size and that many bytes
 
 After a hello, each side repeats what the other has not received.
 
+## Streamed values
+
+A job with the call format _streamed_ has one call, and a socket like an actor's. Its
+header has a token in _stream_. The runner prints the line "0 connect 0" when it needs the
+caller, which then opens a tunnel. A request is the byte G or P, the token, a name padded
+with zeros to 32 bytes, and a number.
+
+G requests the argument of that name from an offset. The response is its whole size, or 0
+if it is gone, and the bytes. P offers a result of that size. The caller responds with the
+number of bytes that it has, and again once it has received the rest. The answer on standard
+output is then the byte T and the name.
+
 ## Warm interpreters
 
 For each task, the keeper sends the interpreter one packet with the ID of the task's tree in
 hex and its environment variables, separated by zero bytes. The packet carries the
-descriptors of standard output, standard error and the lock of the attempt directory. The
-interpreter responds with "began PID" and "ended CODE". Outside Linux, the socket is a
+descriptors of standard output, standard error and the lock of the attempt directory, and
+the listening socket of a streamed call. The interpreter responds with "began PID" and "ended CODE". Outside Linux, the socket is a
 stream, and each packet follows its length as a native 32-bit integer.
 
 ## gpl python --serve
@@ -1474,7 +1495,7 @@ An output event is the request's ID, a kind, a number, a size and that many byte
 kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hello and
 queued. For value, raised and lost, the number identifies the call. For taken, it is the job
 ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object that says
-whether calls may be _packed_. Queued lets *submit* return before the job is taken.
+whether calls may be _packed_ and _streamed_. Queued lets *submit* return before the job is taken.
 
 # GANGS
 
@@ -1561,7 +1582,8 @@ carry no known answers.
 
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
-submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, parent@4)
+submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
+parent@4)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1575,7 +1597,7 @@ submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, parent@4)
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
 batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
 sealed@4)
-	Staging: copy, none. Call format: plain, packed, actor; see *FUNCTIONS*.
+	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
 	at most 0777. With _has long command_, _command_ is only the beginning. The whole command
@@ -2015,7 +2037,7 @@ warnings..., architectures...@3)
 
 *probe problem* (source, exit?, message)
 
-*attempt order* (attempt, job, allocation, description, try number)
+*attempt order* (attempt, job, allocation, description, try number, slot@4)
 	The launch specification: everything needed to run the attempt.
 
 *allocation* (cpus, memory, devices..., environment, unified bytes@4)

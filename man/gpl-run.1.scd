@@ -133,6 +133,20 @@ the handling of signals.
 	*--tty*. Preemptible jobs do not preempt each other, and a service cannot be
 	preemptible. Needs a cluster.
 
+*--assign-ahead*
+	Let a short job wait on a worker behind similar ones, which is faster for thousands of
+	separate jobs. If that worker fails, *--on-loss* applies as if the job had started, so
+	it can be lost or wait for the machine. Jobs with *--on-loss retry* are assigned ahead
+	without this option. Needs a cluster.
+
+	It applies while your recent jobs of the same program took up to a second on average.
+	Up to 64 jobs with the same requirements, priority and *--on-loss* then wait behind each
+	running one, and are shown as starting. They return to the queue when that job has run
+	for 2 seconds, when they are held, or when a job of another person or of a higher
+	priority waits for the machine. A new priority does not reorder them. It does not apply
+	on ephemeral workers, to retries, or with *--array*, *--nodes*, *--checkpoint*,
+	*--preemptible*, *--stdin*, *--tty*, *--forward*, *--service* or another job's files.
+
 *--notify* _COMMAND_
 	When the job ends with any outcome, queue a job of the same owner, named notify-_JOB_, that
 	runs _COMMAND_ with *sh -c*. Its standard input is one line: the ended job's object from

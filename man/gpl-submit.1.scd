@@ -72,6 +72,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 *--preemptible*
 	Run on idle capacity, and yield it to regular jobs.
 
+*--assign-ahead*
+	Let a short job wait on a worker behind similar ones.
+
 *--after* _JOB_[:_COND_]
 	Start only after _JOB_ has ended.
 

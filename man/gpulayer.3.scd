@@ -57,6 +57,17 @@ no more than its caller requested, it runs as a plain call in the caller's proce
 	Future or an argument of 64 KiB or more, if another call makes it, or if there is no
 	cluster.
 
+	With _assign_ahead_=True, each call keeps its own job but may wait on a worker; see
+	*--assign-ahead* in *gpl-run*(1).
+
+	With _stream_=True, the large arguments and the large result of a single call pass
+	between this program and the worker's memory, without being stored. Such a job cannot
+	be rerun, and an argument is sent again for each call. A transfer survives a lost
+	connection. After 10 minutes without one, a call that lacks an argument raises *Error*.
+	After one minute, a result is stored as usual. The option has no effect on a *map* of
+	several calls, on coalesced calls, on actors, or while the cluster has a machine with an
+	earlier gpl.
+
 f(x)
 	Call the function locally.
 

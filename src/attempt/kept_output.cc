@@ -274,6 +274,22 @@ bool KeptOutput::finish(Moment now, bool give_up) {
   return kept_[0].pending.empty() && kept_[1].pending.empty();
 }
 
+std::optional<std::array<std::string, 3>> KeptOutput::read_files(std::size_t max_total) const {
+  const std::array<std::uint64_t, 3> sizes{bytes(Stream::out), bytes(Stream::err),
+                                           marks_ * sizeof(OutputMark)};
+  if (stored() != written() || written() + sizes[2] > max_total) return std::nullopt;
+  const std::array<int, 3> files{of(Stream::out).file.get(), of(Stream::err).file.get(),
+                                 times_file_.get()};
+  std::array<std::string, 3> contents;
+  for (std::size_t i = 0; i < contents.size(); ++i) {
+    contents[i].resize(sizes[i]);
+    if (sizes[i] > 0 &&
+        std::cmp_not_equal(::pread(files[i], contents[i].data(), sizes[i], 0), sizes[i]))
+      return std::nullopt;
+  }
+  return contents;
+}
+
 std::optional<std::string> KeptOutput::take_note() { return std::exchange(note_, std::nullopt); }
 
 void KeptOutput::note(std::string text) {

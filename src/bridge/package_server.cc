@@ -73,6 +73,7 @@ client::CallList package_calls(const Json& asked, std::vector<std::string> recor
   for (const Json& producer : asked.value("stored", Json::array()))
     calls.values.push_back(JobId{producer});
   if (asked.value("packed", false)) calls.format = CallFormat::packed;
+  if (asked.contains("stream")) calls.format = CallFormat::streamed;
   if (asked.contains("actor")) calls.format = CallFormat::actor;
   calls.restarts = asked.value("restarts", 0U);
   return calls;
@@ -87,9 +88,9 @@ FunctionCalls::Told package_events(PackageChannel& channel, std::uint64_t id) {
       [&channel, id](JobId job) { channel.send(id, PackageEvent::taken, job.value); }};
 }
 
-void greet_package(PackageChannel& channel, bool has_cluster, bool supports_packed) {
+void greet_package(PackageChannel& channel, bool has_cluster, client::CallFormats formats) {
   channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0,
-               Json{{"packed", supports_packed}}.dump());
+               Json{{"packed", formats.packed}, {"streamed", formats.streamed}}.dump());
   channel.flush();
 }
 
@@ -99,7 +100,7 @@ Status run_package_job_here(const jobspec::Surroundings& around) try {
   posix::signal_when_parent_ends(SIGTERM);
   const client::Voice voice{false};
   PackageChannel channel(nullptr);
-  greet_package(channel, false, true);
+  greet_package(channel, false, {true, false});
   std::vector<std::string> records = PackageChannel::read();
   if (records.size() < 3) return success();
   const Json asked = Json::parse(records.front());
@@ -142,7 +143,7 @@ class PackageServer {
         relay_(session) {}
 
   Status serve() {
-    greet_package(channel_, true, client::supports_packed_calls(session_).value_or(false));
+    greet_package(channel_, true, client::supported_call_formats(session_).value_or({}));
     bool has_input = false;
     posix::Watch input;
     Result<posix::Watch> watch =
@@ -239,8 +240,9 @@ class PackageServer {
     client::CallList list = package_calls(asked, std::move(records), job);
     const bool has_files = !list.files.empty();
     OpenCalls& open = open_[id] = {key, asked.value("group", std::uint64_t{0})};
-    open.calls = std::make_unique<FunctionCalls>(std::move(job), std::move(list),
-                                                 events_of(id, asked.value("actor", "")), voice_);
+    open.calls = std::make_unique<FunctionCalls>(
+        std::move(job), std::move(list),
+        events_of(id, asked.value("actor", ""), asked.value("stream", "")), voice_);
     if (Status sent = open.calls->submit(session_, values_); !sent.ok()) return sent;
     // The next call's placement of large arguments depends on this one's.
     if (asked.value("pipelines", false) && !has_files && may_pipeline(key)) {
@@ -269,7 +271,8 @@ class PackageServer {
     return accepted_at_.contains(key) && unacknowledged_.size() < max_pipelined_calls;
   }
 
-  FunctionCalls::Told events_of(std::uint64_t id, const std::string& actor_directory) {
+  FunctionCalls::Told events_of(std::uint64_t id, const std::string& actor_directory,
+                                const std::string& stream_directory) {
     FunctionCalls::Told told = package_events(channel_, id);
     told.answer = [this, id, send = told.answer](std::size_t call, FunctionCalls::Answer kind,
                                                  std::string_view data) {
@@ -287,6 +290,12 @@ class PackageServer {
         relay_.add(job, actor_directory, [&open](const Error& why) { open.calls->fail(why); });
       send(job);
     };
+    if (!stream_directory.empty())
+      told.awaits_connection = [this, id, stream_directory] {
+        OpenCalls& open = open_.at(id);
+        relay_.add(open.job, stream_directory,
+                   [&open](const Error& why) { open.calls->fail(why); });
+      };
     told.due = [this, id] { due_.insert(id); };
     // Of many queued calls, only the first says what it waits for. Each actor says so itself.
     told.of_waiting = [this, id] {

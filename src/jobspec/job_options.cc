@@ -316,6 +316,14 @@ constexpr JobOption declared_options[] = {
      in_run | in_submit | in_functions | in_file,
      Requires::cluster,
      [](Text, JobRequest& to) { return assign(true, to.job.preemptible); }},
+    {{"assign-ahead", Kind::flag, "", "Job:",
+      "let a short job wait on a worker behind similar ones, which is faster for thousands of "
+      "them. "
+      "If that worker fails, --on-loss applies as if the job had started"},
+     Type::flag,
+     in_run | in_submit | in_functions | in_file,
+     Requires::cluster,
+     [](Text, JobRequest& to) { return assign(true, to.job.assigns_ahead); }},
     {{"after", Kind::list, "JOB[:COND]", "Job:",
       "start only after JOB (a number or 'last', not a name) has ended. COND is 'ok' (exit code 0, "
       "default), 'fail', 'any' or 'each' (task N of this array starts once task N of JOB has "

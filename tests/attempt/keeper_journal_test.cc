@@ -192,6 +192,25 @@ TEST_CASE("a journal that is full is written anew, without what was discarded") 
   CHECK(numbers.size() <= 2);
 }
 
+TEST_CASE("output stays in the journal through rewrites, until it is dropped or discarded") {
+  TemporaryFolder folder;
+  KeeperJournal journal = open_in(folder);
+  std::vector<Exit> exits{exit_of(1), exit_of(2), exit_of(3)};
+  for (Exit& exit : exits) exit.output = "output " + std::to_string(exit.job.value);
+  REQUIRE(journal.keep(exits).ok());
+  CHECK(open_in(folder).outputs().size() == 3);
+  journal.drop_output(fence(1));
+  journal.discarded(fence(2));
+  CHECK(journal.output_bytes() == exits[2].output.size());
+  const ino_t first = inode_of(folder / "exits");
+  REQUIRE(journal.make_room_for_output(std::size_t{1} << 20U));
+  REQUIRE(journal.keep({exit_of(4)}).ok());
+  REQUIRE(inode_of(folder / "exits") != first);
+  const KeeperJournal::Content content = open_in(folder).take_content();
+  CHECK(content.exits.at(fence(1)).output.empty());
+  CHECK(content.exits.at(fence(3)) == exits[2]);
+}
+
 TEST_CASE("a journal is tidied while nobody waits, before it is full") {
   TemporaryFolder folder;
   KeeperJournal journal = open_in(folder);

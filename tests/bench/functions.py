@@ -19,8 +19,10 @@ from conftest import eventually  # noqa: E402
 from machines import cluster, machines  # noqa: E402
 
 CASES = {"call": "one warm call", "submit": "2,000 submit calls", "map": "map of 10,000",
-         "coalesced": "2,000 coalesced submits", "method": "one actor method call", "argument": "256 MiB argument",
-         "repeated": "the same argument again", "result": "256 MiB result"}
+         "ahead": "2,000 assigned ahead", "coalesced": "2,000 coalesced submits", "method": "one actor method call",
+         "argument-first": "first three arguments", "argument": "256 MiB argument", "argument-streamed": "the same, streamed",
+         "repeated": "the same argument again", "result-first": "first three results", "result": "256 MiB result",
+         "result-streamed": "the same, streamed"}
 RAY_VARIABLES = {"RAY_USAGE_STATS_ENABLED": "0", "TPU_SKIP_MDS_QUERY": "1"}
 
 

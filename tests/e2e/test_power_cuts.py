@@ -159,3 +159,22 @@ def test_a_result_is_whole_or_reported_after_a_power_cut(lab):
             lab.home("forget", acknowledged.pop(0).number)
         shutil.rmtree(directory)
     print(*(f"{victim}: {count} {fate}" for (victim, fate), count in sorted(tally.items())), sep="\n")
+
+
+@pytest.mark.parametrize("journal", [KEEP_JOURNAL, LOSE_JOURNAL])
+def test_small_output_of_a_lone_peer_returns_from_the_keepers_journal(gpl, run, journal):
+    node = Node(gpl, run.base / "lab1", "lab1")
+    disk = Disk(node.place.state, run.base / "disk.img")
+    with contextlib.ExitStack() as stack:
+        stack.callback(disk.unmount)
+        stack.enter_context(Cluster(gpl, run.base, 0)).add(node=node)
+        eventually(lambda: node.status()["feature_level"] >= 4, 20, "that the keeper may journal output")
+        jobs = [node.submit("--", "sh", "-c", f"echo out{n}; echo err{n} >&2") for n in range(3)]
+        assert node("wait", *map(str, jobs)).returncode == 0
+        disk.cut(journal)
+        node.lose()
+        disk.restore()
+        node.boot()
+        for n, job in enumerate(jobs):
+            logs = node("logs", str(job))
+            assert (logs.returncode, logs.stdout, logs.stderr) == (0, b"out%d\n" % n, b"err%d\n" % n)

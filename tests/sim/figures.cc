@@ -99,6 +99,10 @@ std::string_view name_of(Figure figure) {
       return "ended";
     case Figure::attempts_run:
       return "attempts run";
+    case Figure::attempts_run_ahead:
+      return "of them assigned ahead";
+    case Figure::revocations:
+      return "revocations";
     case Figure::copies_recorded:
       return "copies recorded";
     case Figure::leases_over:

@@ -60,6 +60,8 @@ enum class Figure : std::size_t {
   jobs_acknowledged,
   jobs_ended,
   attempts_run,
+  attempts_run_ahead,
+  revocations,
   copies_recorded,
   leases_over,
   overlaps_reported,

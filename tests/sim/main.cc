@@ -20,6 +20,7 @@ constexpr const char* usage =
     "       scripts/sim --planted BUG [--campaign NAME] [--seeds N] [--first SEED] [--jobs N]\n"
     "       scripts/sim --scenario NAME|all [--trace]\n"
     "campaigns: mixed (default) partition crash disk membership jobs services fair-share pools\n"
+    "           ahead\n"
     "planted bugs: forgotten-vote old-term lease-answer stale-state committed-end deposed-grant "
     "other-placing copied-folder early-mark;\n"
     "exits 0 when it is found\n"

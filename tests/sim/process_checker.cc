@@ -26,6 +26,7 @@ void ProcessChecker::began(const ProcessKey& key, const AttemptOrder& order) {
   const JobId job = order.job;
   const TaskId task = key.fence.task;
   world_.count(Figure::attempts_run);
+  if (!order.slot.is_default()) world_.count(Figure::attempts_run_ahead);
   if (!begun_.insert(key.fence).second) return world_.violate(name_of(key) + " is started twice");
   ProcessKey& last = last_runs_[{job, task}];
   if (forbids_repeats_ && last.peer != PeerId{}) check_repeat(last, order);
@@ -34,7 +35,8 @@ void ProcessChecker::began(const ProcessKey& key, const AttemptOrder& order) {
   const bool is_replaceable =
       is_service(order.description) && order.description.on_loss != OnLoss::retry;
   const auto place =
-      running_.emplace(key, Process{job, task, order.allocation, is_replaceable}).first;
+      running_.emplace(key, Process{job, task, order.allocation, *order.slot, is_replaceable})
+          .first;
   for (const auto& [other_key, other] : running_)
     if (other_key != key) beside(key, place->second, other_key, other);
 }
@@ -71,6 +73,10 @@ void ProcessChecker::beside(const ProcessKey& key, const Process& process,
     }
     if (!nobodies_.contains(other_key.peer))
       overlaps_.push_back({other_key, process.job, process.task});
+  } else if (key.peer == other_key.peer && key.fence.epoch == other_key.fence.epoch &&
+             (process.slot == other_key.fence.attempt || other.slot == key.fence.attempt ||
+              (process.slot != AttemptId{} && process.slot == other.slot))) {
+    world_.violate("a slot has two processes: " + name_of(key) + " and " + name_of(other_key));
   } else if (key.peer == other_key.peer && share_device(process.allocation, other.allocation)) {
     world_.violate("a device of peer " + std::to_string(key.peer.value) +
                    " has two processes: " + name_of(key) + " and " + name_of(other_key));

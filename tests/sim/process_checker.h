@@ -69,6 +69,7 @@ class ProcessChecker {
     JobId job;
     TaskId task;
     Allocation allocation;
+    AttemptId slot;
     bool is_replaceable = false;  ///< a replica without a lease
     bool excused = false;
     bool ending = false;

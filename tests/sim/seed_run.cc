@@ -92,6 +92,7 @@ SeedResult run_seed(Campaign campaign, std::uint64_t seed, PlantedBug bug, Trace
   operator_.start();
   faults.start();
   std::optional<SimPool> pool;
+  if (setup.has_bursts()) cluster.processes().forbid_repeats();
   if (setup.has_pool()) pool.emplace(cluster, operator_);
   if (world.run_until(setup.faults_until)) {
     faults.stop();

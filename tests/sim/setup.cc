@@ -28,6 +28,8 @@ std::string_view name_of(Campaign campaign) {
       return "fair-share";
     case Campaign::pools:
       return "pools";
+    case Campaign::ahead:
+      return "ahead";
   }
   return "";
 }
@@ -142,6 +144,21 @@ FaultMix mix_of(Campaign campaign) {
                      {Fault::kill, 2},
                      {Fault::power_loss, 1},
                      {Fault::transfer, 1}});
+    case Campaign::ahead:
+      return mix_of({{Fault::pause, 2},
+                     {Fault::keeper_stop, 2},
+                     {Fault::keeper_kill, 3},
+                     {Fault::worker_reboot, 4},
+                     {Fault::isolate, 3},
+                     {Fault::split, 1},
+                     {Fault::one_way, 1},
+                     {Fault::slow_network, 3},
+                     {Fault::kill, 4},
+                     {Fault::power_loss, 2},
+                     {Fault::transfer, 1},
+                     {Fault::late_grant, 1},
+                     {Fault::late_return, 1},
+                     {Fault::deposed_leader, 1}});
     case Campaign::jobs:
     case Campaign::fair_share:
     case Campaign::services:
@@ -272,7 +289,15 @@ Setup draw_setup(Campaign campaign, std::uint64_t seed, PlantedBug bug) {
     draw_workers(setup, dice);
   if (setup.uses_real_scheduler()) draw_services(setup, dice);
   setup.samples_cards = setup.disturbs_cards =
-      (setup.has_services() || setup.has_quotas()) && seed % 2 == 0;
+      (setup.has_services() || setup.has_quotas() || setup.has_bursts()) && seed % 2 == 0;
+  if (setup.has_bursts()) {
+    setup.clients = 1;
+    setup.think_low = secs(2);
+    setup.think_high = secs(10);
+    setup.faults_until = secs(static_cast<std::int64_t>(dice.between(30, 60)));
+    setup.faults.pause_high = secs(5);
+    setup.faults.partition_high = secs(45);
+  }
   if (setup.has_quotas()) {
     setup.clients = 3;
     setup.think_high = secs(2);

@@ -27,11 +27,13 @@ enum class Campaign {
   jobs,
   services,
   fair_share,
-  pools
+  pools,
+  ahead
 };
 inline constexpr std::array campaigns{Campaign::mixed,    Campaign::partition,  Campaign::crash,
                                       Campaign::disk,     Campaign::membership, Campaign::jobs,
-                                      Campaign::services, Campaign::fair_share, Campaign::pools};
+                                      Campaign::services, Campaign::fair_share, Campaign::pools,
+                                      Campaign::ahead};
 std::string_view name_of(Campaign campaign);
 std::optional<Campaign> campaign_named(std::string_view name);
 
@@ -148,7 +150,11 @@ struct Setup {
   bool has_quotas() const { return campaign == Campaign::fair_share; }
   /// The voters then run no jobs, and the spares are the nodes of an engine.
   bool has_pool() const { return campaign == Campaign::pools; }
-  bool uses_real_scheduler() const { return has_services() || has_quotas() || has_pool(); }
+  /// Bursts of short jobs, which are assigned ahead.
+  bool has_bursts() const { return campaign == Campaign::ahead; }
+  bool uses_real_scheduler() const {
+    return has_services() || has_quotas() || has_pool() || has_bursts();
+  }
   /// A time that would do with an election timeout of a second, for the one that is.
   Micros scaled(Micros time) const { return time * election_timeout.count_ms / 1000; }
   /// Often as far off as clocks may be.

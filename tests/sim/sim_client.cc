@@ -23,7 +23,9 @@ void SimClient::start() { think(); }
 
 void SimClient::think() {
   if (done_submitting()) return;
-  world_.after(setup_.scaled(draw(dice_, setup_.think_low, setup_.think_high)), [this] {
+  const Micros pause =
+      left_in_burst_ > 0 ? 0 : setup_.scaled(draw(dice_, setup_.think_low, setup_.think_high));
+  world_.after(pause, [this] {
     if (!stopped_) ask(next_command());
   });
 }
@@ -80,8 +82,11 @@ Command SimClient::next_command() {
   const Instant at{1'767'225'600'000 + world_.now() / 1000};
   if (setup_.has_quotas() && dice_.one_in(6)) return draw_quota_change(at);
   if (!services_.empty() && dice_.one_in(2)) return draw_service_change(at);
-  if (!setup_.has_services() && setup_.submits == 0 && !jobs_.empty() && dice_.one_in(3)) {
-    const auto job = jobs_[dice_.below(jobs_.size())];
+  if (!setup_.has_services() && setup_.submits == 0 && !jobs_.empty() &&
+      dice_.one_in(setup_.has_bursts() ? 8 : 3)) {
+    const std::size_t choices =
+        setup_.has_bursts() ? std::min<std::size_t>(jobs_.size(), 8) : jobs_.size();
+    const auto job = jobs_[jobs_.size() - choices + dice_.below(choices)];
     switch (dice_.below(4)) {
       case 0:
         return command::Cancel{job, std::nullopt, at};
@@ -96,6 +101,7 @@ Command SimClient::next_command() {
   submit.submitter.client = name_;
   submit.job = setup_.has_services() ? draw_service_or_competitor()
                : setup_.has_quotas() ? draw_personal_job()
+               : setup_.has_bursts() ? draw_job_of_burst()
                : setup_.submits > 0  ? draw_plain_job()
                                      : draw_job();
   submit.at = at;
@@ -160,6 +166,26 @@ JobDescription SimClient::draw_service_or_competitor() {
   if (options.has_loss_policy) job.on_loss = dice_.one_in(2) ? OnLoss::retry : OnLoss::wait;
   job.lease = seconds(static_cast<std::int64_t>(dice_.between(1, 70)));
   job.shape = service;
+  return job;
+}
+
+/// A few jobs of a burst are rivals of the others.
+JobDescription SimClient::draw_job_of_burst() {
+  if (left_in_burst_ == 0) {
+    left_in_burst_ = dice_.between(10, 40);
+    burst_ = {};
+    burst_.spec.command = {"simulated"};
+    burst_.requirement.cpus = 4;
+    burst_.requirement.gpus = static_cast<int>(dice_.below(2));
+    burst_.on_loss = static_cast<OnLoss>(dice_.below(4));
+    burst_.assigns_ahead = burst_.on_loss != OnLoss::retry;
+    burst_.lease = shortest_lease;
+    burst_.retries = dice_.one_in(4) ? 1 : 0;
+  }
+  --left_in_burst_;
+  JobDescription job = burst_;
+  if (dice_.one_in(40)) job.priority = 1;
+  if (dice_.one_in(40)) job.submitted_by = draw_person();
   return job;
 }
 

@@ -41,6 +41,7 @@ class SimClient {
   void done(const Applied& applied);
   Command next_command();
   JobDescription draw_job();
+  JobDescription draw_job_of_burst();
   JobDescription draw_plain_job();
   std::string draw_person();
   Command draw_quota_change(Instant at);
@@ -55,6 +56,8 @@ class SimClient {
   Ask ask_;
   Endpoint endpoint_;
   Prng dice_;
+  JobDescription burst_;
+  std::uint64_t left_in_burst_ = 0;
   std::vector<JobId> jobs_;      ///< its own, acknowledged
   std::vector<JobId> services_;  ///< those of `jobs_` that are services
   std::optional<Command> asked_;

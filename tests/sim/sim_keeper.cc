@@ -79,7 +79,8 @@ void SimKeeper::start() {
   for (const auto& [fence, order] : begun_) {
     const auto process = processes_.find(fence);
     const bool runs = process != processes_.end();
-    held_->inherit(fence, order.description, runs ? process->second.begun : std::nullopt);
+    held_->inherit(fence, order.description, runs ? process->second.begun : std::nullopt,
+                   *order.slot);
     if (!runs) keep(fence, lost_with_keeper(order));
   }
   world_.tell(name_, [&] {
@@ -136,9 +137,11 @@ void SimKeeper::greet() {
 }
 
 void SimKeeper::begin(const AttemptOrder& order) {
-  if (processes_.contains(order.fence) || kept_.contains(order.fence)) return;
+  if (processes_.contains(order.fence) || kept_.contains(order.fence) ||
+      being_kept_.contains(order.fence))
+    return;
   world_.tell(name_, [&] { return "is to start " + name_of(order.fence); });
-  held_->add(order.fence, order.description);
+  held_->add(order.fence, order.description, *order.slot);
   Process process;
   process.order = order;
   process.forked_by = keepers_;
@@ -152,6 +155,13 @@ void SimKeeper::end(const Fence& fence) {
 
 void SimKeeper::end_waiting(const Fence& fence) {
   if (processes_.contains(fence) && !processes_.at(fence).begun) end(fence);
+}
+
+void SimKeeper::revoke(const Fence& fence) {
+  world_.count(Figure::revocations);
+  if (processes_.contains(fence)) return end_waiting(fence);
+  if (!kept_.contains(fence) && !being_kept_.contains(fence) && !begun_.contains(fence))
+    keep(fence, Cancelled{});
 }
 
 void SimKeeper::current(Moment at) {
@@ -194,7 +204,9 @@ void SimKeeper::run(const Fence& fence) {
   if (is_service(process.order.description)) return run_server(fence);
   if (const std::optional<End> end = end_of ? end_of(process.order) : std::nullopt)
     return end_after(fence, end->after, end->outcome);
-  end_after(fence, run_time(dice_), own_end(dice_, setup_.commands_run));
+  const bool is_short = setup_.has_bursts() && !dice_.one_in(50);
+  end_after(fence, is_short ? draw(dice_, millis(2), millis(400)) : run_time(dice_),
+            own_end(dice_, setup_.commands_run));
 }
 
 /// Servers crash and fail their probes only until the faults stop.
@@ -248,8 +260,10 @@ void SimKeeper::process_gone(const Fence& fence, const Outcome& outcome) {
 /// On disk before it is told.
 void SimKeeper::keep(const Fence& fence, const Outcome& outcome) {
   const EndedAttempt ended = held_->ended(clocks(), fence, outcome);
+  being_kept_.insert(fence);
   raise_marks();
   world_.after(draw(dice_, keep_low, keep_high), life_, [this, ended] {
+    being_kept_.erase(ended.fence);
     begun_.erase(ended.fence);
     kept_[ended.fence] = ended;
     if (on_kept) on_kept(ended);
@@ -326,6 +340,7 @@ void SimKeeper::gone() {
   world_.end_life(life_);
   up_ = false;
   held_.reset();
+  being_kept_.clear();
   writes_marks_ = false;
   stopped_ = false;
   unseen_.clear();

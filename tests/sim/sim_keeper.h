@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,7 @@ class SimKeeper {
   void begin(const AttemptOrder& order);
   void end(const Fence& fence);
   void end_waiting(const Fence& fence);
+  void revoke(const Fence& fence);
   void forget(const Fence& fence) { kept_.erase(fence); }
   void current(Moment at);
 
@@ -114,6 +116,7 @@ class SimKeeper {
   bool up_ = false;
   bool stopped_ = false;
   std::vector<std::function<void()>> unseen_;  ///< while it is stopped
+  std::set<Fence> being_kept_;                 ///< on their way to the disk
   std::map<Fence, EndedAttempt> kept_;         ///< on disk
   std::map<Fence, AttemptOrder> begun_;        ///< on disk: they have begun, and are not kept
   std::map<PlacingName, TaskId> marks_;        ///< on disk

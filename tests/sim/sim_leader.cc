@@ -26,10 +26,14 @@ Placements place_waiting(const ClusterState& state, Instant now) {
 gpl::PlacementRule rule_of(Scheduler& scheduler, std::size_t max_checks) {
   return [&scheduler, max_checks](const ClusterState& state, Instant now) {
     Scheduler::Pass pass = scheduler.pass(state, now, max_checks);
-    return Placements{
-        std::move(pass.places),     pass.complete,         pass.again_at,
-        milliseconds(10),           std::move(pass.gangs), std::move(pass.replacements),
-        std::move(pass.preemptions)};
+    return Placements{std::move(pass.places),
+                      pass.complete,
+                      pass.again_at,
+                      milliseconds(10),
+                      std::move(pass.gangs),
+                      std::move(pass.replacements),
+                      std::move(pass.preemptions),
+                      std::move(pass.ahead)};
   };
 }
 

@@ -347,6 +347,10 @@ void SimWorker::perform(WorkerOutput output) {
   }
   for (const Fence& fence : output.end_waiting)
     to_keeper([fence](SimKeeper& keeper) { keeper.end_waiting(fence); });
+  for (const auto& revoked : output.revoke) {
+    own_->preparing.erase(revoked.first);
+    to_keeper([fence = revoked.first](SimKeeper& keeper) { keeper.revoke(fence); });
+  }
   for (const Fence& fence : output.forget) {
     if (setup_.planted_bug == PlantedBug::other_placing) report_for_another(fence);
     to_keeper([fence](SimKeeper& keeper) { keeper.forget(fence); });

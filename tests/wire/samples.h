@@ -156,6 +156,7 @@ inline std::vector<Command> sample_commands() {
                             at},
       command::RecordAction{{AuditEvent::Kind::cluster, 0, {1, 2}, at, "ana", "drain", "lab2"}, at},
       command::ChangePool{1, pool_change::ReleaseAllocation{2}, at},
+      command::PlaceAhead{peer, fence.placing(), {JobId{13}, JobId{14}}, at},
   };
 }
 

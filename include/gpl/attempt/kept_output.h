@@ -99,6 +99,9 @@ class KeptOutput {
   bool finish(Moment now, bool give_up);
 
   std::uint64_t bytes(Stream stream) const { return of(stream).written; }
+  /// The contents of `stdout`, `stderr` and `times`. Nothing if output was skipped, or if they have
+  /// more than `max_total` bytes together.
+  std::optional<std::array<std::string, 3>> read_files(std::size_t max_total) const;
   /// What went wrong, once: for the peer's log.
   std::optional<std::string> take_note();
 

@@ -40,6 +40,8 @@ class FunctionCalls {
     std::function<bool()> of_waiting = {};  ///< whether it is said what the job waits for
     /// Returns a line to print after that, or "". If it has one, the wait is reported early.
     std::function<std::string()> waiting_advice = {};
+    /// With CallFormat::streamed: the runner waits for a connection to its socket.
+    std::function<void()> awaits_connection = {};
   };
   /// The voice outlives it.
   FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);

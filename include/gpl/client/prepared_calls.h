@@ -59,7 +59,11 @@ class PreparedCalls {
   posix::Timer watch_end_;
 };
 
-/// Whether every peer and keeper supports the formats other than CallFormat::plain.
-Result<bool> supports_packed_calls(Session& session);
+/// The formats besides CallFormat::plain that every peer and keeper supports.
+struct CallFormats {
+  bool packed = false;  ///< and actors
+  bool streamed = false;
+};
+Result<CallFormats> supported_call_formats(Session& session);
 
 }  // namespace gpl::client

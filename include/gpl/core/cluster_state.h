@@ -216,10 +216,19 @@ struct PlacedTasks {
   std::optional<Begun> begun;
   Hint<3, ReplicaState> replica = {};  ///< only for a service
   Hint<3, bool> is_preempted = {};     ///< the peer must stop all tasks: command::Preempt
+  /// The assignment that opened its slot, if it was assigned ahead (command::PlaceAhead). When it
+  /// takes over the allocation, `placed_at` becomes that time.
+  Hint<4, AttemptId> slot = {};
 
+  PlacingName slot_name() const { return {name.epoch, slot.is_default() ? name.attempt : *slot}; }
   Fence attempt_at(TaskId task) const { return {name.epoch, name.attempt, task}; }
   friend bool operator==(const PlacedTasks&, const PlacedTasks&) = default;
 };
+
+/// Whether it was assigned ahead, and an earlier assignment still holds its slot's allocation.
+inline bool waits_in_slot(const PlacedTasks& placed) {
+  return !placed.slot.is_default() && placed.allocation == Allocation{};
+}
 
 /// Whether one of the ranges, which ascend, has the task.
 bool has_task(const std::vector<TaskRange>& ranges, TaskId task);
@@ -445,6 +454,11 @@ class ClusterState {
   // What is placed, by number.
   const PlacedTasks* find_placed(AttemptId id) const;
   std::vector<AttemptId> placed_on(PeerId peer) const;
+  /// The assignment that holds the allocation on which this one runs. That is itself, unless it
+  /// waits in a slot.
+  const PlacedTasks& holder_of(const PlacedTasks& placed) const;
+  /// The number of assignments that wait behind this one in its slot, counted up to `at_most`.
+  std::size_t count_behind(const PlacedTasks& placed, std::size_t at_most) const;
   /// Whether something that is placed there has a lease.
   bool has_leases(PeerId peer) const;
   /// That with this task, if it has not ended as far as is known.

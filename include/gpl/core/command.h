@@ -313,6 +313,19 @@ struct Preempt {
   friend bool operator==(const Preempt&, const Preempt&) = default;
 };
 
+/// Assigns single jobs to a slot: they run one after another on the allocation of the assignment
+/// that opened it. Each gets an assignment without resources, and the oldest one that is left holds
+/// the allocation. A job that cannot share the slot stays queued. Refused if the slot has ended.
+struct PlaceAhead {
+  static constexpr FeatureLevel added_in = 4;
+  static constexpr std::size_t max_waiting = 64;  ///< in one slot
+  PeerId peer;
+  PlacingName slot;
+  std::vector<JobId> jobs;
+  Instant at;
+  friend bool operator==(const PlaceAhead&, const PlaceAhead&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -334,7 +347,7 @@ struct Commands
                    command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
                    command::SetReadiness, command::ReplaceReplicas, command::Wake,
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
-                   command::RecordAction, command::ChangePool> {};
+                   command::RecordAction, command::ChangePool, command::PlaceAhead> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

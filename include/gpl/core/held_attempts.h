@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "gpl/core/attempt.h"
@@ -18,7 +19,8 @@ struct AttemptOrder {
   JobId job;
   Allocation allocation;
   JobDescription description;
-  std::uint32_t try_number = 1;  ///< at its task
+  std::uint32_t try_number = 1;   ///< at its task
+  Since<4, AttemptId> slot = {};  ///< as in PlacedTasks
   friend bool operator==(const AttemptOrder&, const AttemptOrder&) = default;
 };
 
@@ -44,7 +46,8 @@ struct EndProcesses {
 /// leader may have given up, and what has a lease is gone before that leader counts it as over.
 ///
 /// Tasks of an array begin only below the mark of their placing, which is on disk before it counts.
-/// So it is known after a power failure, too, that from the mark on nothing has begun.
+/// So it is known after a power failure, too, that from the mark on nothing has begun. Jobs that
+/// were assigned ahead have a mark for their slot, which counts assignments instead of tasks.
 class HeldAttempts {
  public:
   explicit HeldAttempts(KeepingTimes times);
@@ -56,13 +59,23 @@ class HeldAttempts {
   /// the other, in order as far as they are here. `after` is the one that it is to follow.
   std::optional<Moment> may_begin(Moment now, const Fence& fence,
                                   const Fence* after = nullptr) const;
+  /// Whether no other job of its slot comes before it or has begun.
+  bool has_slot(const Fence& fence) const;
+  /// The first job of each slot, among those that were assigned ahead.
+  std::vector<Fence> firsts_in_slots() const;
+  bool is_assigned_ahead(const Fence& fence) const;
+  /// Whether a job waits behind it in its slot.
+  bool has_successor(const Fence& fence) const;
   /// It may have processes from now on.
   void begins(const Fence& fence);
 
   /// The peer wants it run.
-  void add(const Fence& fence, const JobDescription& job);
+  void add(const Fence& fence, const JobDescription& job, AttemptId slot = {});
+  /// Takes back an `add` of an attempt that has not begun.
+  void remove(const Fence& fence);
   /// It is an earlier keeper's, whose guard ends it.
-  void inherit(const Fence& fence, const JobDescription& job, std::optional<Instant> started_at);
+  void inherit(const Fence& fence, const JobDescription& job, std::optional<Instant> started_at,
+               AttemptId slot = {});
   void started(const Fence& fence, Instant at);
   /// Somebody wants it ended: that is how it will have ended. False: it is being ended already.
   bool end(const Fence& fence);
@@ -91,6 +104,7 @@ class HeldAttempts {
   struct Held {
     std::optional<Duration> lease;
     std::optional<Instant> started_at;
+    AttemptId slot;  ///< if it was assigned ahead
     bool needs_mark = false;
     bool begun = false;
     Ending ending = Ending::no;
@@ -106,6 +120,8 @@ class HeldAttempts {
     std::uint64_t ended = 0;  ///< since it was raised
   };
 
+  PlacingName slot_of(const Fence& fence) const;
+  bool holds_any_of(const PlacingName& placing) const;
   bool is_at_mark(const Fence& fence, const Held& held) const;
   Row row_of(const PlacingName& placing) const;
   std::optional<Moment> over_at(const Held& held) const;
@@ -116,6 +132,7 @@ class HeldAttempts {
   std::optional<Moment> current_;
   std::map<Fence, Held> held_;
   std::map<PlacingName, Row> rows_;
+  std::map<PlacingName, std::set<Fence>> slots_;  ///< those that were assigned ahead; none is empty
 };
 
 }  // namespace gpl

@@ -73,7 +73,11 @@ enum class CallFormat : std::uint8_t {
   plain = 0,
   packed = 1,  ///< arguments with out-of-band buffers, in shared memory, or from other calls
   actor = 2,   ///< also, its one call constructs an object and serves method calls on a socket
+  /// Packed, and large values of its one call pass through a socket like an actor's.
+  streamed = 3,
 };
+template <>
+inline constexpr AddedEnumerator<CallFormat> added<CallFormat::streamed> = {4, CallFormat::packed};
 
 /// How a job is stopped at its time limit, by preemption and by a hand-back.
 struct StopOptions {
@@ -132,6 +136,10 @@ inline bool is_value_input(const JobSpec& spec, const JobInput& input) {
   return *spec.call_format != CallFormat::plain && is_value_path(input.name);
 }
 inline bool is_actor(const JobSpec& spec) { return *spec.call_format == CallFormat::actor; }
+/// Whether the program that submitted the job connects to a socket of its attempt.
+inline bool has_caller_socket(const JobSpec& spec) {
+  return is_actor(spec) || *spec.call_format == CallFormat::streamed;
+}
 
 inline constexpr std::size_t most_inline_calls_bytes = 8192;
 
@@ -310,6 +318,8 @@ struct JobDescription {
   Since<3, JobId> notifies = {};      ///< set in the job that runs that command; never by a client
   /// It uses only idle capacity, ignores caps, and is requeued when a regular job needs the room.
   Since<3, bool> preemptible = {};
+  /// It may be assigned ahead although the loss of that machine would not queue it again.
+  Hint<4, bool> assigns_ahead = {};
   /// The job that submitted this one, and may be waiting for it. It affects only placement.
   Hint<4, JobId> parent = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;

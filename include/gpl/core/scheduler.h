@@ -60,6 +60,7 @@ class Scheduler {
     std::vector<command::PlaceGang> gangs;               ///< before or after `places`
     std::vector<command::ReplaceReplicas> replacements;  ///< before `places`
     std::vector<command::Preempt> preemptions;
+    std::vector<command::PlaceAhead> ahead;
   };
   /// Requires checks > 0, and that what the pass before has placed is in the state, or given up.
   /// `away`: peers that get nothing, though the state does not yet say that they are down.

@@ -58,6 +58,8 @@ struct WorkerOptions {
   std::size_t most_ahead = 256;
   /// A placing is meant to be two seconds of work. What of it still waits after this is given back.
   Duration give_back_after = seconds(6);
+  /// The jobs that wait in a slot are revoked once one job has held it for this long.
+  Duration revoke_after = seconds(2);
   /// And one end more: they have to fit an entry of the log, or they are refused for ever.
   std::size_t most_report_bytes = std::size_t{60} * 1024;
   /// A draining replica is stopped after this long, even if it has connections.
@@ -95,7 +97,10 @@ struct WorkerOutput {
   std::vector<Fence> end;
   std::map<Fence, StopKind> stop_kinds;  ///< of those in `end` that are not StopKind::prompt
   std::vector<Fence> end_waiting;        ///< only if they have not begun
-  std::vector<Fence> forget;             ///< outcomes that the cluster has
+  /// Like `end_waiting`, for jobs that were assigned ahead. The keeper records their end even if it
+  /// has never heard of them.
+  std::vector<std::pair<Fence, JobId>> revoke;
+  std::vector<Fence> forget;  ///< outcomes that the cluster has
   std::vector<TasksOrder> start;
   std::vector<std::pair<Fence, std::optional<Duration>>> limit;  ///< of time, where it may be new
   std::vector<Fence> save;  ///< they have ended, which is told once their checkpoints are `saved`
@@ -210,6 +215,8 @@ class Worker {
     /// Tasks behind this one are ordered only to be asked back: the keeper has to know, since this
     /// process may be gone before the cluster does.
     std::optional<TaskId> last_kept = {};
+    std::optional<Moment> holds_slot_since = {};
+    bool is_revoked = false;   ///< it was assigned ahead, and goes back unless it has started
     bool had_room = false;     ///< outside programs left room on its cards when it was first seen
     bool is_paused = false;    ///< a card is no longer fit for it, so no further task starts
     bool is_returned = false;  ///< the cluster knows that too, so those tasks are given back
@@ -219,7 +226,8 @@ class Worker {
   bool awaits_signal(const WorkerView& view, Known& known);
   Outcome outcome_to_report(const ClusterState& state, const JobRecord& job,
                             const EndedAttempt& ended) const;
-  void ask_back(Moment now, const Fence& fence, Known& known);
+  void ask_back(Moment now, const PlacedTasks& placed, const Fence& fence, Known& known);
+  void consider_revoking(const WorkerView& view, const PlacedTasks& placed, Row& row);
   void consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row);
   void check_cards(const WorkerView& view, const PlacedTasks& placed, Row& row, bool is_new);
   void take_answers(const WorkerView& view);
@@ -279,6 +287,7 @@ class Worker {
   std::uint64_t ends_ = 0;              ///< in these
   Moment reported_at_;                  ///< the last time
   std::map<PlacingName, Row> rows_;
+  std::map<AttemptId, bool> slot_has_rival_;  ///< in this look
   Moment report_at_;
   Moment wake_at_;
   WorkerOutput output_;

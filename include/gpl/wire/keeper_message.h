@@ -60,6 +60,8 @@ struct Start {
   std::vector<TaskId> others = {};  ///< tasks of its placing that are started in the same way
   Hint<3, ResourceLimits> limits = {};
   Since<3, Boxed<Isolation>> isolation = {};  ///< unset: it runs as the keeper's account
+  /// The cluster can no longer be downgraded to a release that would ignore output in the journal.
+  Hint<4, bool> may_journal_output = {};
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.
@@ -83,6 +85,8 @@ struct End {
   Fence attempt;
   bool only_waiting = false;  ///< not if it has begun, or may at any moment
   Hint<4, StopKind> kind = {};
+  /// If set, an unknown attempt is recorded as a cancelled one of this job, and so can never start.
+  Hint<4, JobId> revokes = {};
   friend bool operator==(const End&, const End&) = default;
 };
 /// The cluster has its outcome, or does not want it: it need not be told again.
@@ -155,7 +159,7 @@ struct ExecTaken {
   std::uint64_t bytes = 0;
   friend bool operator==(const ExecTaken&, const ExecTaken&) = default;
 };
-inline constexpr std::uint64_t exec_window_bytes = std::uint64_t{256} * 1024;
+inline constexpr std::uint64_t exec_window_bytes = std::uint64_t{4} * 1024 * 1024;
 /// Its results have been settled: the keeper removes the attempt's folder.
 struct Discard {
   Fence attempt;

@@ -58,14 +58,19 @@ std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::St
   return wire::encode(wire::PeerToKeeper(std::move(key)));
 }
 
-/// The task's tree and variables; its stdout, its stderr and the lock of its folder.
-bool send_task(int socket, const ContentId& tree, const Launch& launch) {
+/// The task's tree and variables; its stdout, its stderr and the lock of its folder. Last comes the
+/// listening socket of a call that streams its values.
+bool send_task(int socket, const ContentId& tree, const Launch& launch, bool streams) {
   std::vector<std::string> variables = {hex_of_bytes(tree)};
   std::copy_if(launch.command.environment.begin(), launch.command.environment.end(),
                std::back_inserter(variables), is_of_task);
   if (launch.command.account) posix::share_pipe(launch.stdio.err);
-  return posix::send_packet(socket, joined(variables, std::string_view("\0", 1)),
-                            posix::Blocking::no,
+  const std::string packet = joined(variables, std::string_view("\0", 1));
+  if (streams)
+    return posix::send_packet(
+        socket, packet, posix::Blocking::no,
+        {launch.stdio.out, launch.stdio.err, launch.locks.front(), launch.stdio.in});
+  return posix::send_packet(socket, packet, posix::Blocking::no,
                             {launch.stdio.out, launch.stdio.err, launch.locks.front()});
 }
 
@@ -167,8 +172,12 @@ struct Interpreters::Interpreter {
 /// and is told by its guard.
 class Interpreters::CallRunner : public Runner {
  public:
-  CallRunner(Interpreters& all, std::string key, ContentId tree, std::vector<DeviceClaim> devices)
-      : all_(all), key_(std::move(key)), tree_(std::move(tree)), devices_(std::move(devices)) {}
+  CallRunner(Interpreters& all, std::string key, const AttemptOrder& order)
+      : all_(all),
+        key_(std::move(key)),
+        tree_(order.description.tree),
+        devices_(order.allocation.devices),
+        streams_(has_caller_socket(order.description.spec)) {}
 
   bool has_temp_folder() const override { return true; }
   bool take_held_devices() override { return (interpreter_ = all_.take_idle(key_)) != nullptr; }
@@ -195,7 +204,7 @@ class Interpreters::CallRunner : public Runner {
     }
     if (!is_new && launch.lease.kill_at_ms != 0) renew(launch.lease);
     has_lease_ = launch.lease.kill_at_ms != 0;
-    if (!send_task(interpreter_->socket.get(), tree_, launch)) end(0);
+    if (!send_task(interpreter_->socket.get(), tree_, launch, streams_)) end(0);
     return success();
   }
 
@@ -269,6 +278,7 @@ class Interpreters::CallRunner : public Runner {
   std::string key_;
   ContentId tree_;
   std::vector<DeviceClaim> devices_;
+  bool streams_;
   std::unique_ptr<Interpreter> interpreter_;
   std::string work_;   ///< the attempt's
   bool ends_ = false;  ///< the interpreter
@@ -289,7 +299,7 @@ std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
   if (order.allocation.memory_bytes > 0)
     std::erase_if(idle_, [&](const auto& each) { return each->key != key; });
   if (!stays) return nullptr;
-  return std::make_unique<CallRunner>(*this, key, order.description.tree, order.allocation.devices);
+  return std::make_unique<CallRunner>(*this, key, order);
 }
 
 /// NFS cannot.

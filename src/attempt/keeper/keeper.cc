@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -29,7 +28,6 @@
 #include "gpl/posix/signal_numbers.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
-#include "gpl/probe/container_runtimes.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/hello.h"
 
@@ -37,21 +35,6 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t most_execs = 64;
-// Of a placing: one runs, the guard has the next, the third gets the files of the first.
-constexpr int least_admitted = 3;
-// Some are made ready in one go, which takes a fifth less time than one by one.
-constexpr int most_admitted = 10;
-// Not with more attempts than this: each has six descriptors, and a user only so many pipes.
-constexpr std::size_t few_attempts = 32;
-// What forbade one may have been a full disk.
-constexpr Duration overlays_again_after = seconds(60);
-
-/// With more attempts than this none is admitted before its turn: those that run need the
-/// descriptors.
-std::size_t count_roomy_attempts() {
-  constexpr rlim_t share_of_each = 32;
-  return posix::max_open_files() / share_of_each;
-}
 
 Result<posix::Fd> take_lock(const std::string& state_folder) {
   const std::string path = state_folder + "/keeper.lock";
@@ -146,11 +129,14 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
               return ending_ ? std::nullopt : held_.may_begin(loop_.now(), fence, after);
             }},
       copies_(attempts_, beginning_.folders,
-              [this](const KeptAttempt& run) { ask_for_files(run); }),
+              [this](const KeptAttempt& run) { admission_.ask_for_files(run); }),
       held_(options_.times),
       ends_({beginning_, attempts_, copies_, held_, removal_, sync_, site_,
              [this](const wire::KeeperToPeer& news) { tell(news); },
-             [this](const Fence& fence) { input_told_.erase(fence); }}) {
+             [this](const Fence& fence) { input_told_.erase(fence); }}),
+      admission_({beginning_, site_, attempts_, copies_, held_, ends_, interpreters_,
+                  [this](const wire::KeeperToPeer& news) { tell(news); },
+                  [this] { retiring_ = true; }}) {
   posix::raise_open_files();
   family_.keep_guards();
   if (write_signals_.is_available()) site_.write_signals = &write_signals_;
@@ -239,8 +225,7 @@ void Keeper::step() {
   if (!peer_ || retiring_ || ending_) interpreters_.end_idle();
   for (const EndProcesses& over : held_.end_leases(loop_.now()))
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
-  std::erase_if(unprepared_,
-                [this](const auto& each) { return prepare(each.first, *each.second); });
+  admission_.prepare_waiting();
   const bool copies_go_on = copies_.step();
   step_attempts();
   const bool is_marked = ends_.step();
@@ -249,8 +234,9 @@ void Keeper::step() {
   if (is_marked)
     for (const auto& [fence, run] : attempts_) run->try_now();
   // Where none of a placing is left, nothing else would lead to a step.
-  if (admit_due(1, 1) || copies_go_on || is_marked) goes_on_ = loop_.after({}, [this] { stir(); });
-  admit_due(least_admitted, most_admitted);
+  if (admission_.admit_next() || copies_go_on || is_marked)
+    goes_on_ = loop_.after({}, [this] { stir(); });
+  admission_.admit_early();
   tell_growth();
   loop_.state()->write_at_end_of_turn([this] { tidy(); });
 }
@@ -277,7 +263,9 @@ void Keeper::step_attempts() {
   for (auto at = attempts_.begin(); at != attempts_.end(); ++at) {
     const auto& [fence, run] = *at;
     const auto next = std::next(at);
-    const bool others_follow = next != attempts_.end() && next->first.placing() == fence.placing();
+    const bool others_follow =
+        (next != attempts_.end() && next->first.placing() == fence.placing()) ||
+        held_.has_successor(fence);
     if (freed == fence.placing() && !run->over()) {
       run->try_now();
       freed.reset();
@@ -337,27 +325,9 @@ Moment Keeper::wake_at() const {
   return std::max(wake, now);
 }
 
-Result<std::unique_ptr<KeptAttempt>> Keeper::make_run(AttemptOrder order,
-                                                      const wire::to_keeper::Start& start) {
-  if (Status room = beginning_.journal.reserve(attempts_.size() + 1); !room.ok())
-    return std::move(room).error();
-  Result<AttemptFolder> folder = beginning_.folders.make(order.fence);
-  if (!folder.ok()) return std::move(folder).error();
-  // After a pause: a cleaner of /tmp may have come by.
-  if (std::string temp = attempts_.empty() ? folder.value().take_temp_folder() : ""; !temp.empty())
-    folder.value().is_untouched_temp_folder(temp) ? folder.value().give_temp_folder(temp)
-                                                  : removal_.remove_temp_folder(temp);
-  KeptOutput output =
-      KeptOutput::make_later(folder.value().descriptor(), options_.output_cap_bytes);
-  std::unique_ptr<Runner> runner = interpreters_.runner_for(order, start);
-  std::string temp = folder.value().has_temp_folder() ? "" : TempFolder::plan();
-  return std::make_unique<KeptAttempt>(site_, std::move(order), std::move(folder).value(),
-                                       std::move(output), std::move(temp), std::move(runner));
-}
-
 void Keeper::give_up_all() {
   ending_ = true;
-  if (!shuts_down_with_peer_) queued_.clear();
+  if (!shuts_down_with_peer_) admission_.drop_queued();
   for (auto& [fence, run] : attempts_)
     if (run->has_begun()) give_up(*run);
 }
@@ -409,7 +379,7 @@ void Keeper::hang_up() {
   shuts_down_with_peer_ = false;
   peer_expected_until_ = Moment{posix::boot_clock().since_epoch_ms} + options_.peer_comes_back;
   watched_.clear();
-  queued_.clear();
+  admission_.drop_queued();
   for (auto& [fence, run] : attempts_) run->drop_execs();
 }
 
@@ -452,8 +422,10 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
   namespace to = wire::to_keeper;
   std::visit(
       Overloaded{[](const wire::KeeperHello&) {},  // a link takes one, which `step_links` has read
-                 [&](const to::Start& said) { queue(said); },
-                 [&](const to::Staged& said) { take_staged(said); },
+                 [&](const to::Start& said) {
+                   if (!ending_ || shuts_down_with_peer_) admission_.queue(said);
+                 },
+                 [&](const to::Staged& said) { admission_.take_staged(said); },
                  [&](const to::TakeCopy& said) { take_copy_back(said); },
                  [&](const to::End& said) { end_attempt(said); },
                  [&](const to::Watch& said) { watch_output(said); },
@@ -500,121 +472,6 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
       message);
 }
 
-void Keeper::queue(const wire::to_keeper::Start& start) {
-  const auto shared = std::make_shared<const wire::to_keeper::Start>(start);
-  const auto add = [&](TaskId task) {
-    const Fence fence{start.order.fence.epoch, start.order.fence.attempt, task};
-    if ((!ending_ || shuts_down_with_peer_) && !find(fence) && !ends_.has(fence))
-      queued_.try_emplace(fence, QueuedTask{shared, start.followed});
-  };
-  add(start.order.fence.task);
-  for (const TaskId task : start.others) add(task);
-  admit_due(least_admitted, most_admitted);
-}
-
-bool Keeper::admit_due(int least, int most) {
-  static const std::size_t roomy = count_roomy_attempts();
-  const auto ahead = [&] {
-    return attempts_.size() >= roomy ? 1 : attempts_.size() >= few_attempts ? least : most;
-  };
-  // Attempts keep their descriptors until their outcomes are durable, so arrays wait for a slow
-  // disk.
-  const bool awaits_sync =
-      attempts_.size() >= roomy && ends_.is_syncing() &&
-      std::cmp_greater_equal(
-          std::ranges::count_if(attempts_, [](const auto& each) { return each.second->over(); }),
-          roomy);
-  const std::size_t queued = queued_.size();
-  for (auto next = queued_.begin(); next != queued_.end();) {
-    const auto end = queued_.upper_bound(last_placed_with(next->first));
-    const bool waits =
-        awaits_sync && std::holds_alternative<Array>(next->second.start->order.description.shape);
-    if (!waits && is_among_next(attempts_, next->first, least))
-      while (next != end && is_among_next(attempts_, next->first, ahead())) admit(next++);
-    next = end;
-  }
-  return queued_.size() != queued;
-}
-
-void Keeper::admit(Queued::iterator queued) {
-  const auto entry = queued_.extract(queued);
-  const Fence& fence = entry.key();
-  const wire::to_keeper::Start& start = *entry.mapped().start;
-  held_.add(fence, start.order.description);
-  AttemptOrder order = start.order;
-  order.fence = fence;
-  Result<std::unique_ptr<KeptAttempt>> run = make_run(std::move(order), start);
-  if (!run.ok()) {
-    tell(wire::from_keeper::KeeperNote{run.error().message});
-    return ends_.has_ended(start.order.job, fence, failure_of(run.error()), false);
-  }
-  KeptAttempt& begun = *(attempts_[fence] = std::move(run).value());
-  begun.confine(*start.limits, *start.isolation);
-  begun.follow(entry.mapped().followed, 0, 0);
-  begun.output().put(wire::OutputStream::err, start.remark, loop_.now());
-  if (!prepare(fence, start)) unprepared_[fence] = entry.mapped().start;
-}
-
-bool Keeper::prepare(const Fence& fence, const wire::to_keeper::Start& start) {
-  KeptAttempt* run = find(fence);
-  if (run == nullptr || !run->preparing()) return true;
-  if (!paths_.are_known(run->order())) return false;
-  if (run->isolation() != nullptr) {
-    posix::start_isolating_jobs();
-    Result<std::shared_ptr<JobNamespace>> space = namespaces_.find(*run);
-    if (!space.ok()) {
-      // Its successor will be the installed binary, like the helper.
-      if (space.error().message == helper::other_build_message) retiring_ = true;
-      run->end_as(FailedToStart{EBUSY, 125,
-                                "cannot isolate jobs on " + site_.offer.name + ": " +
-                                    space.error().message},
-                  {});
-      return true;
-    }
-    if (!space.value()) return false;
-    run->enter(std::move(space).value());
-  }
-  if (!start.order.description.tree.empty()) {
-    copies_.await(fence, start.secrets);
-    return true;
-  }
-  run->begin(start.secrets);
-  if (attempts_.size() <= few_attempts && !is_among_next(attempts_, fence, 1)) run->make_ready();
-  return true;
-}
-
-void Keeper::ask_for_files(const KeptAttempt& run) {
-  tell(wire::from_keeper::NeedsFiles{
-      run.order().fence, run.order().job,
-      // SaveWatch could not reach the overlay of another account.
-      loop_.now() >= overlays_from_ &&
-          !(run.isolation() != nullptr && run.order().description.checkpoint) &&
-          !probe::needs_host_mounts(run.order().description.requirement, site_.offer.host)});
-}
-
-void Keeper::take_staged(const wire::to_keeper::Staged& staged) {
-  const std::string from =
-      AttemptFolder::staged_path_of(options_.state_folder + "/attempts", staged.attempt);
-  KeptAttempt* run = find(staged.attempt);
-  if (run == nullptr || !run->preparing() || !copies_.awaits(staged.attempt)) {
-    // It was ended meanwhile.
-    if (staged.why_not.empty() && staged.lower.empty())
-      removal_.remove_tree(beginning_.folders.descriptor(), from);
-    return;
-  }
-  const auto fail = [&](FailedToStart failed) { run->end_as(std::move(failed), {}); };
-  if (!staged.why_not.empty()) return fail({staged.errno_value, 125, staged.why_not});
-  if (!staged.lower.empty() && !run->mount(staged.lower)) {
-    overlays_from_ = loop_.now() + overlays_again_after;
-    return ask_for_files(*run);
-  }
-  const Status taken = staged.lower.empty()
-                           ? run->folder().take_staged(from)
-                           : run->folder().write_staged(run->order().description.tree);
-  if (!taken.ok()) return fail(failure_of(taken.error()));
-  copies_.staged(*run, staged.can_be_shared);
-}
-
 /// Copies are not synced: in that of an earlier keeper a power failure may have emptied the files.
 void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
   if (!ends_.output_of(taken.attempt)) return;
@@ -626,9 +483,10 @@ void Keeper::take_copy_back(const wire::to_keeper::TakeCopy& taken) {
 }
 
 void Keeper::end_attempt(const wire::to_keeper::End& end) {
-  if (const auto queued = queued_.extract(end.attempt))
-    return ends_.has_ended(queued.mapped().start->order.job, end.attempt, Cancelled{}, true);
+  if (admission_.cancel_queued(end.attempt)) return;
   KeptAttempt* run = find(end.attempt);
+  if (run == nullptr && !end.revokes.is_default() && !ends_.has(end.attempt))
+    return ends_.revoke_unknown(*end.revokes, end.attempt);
   if (run == nullptr || (end.only_waiting && (run->has_begun() || run->follows()))) return;
   if (held_.end(end.attempt) || (*end.kind == StopKind::prompt && !end.only_waiting))
     run->stop(*end.kind);
@@ -649,7 +507,7 @@ void Keeper::watch_output(const wire::to_keeper::Watch& watch) {
     tell(wire::from_keeper::Grew{fence, now.out_bytes, now.err_bytes, false});
   } else if (ends_.is_inherited(fence)) {
     watched_[fence] = {};
-  } else if (queued_.contains(fence) || ends_.has(fence)) {
+  } else if (admission_.is_queued(fence) || ends_.has(fence)) {
     watched_[fence] = {};
     tell(wire::from_keeper::Grew{fence, 0, 0, false});
   }
@@ -658,8 +516,8 @@ void Keeper::watch_output(const wire::to_keeper::Watch& watch) {
 void Keeper::follow_output(const wire::to_keeper::Follow& follow) {
   if (KeptAttempt* run = find(follow.attempt))
     run->follow(follow.on, follow.out_bytes, follow.err_bytes);
-  else if (const auto queued = queued_.find(follow.attempt); queued != queued_.end())
-    queued->second.followed = follow.on;
+  else
+    admission_.follow_queued(follow.attempt, follow.on);
 }
 
 void Keeper::put_input(const wire::to_keeper::Input& input) {

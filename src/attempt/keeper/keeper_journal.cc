@@ -32,6 +32,7 @@ enum Kind : char {
   ended = 'E',
   ended_without = 'N',
   foreseen = 'F',
+  with_output = 'O',
   taken = 'A',
   gone = 'D',
   marked = 'M',
@@ -65,6 +66,7 @@ std::optional<KeeperJournal::Exit> exit_of(std::string_view payload) {
 struct Replayed {
   KeeperJournal::Content content;
   std::map<PlacingName, TaskId> marks;
+  std::map<Fence, std::string> outputs;  ///< whose exits have not been read yet
   std::uint64_t checksum = 0;
   std::size_t end = 0;  ///< 0: it is no journal
 };
@@ -81,8 +83,11 @@ void replay(std::string_view payload, Replayed& all) {
     if (auto exit = exit_of(payload)) {
       const Fence attempt = exit->ended.fence;
       content.discarded.erase(attempt);
+      if (auto output = all.outputs.extract(attempt)) exit->output = std::move(output.mapped());
       content.exits.insert_or_assign(attempt, std::move(*exit));
     }
+  } else if (payload.front() == Kind::with_output && payload.size() > 1 + 3 * number_bytes) {
+    all.outputs[fence()] = payload.substr(1 + 3 * number_bytes);
   } else if (payload.front() == Kind::taken && has_fence) {
     if (const auto at = content.exits.find(fence()); at != content.exits.end())
       at->second.acknowledged = true;
@@ -133,8 +138,10 @@ Result<KeeperJournal> KeeperJournal::open(int attempts) {
 
 void KeeperJournal::load(std::string_view bytes) {
   Replayed all = replay_all(bytes, boot_);
-  for (const auto& [fence, exit] : all.content.exits)
+  for (const auto& [fence, exit] : all.content.exits) {
     kept_.emplace(fence, Kept{payload_of(exit), exit.acknowledged});
+    keep_output(fence, exit.output);
+  }
   marks_ = std::move(all.marks);
   content_ = std::move(all.content);
   file_ = {posix::Fd(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)),
@@ -161,9 +168,30 @@ Status KeeperJournal::reserve(std::size_t attempts) {
   return file_.make_room(reserved_);
 }
 
+bool KeeperJournal::make_room_for_output(std::size_t bytes) {
+  if (stale_) return false;
+  if (file_.has_room(bytes + reserved_)) return true;
+  has_grown_ = true;
+  return file_.make_room(bytes + reserved_).ok();
+}
+
+void KeeperJournal::keep_output(const Fence& attempt, const std::string& output) {
+  drop_output(attempt);
+  if (output.empty()) return;
+  outputs_.emplace(attempt, output);
+  output_bytes_ += output.size();
+}
+
+void KeeperJournal::drop_output(const Fence& attempt) {
+  if (const auto output = outputs_.extract(attempt)) output_bytes_ -= output.mapped().size();
+}
+
 Status KeeperJournal::commit(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
   std::vector<std::string> payloads;
   for (const Exit& exit : exits) {
+    keep_output(exit.ended.fence, exit.output);
+    if (!exit.output.empty())
+      payloads.push_back(payload_of(Kind::with_output, exit.ended.fence) + exit.output);
     payloads.push_back(payload_of(exit));
     kept_.insert_or_assign(exit.ended.fence, Kept{payloads.back(), false});
   }
@@ -234,6 +262,7 @@ void KeeperJournal::acknowledged(const Fence& attempt) {
 }
 
 void KeeperJournal::discarded(const Fence& attempt) {
+  drop_output(attempt);
   if (kept_.erase(attempt) > 0) note(payload_of(Kind::gone, attempt));
 }
 
@@ -261,6 +290,9 @@ Status KeeperJournal::write_draft() {
   std::uint64_t checksum = posix::some_number();
   append_le(bytes, checksum, number_bytes);
   for (const auto& [fence, kept] : kept_) {
+    if (const auto output = outputs_.find(fence); output != outputs_.end())
+      checksum =
+          append_frame(bytes, payload_of(Kind::with_output, fence) + output->second, checksum);
     checksum = append_frame(bytes, kept.payload, checksum);
     if (kept.acknowledged) checksum = append_frame(bytes, payload_of(Kind::taken, fence), checksum);
   }

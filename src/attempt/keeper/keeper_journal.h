@@ -28,6 +28,8 @@ namespace gpl::attempt {
 ///     'N'  the same of one that has left nothing
 ///     'F'  a boot ID, a NUL and an 'E' payload: an exit whose output may not be synced yet. It
 ///          counts only during that boot
+///     'O'  epoch, attempt, task (8 bytes each) and the attempt's packed output (JournaledOutput),
+///          whose files may not be synced. It comes just before the exit
 ///     'A'  epoch, attempt, task (8 bytes each): the leader has taken the outcome
 ///     'D'  epoch, attempt, task: the attempt is discarded
 ///     'M'  epoch, attempt, task: the mark of a placing (HeldAttempts)
@@ -50,6 +52,8 @@ class KeeperJournal {
     EndedAttempt ended;
     bool left_nothing = false;  ///< no output and no file: it has no folder
     bool acknowledged = false;
+    std::string output = {};     ///< packed; empty if its files are synced
+    bool is_revocation = false;  ///< of a job that was assigned ahead; not stored
     friend bool operator==(const Exit&, const Exit&) = default;
   };
   struct Content {
@@ -66,6 +70,13 @@ class KeeperJournal {
 
   /// Room for the exits of so many attempts is kept from now on. Code::io when there is no space.
   Status reserve(std::size_t attempts);
+  /// Whether the next commit can take this much output without the room that is reserved for exits.
+  bool make_room_for_output(std::size_t bytes);
+  /// The packed output that is in the journal, and its total size.
+  const std::map<Fence, std::string>& outputs() const { return outputs_; }
+  std::size_t output_bytes() const { return output_bytes_; }
+  /// The attempt's files are durable, so the next rewrite leaves its output out.
+  void drop_output(const Fence& attempt);
   /// Starts a commit, which is complete once no sync is pending. Requires that none is. After an
   /// error the next commit rewrites the file. No mark goes down.
   Status commit(const std::vector<Exit>& exits, const std::vector<Fence>& marks);
@@ -94,6 +105,7 @@ class KeeperJournal {
 
   explicit KeeperJournal(int attempts);
   void load(std::string_view bytes);
+  void keep_output(const Fence& attempt, const std::string& output);
   bool note(std::string_view payload);
   Status write_draft();
   Status install_draft();
@@ -104,13 +116,15 @@ class KeeperJournal {
   std::optional<JournalFile> draft_;  ///< exits.part; it gets the same notes until it is renamed
   Phase phase_ = Phase::idle;
   std::map<Fence, Kept> kept_;
+  std::map<Fence, std::string> outputs_;
+  std::size_t output_bytes_ = 0;
   std::map<PlacingName, TaskId> marks_;
   Content content_;
   std::size_t reserved_ = 0;
   std::size_t tidied_at_ = 0;
   bool has_grown_ = false;  ///< in place of a rewrite, which the next commit makes up for
   bool behind_ = false;     ///< something was not noted, for want of room
-  bool stale_ = true;       ///< not what is known here: it is written anew before anything is added
+  bool stale_ = true;       ///< the file is out of date, and is rewritten before any append
 };
 
 }  // namespace gpl::attempt

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "attempt/attempt_folders.h"
+#include "attempt/keeper/admission.h"
 #include "attempt/keeper/background_sync.h"
 #include "attempt/keeper/hiding_check.h"
 #include "attempt/keeper/interpreters.h"
@@ -18,9 +19,7 @@
 #include "attempt/keeper/keeper_link.h"
 #include "attempt/keeper/kept_attempt.h"
 #include "attempt/keeper/kept_ends.h"
-#include "attempt/keeper/path_lookups.h"
 #include "attempt/keeper/private_copies.h"
-#include "attempt/keeper/shared_namespaces.h"
 #include "attempt/keeper/spare_room.h"
 #include "gpl/attempt/guard_runner.h"
 #include "gpl/attempt/keeper.h"
@@ -53,12 +52,6 @@ class Keeper {
     std::uint64_t err_bytes = 0;
   };
 
-  struct QueuedTask {
-    std::shared_ptr<const wire::to_keeper::Start> start;
-    bool followed = false;
-  };
-  using Queued = std::map<Fence, QueuedTask>;
-
   // The steps.
   void stir();
   void step();
@@ -70,8 +63,6 @@ class Keeper {
   bool is_over() const;
   void leave();
 
-  Result<std::unique_ptr<KeptAttempt>> make_run(AttemptOrder order,
-                                                const wire::to_keeper::Start& start);
   void give_up_all();
   void give_up(KeptAttempt& run);
 
@@ -82,15 +73,6 @@ class Keeper {
   void tell(const wire::KeeperToPeer& message);
   void hang_up();
   void obey(const wire::PeerToKeeper& message);
-  void queue(const wire::to_keeper::Start& start);
-  /// Where fewer than `least` of a placing have a folder and are not over, up to `most`. False:
-  /// there is no such placing.
-  bool admit_due(int least, int most);
-  void admit(Queued::iterator queued);
-  /// Continues the admission, unless the attempt waits for its namespace or tests of its paths.
-  bool prepare(const Fence& fence, const wire::to_keeper::Start& start);
-  void ask_for_files(const KeptAttempt& run);
-  void take_staged(const wire::to_keeper::Staged& staged);
   void take_copy_back(const wire::to_keeper::TakeCopy& taken);
   void end_attempt(const wire::to_keeper::End& end);
   void watch_output(const wire::to_keeper::Watch& watch);
@@ -117,16 +99,12 @@ class Keeper {
   BackgroundSync sync_{site_, beginning_.folders.descriptor()};
   Interpreters interpreters_{site_, beginning_.folders};
   HidingCheck hiding_check_{site_};
-  PathLookups paths_{site_};
-  SharedNamespaces namespaces_{site_};
-  /// Admitted, but `prepare` has to be called again.
-  std::map<Fence, std::shared_ptr<const wire::to_keeper::Start>> unprepared_;
-  Queued queued_;  ///< whose turn is far: they have no folder, and the peer orders them anew
   PrivateCopies::Attempts attempts_;
   PrivateCopies copies_;
   std::optional<Moment> guards_end_at_;  ///< that have nothing to do
   HeldAttempts held_;
   KeptEnds ends_;
+  Admission admission_;
   SpareRoom spare_room_{beginning_.folders.descriptor()};
 
   std::unique_ptr<KeeperLink> peer_;
@@ -134,7 +112,6 @@ class Keeper {
   Moment peer_expected_until_;            ///< while there is none
   std::map<Fence, Watched> watched_;
   std::map<Fence, std::uint64_t> input_told_;
-  Moment overlays_from_;  ///< none is tried before
   bool retiring_ = false;
   bool ending_ = false;
   bool shuts_down_with_peer_ = false;  ///< the peer still collects outcomes and recalls tasks

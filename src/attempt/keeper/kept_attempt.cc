@@ -115,7 +115,7 @@ std::optional<Outcome> KeptAttempt::take_outcome() {
 }
 
 Result<posix::Fd> KeptAttempt::open_input() {
-  if (is_actor(order().description.spec))
+  if (has_caller_socket(order().description.spec))
     return listen_on_actor_socket(folder().descriptor(), folder().path());
   if (!order().description.spec.pass_stdin) {
     if (!site().null.valid()) site().null.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
@@ -176,7 +176,7 @@ void KeptAttempt::carry(Moment now) {
     input_watch_.reset();
     input_.close();
     output_watches_ = {};
-    if (is_actor(order().description.spec)) remove_actor_socket(folder().descriptor());
+    if (has_caller_socket(order().description.spec)) remove_actor_socket(folder().descriptor());
   }
   // The reason for a kill comes last, after the output of the job.
   if (!limits().is_enforced)

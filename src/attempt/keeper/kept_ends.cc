@@ -40,6 +40,7 @@ bool KeptEnds::step() {
   take_sync_result();
   sync_journal();
   if (!syncs_.is_busy()) start_batch();
+  journaled_.step();
   return awaits_mark && has_finished_batch_;
 }
 
@@ -84,16 +85,23 @@ Status KeptEnds::restore_ended(const KeeperJournal::Exit& exit) {
     remove_folder(fence);
     return success();
   }
-  if (!folder.ok() && exit.acknowledged) {
+  if (!folder.ok() && exit.acknowledged && exit.output.empty()) {
     keeper_.beginning.journal.discarded(fence);
     return success();
   }
   if (!folder.ok()) folder = keeper_.beginning.folders.make(fence);
   Kept& kept = kept_[fence];
   kept.exit = exit;
+  if (!exit.output.empty()) {
+    const auto sizes = journaled_.restore(fence, folder.ok() ? folder.value().descriptor() : -1,
+                                          std::exchange(kept.exit.output, {}));
+    kept.out_bytes = sizes[0];
+    kept.err_bytes = sizes[1];
+  } else if (folder.ok()) {
+    kept.out_bytes = folder.value().output_bytes("stdout");
+    kept.err_bytes = folder.value().output_bytes("stderr");
+  }
   if (!folder.ok()) return success();
-  kept.out_bytes = folder.value().output_bytes("stdout");
-  kept.err_bytes = folder.value().output_bytes("stderr");
   keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
   return success();
 }
@@ -112,16 +120,19 @@ Status KeptEnds::restore(const Fence& fence) {
   // Nothing of it can have run, and it is ordered again. After a power failure what says that it
   // has may be what is missing, but not the mark.
   const auto& marks = keeper_.beginning.journal.marks();
-  const auto mark = marks.find(fence.placing());
+  const AttemptId slot = order.ok() ? *order.value().slot : AttemptId{};
+  const auto mark =
+      marks.find(slot != AttemptId{} ? PlacingName{fence.epoch, slot} : fence.placing());
+  const TaskId position = slot != AttemptId{} ? TaskId{fence.attempt.value} : fence.task;
   if (failed_as(Code::not_found) ||
-      (mark != marks.end() && fence.task >= mark->second && !trace.started_at) ||
+      (mark != marks.end() && position >= mark->second && !trace.started_at) ||
       (!keeper_.beginning.restarted && (!order.ok() || !trace.started_at))) {
     keeper_.removal.remove_temp_folder(trace.temp_folder);
     discard(fence);
     return success();
   }
   if (!order.ok()) order = AttemptOrder{};
-  keeper_.held.inherit(fence, order.value().description, trace.started_at);
+  keeper_.held.inherit(fence, order.value().description, trace.started_at, slot);
   inherited_.emplace(
       fence, Inherited{std::move(folder).value(), order.value().job, order.value().fence.task,
                        trace.started_at, order.value().description.on_loss == OnLoss::restart});
@@ -133,12 +144,20 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
   const Clocks clocks = clocks_now();
   if (const KeptAttempt* run = find(fence))
     if (const auto usage = run->final_usage()) usage_[fence] = *usage;
+  const bool is_ahead = keeper_.held.is_assigned_ahead(fence);
   ended_.push_back(exit_of(job, keeper_.held.ended(clocks, fence, std::move(outcome))));
+  ended_.back().is_revocation =
+      is_ahead && std::holds_alternative<Cancelled>(ended_.back().ended.outcome);
   if (!keep_ends_at_) keep_ends_at_ = clocks.now + keep_ends_within;
   if (!others_follow || ended_.size() >= most_ends_together) keep_ends_at_ = clocks.now;
   if (others_follow && keeper_.beginning.journal.foresee(ended_.back()) &&
       ended_.back().left_nothing)
     foreseen_.push_back(fence);
+}
+
+void KeptEnds::revoke_unknown(JobId job, const Fence& fence) {
+  has_ended(job, fence, Cancelled{}, true);
+  ended_.back().is_revocation = true;
 }
 
 void KeptEnds::start_batch() {
@@ -152,11 +171,17 @@ void KeptEnds::start_batch() {
     keep_again_at_.reset();
     for (auto& [fence, exit] : std::exchange(unkept_, {})) batch_->exits.push_back(std::move(exit));
   }
-  for (const KeeperJournal::Exit& exit : batch_->exits) {
+  std::size_t packed_bytes = 0;
+  for (KeeperJournal::Exit& exit : batch_->exits) {
     const Fence& fence = exit.ended.fence;
-    const KeptAttempt* run = find(fence);
-    if (run != nullptr ? run->has_written() : inherited_.contains(fence))
-      batch_->unsynced.push_back(AttemptFolder::name_of(fence));
+    KeptAttempt* run = find(fence);
+    exit.output.clear();
+    if (run != nullptr ? !run->has_written() : !inherited_.contains(fence)) continue;
+    // A checkpoint's record of an interrupted save is synced with the output files.
+    if (may_journal_output_ && !is_retry && run != nullptr && !run->order().description.checkpoint)
+      exit.output = journaled_.pack(run->output(), packed_bytes);
+    packed_bytes += exit.output.size();
+    if (exit.output.empty()) batch_->unsynced.push_back(AttemptFolder::name_of(fence));
   }
   continue_batch();
 }
@@ -197,7 +222,8 @@ void KeptEnds::take_sync_result() {
   continue_batch();
 }
 
-/// An end that is not on disk is not reported, unless the attempt never ran.
+/// An end that is not on disk is not reported, unless the attempt never ran. Nor is a revocation,
+/// because it lets the job start elsewhere.
 void KeptEnds::finish_batch(const Status& status) {
   const Batch batch = *std::exchange(batch_, std::nullopt);
   has_finished_batch_ = true;
@@ -208,7 +234,7 @@ void KeptEnds::finish_batch(const Status& status) {
     if (!batch.is_retry) keeper_.tell(wire::from_keeper::KeeperNote{status.error().message});
   }
   for (const KeeperJournal::Exit& exit : batch.exits) {
-    if (status.ok() || !exit.ended.started_at) {
+    if (status.ok() || (!exit.ended.started_at && !exit.is_revocation)) {
       settle(exit);
       tell_ended(exit.ended.fence);
     } else {
@@ -239,7 +265,7 @@ KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
 
 void KeptEnds::settle(const KeeperJournal::Exit& exit) {
   const Fence& fence = exit.ended.fence;
-  Kept kept{exit, 0, 0};
+  Kept kept{{exit.job, exit.task, exit.ended, exit.left_nothing, exit.acknowledged}, 0, 0};
   if (KeptAttempt* run = find(fence)) {
     kept.out_bytes = run->output().bytes(wire::OutputStream::out);
     kept.err_bytes = run->output().bytes(wire::OutputStream::err);

@@ -9,6 +9,7 @@
 
 #include "attempt/attempt_folders.h"
 #include "attempt/keeper/background_sync.h"
+#include "attempt/keeper/journaled_output.h"
 #include "attempt/keeper/keeper_journal.h"
 #include "attempt/keeper/private_copies.h"
 #include "attempt/keeper/sync_process.h"
@@ -46,11 +47,16 @@ class KeptEnds {
   explicit KeptEnds(Around keeper)
       : keeper_(std::move(keeper)),
         began_at_(keeper_.beginning.loop->now()),
-        syncs_(keeper_.site, keeper_.beginning.folders.descriptor()) {}
+        syncs_(keeper_.site, keeper_.beginning.folders.descriptor()),
+        journaled_(keeper_.site, keeper_.beginning.folders.descriptor(),
+                   keeper_.beginning.journal) {}
 
   /// What the keeper before has left.
   Status take_over();
   void has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow);
+  /// Records that a job which was assigned ahead, and never reached this keeper, will not start.
+  void revoke_unknown(JobId job, const Fence& fence);
+  void allow_journaled_output() { may_journal_output_ = true; }
   /// Writes and tells what is due. True: a task that waits for its mark is to be looked at again.
   bool step();
   /// After that has gone out: folders in which nothing was left become spare ones.
@@ -128,6 +134,8 @@ class KeptEnds {
   Around keeper_;
   Moment began_at_;
   SyncProcess syncs_;
+  JournaledOutput journaled_;
+  bool may_journal_output_ = false;
   bool is_syncing_journal_ = false;
   std::optional<Batch> batch_;
   bool has_finished_batch_ = false;  ///< in the last step

@@ -103,9 +103,10 @@ Status FunctionCalls::add_arguments(JobDescription& job) {
   }
   const bool is_local = calls_.format != CallFormat::plain &&
                         values_->keep_local(calls_.files, !is_spread(job), job.requirement);
-  if (calls_.folder.empty() && (is_local || calls_.files.empty())) return success();
+  const bool uploads_files = !is_local && calls_.format != CallFormat::streamed;
+  if (calls_.folder.empty() && (!uploads_files || calls_.files.empty())) return success();
   Result<DataSet> set =
-      values_->upload(calls_.folder, is_local ? std::vector<std::string>() : calls_.files);
+      values_->upload(calls_.folder, uploads_files ? calls_.files : std::vector<std::string>());
   if (!set.ok()) return set.error();
   set.value().name = job.spec.command.front();
   std::vector<DataSet>& sets = job.requirement.data;
@@ -279,6 +280,10 @@ void FunctionCalls::take_answers(std::string& bytes) {
     const std::string_view data = rest.substr(end + 1, size);
     rest.remove_prefix(end + 1 + size);
     if (!number || *number >= open_.size()) continue;
+    if (words[1] == "connect") {
+      if (told_.awaits_connection) told_.awaits_connection();
+      continue;
+    }
     const std::size_t call = open_[*number];
     if (answered_[call] && held_.erase(call) == 0) continue;
     answered_[call] = true;

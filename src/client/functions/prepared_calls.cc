@@ -201,15 +201,20 @@ void PreparedCalls::stop_watching() {
   for (auto& [key, known] : known_) known.is_watched = false;
 }
 
-Result<bool> supports_packed_calls(Session& session) {
-  constexpr FeatureLevel needed = decltype(JobSpec::call_format)::added_in;
-  if (session.level() < needed) return false;
+Result<CallFormats> supported_call_formats(Session& session) {
+  constexpr FeatureLevel packed = decltype(JobSpec::call_format)::added_in;
+  if (session.level() < packed) return CallFormats{};
   const Result<wire::ClusterStatus> cluster = settled_cluster(session);
   if (!cluster.ok()) return cluster.error();
-  return *cluster.value().feature_level >= needed &&
-         std::ranges::none_of(cluster.value().peers, [](const wire::PeerSummary& peer) {
-           return *peer.keeper_version == "0.1.0";
-         });
+  const FeatureLevel level = std::min(session.level(), *cluster.value().feature_level);
+  const auto has_keeper = [&](std::string_view version) {
+    return std::ranges::any_of(cluster.value().peers, [&](const wire::PeerSummary& peer) {
+      return *peer.keeper_version == version;
+    });
+  };
+  const bool packs = level >= packed && !has_keeper("0.1.0");
+  return CallFormats{
+      packs, packs && level >= added<CallFormat::streamed>.added_in && !has_keeper("0.2.0")};
 }
 
 }  // namespace gpl::client

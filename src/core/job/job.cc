@@ -430,6 +430,8 @@ Status validate(const JobDescription& job) {
     return invalid_description("function: a call format requires calls");
   if (is_actor(job.spec) && is_spread(job))
     return invalid_description("actor: the job must have a single task");
+  if (has_caller_socket(job.spec) && is_spread(job))
+    return invalid_description("stream: the job must have a single task");
   Status shape = std::visit(Shapes{}, job.shape);
   if (!shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);
@@ -515,7 +517,7 @@ std::vector<EnvironmentVariable> slurm_variables_of(const Array& array) {
 }
 
 JobDescription abridged(const JobDescription& job) {
-  static_assert(job_field_count == 63,
+  static_assert(job_field_count == 64,
                 "a job has a new field. Decide whether abridged() keeps it for an ended job, "
                 "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
                 "notification_for() in notification_jobs.cc passes it on");

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/place/assign_ahead.h"
 #include "core/place/device_fit.h"
 #include "core/place/fair_pass.h"
 #include "core/place/replica_replacement.h"
@@ -164,8 +165,9 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
     pass.complete = go_on(state, work);
     if (kept_) claim_reservation(state, kept_->job, now, fair_);
   }
-  pass.checks = work.checks();
   pass.places = work.take_places();
+  if (pass.complete) pass.ahead = plan_ahead(state, now, work.search(), pass.places);
+  pass.checks = work.checks();
   pass.gangs = work.take_gangs();
   pass.again_at = work.again_at();
   if (!pass.complete) return pass;

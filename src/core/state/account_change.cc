@@ -67,6 +67,7 @@ std::string person_of_service(const State& state, const command::Submit& submit)
 }
 
 void index_use(State& state, const PlacedTasks& placed) {
+  if (waits_in_slot(placed)) return;
   const QueueName owner = queue_of(*state.jobs.find(placed.job));
   state.accounts.add_use(owner, amounts_of(placed.allocation));
   if (owner.is_preemptible) state.index.preemptible.insert(placed.name.attempt);
@@ -78,6 +79,7 @@ void start_charging(State& state, const PlacedTasks& placed) {
 }
 
 void stop_charging(State& state, const PlacedTasks& placed, std::optional<Instant> idle_since) {
+  if (waits_in_slot(placed)) return;
   charge_owner(state, placed);
   if (idle_since && state.counters.feature_level >= decltype(command::Report::delay)::added_in)
     state.accounts.refund(person_of(*state.jobs.find(placed.job)), amounts_of(placed.allocation),

@@ -397,6 +397,14 @@ const PlacedTasks* ClusterState::find_under_way(const Fence& attempt) const {
   return placed != nullptr && has_task(placed->tasks, attempt.task) ? placed : nullptr;
 }
 
+const PlacedTasks& ClusterState::holder_of(const PlacedTasks& placed) const {
+  return placed.slot.is_default() ? placed : *find_slot_holder(*state_, placed.slot_name());
+}
+
+std::size_t ClusterState::count_behind(const PlacedTasks& placed, std::size_t at_most) const {
+  return count_in_slot_after(*state_, placed, at_most);
+}
+
 const PeerRecord* ClusterState::find_peer(PeerId id) const { return state_->peers.find(id); }
 
 std::vector<PeerId> ClusterState::peers() const {

@@ -160,6 +160,8 @@ void Coordinator::place(const LeaderView& view) {
   // Up by the state, but not heard: it may be gone, and who waits for it waits long.
   for (command::Place& place : found.places)
     if (answers(place.placing.peer, view.clocks.now)) proposals_.push_back(std::move(place));
+  for (command::PlaceAhead& place : found.ahead)
+    if (answers(place.peer, view.clocks.now)) proposals_.push_back(std::move(place));
   const auto is_heard = [&](const auto& node) { return answers(node.peer, view.clocks.now); };
   for (command::PlaceGang& gang : found.gangs)
     if (std::all_of(gang.nodes.begin(), gang.nodes.end(), is_heard))

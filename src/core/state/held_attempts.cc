@@ -24,6 +24,7 @@ void HeldAttempts::current(Moment now, Moment at) {
 std::optional<Moment> HeldAttempts::may_begin(Moment now, const Fence& fence,
                                               const Fence* after) const {
   if (!current_ || now >= *current_ + times_.silence) return std::nullopt;
+  if (!has_slot(fence)) return std::nullopt;
   if (const auto own = held_.find(fence); own != held_.end() && is_at_mark(fence, own->second))
     return std::nullopt;
   for (auto other = held_.lower_bound(Fence{fence.epoch, fence.attempt, TaskId{0}});
@@ -34,18 +35,67 @@ std::optional<Moment> HeldAttempts::may_begin(Moment now, const Fence& fence,
   return *current_ + times_.silence;
 }
 
+PlacingName HeldAttempts::slot_of(const Fence& fence) const {
+  const auto held = held_.find(fence);
+  return held != held_.end() && held->second.slot != AttemptId{}
+             ? PlacingName{fence.epoch, held->second.slot}
+             : fence.placing();
+}
+
+bool HeldAttempts::holds_any_of(const PlacingName& placing) const {
+  const auto held = held_.lower_bound({placing.epoch, placing.attempt, TaskId{0}});
+  return held != held_.end() && held->first.placing() == placing;
+}
+
+bool HeldAttempts::is_assigned_ahead(const Fence& fence) const {
+  return slot_of(fence) != fence.placing();
+}
+
+bool HeldAttempts::has_slot(const Fence& fence) const {
+  const auto slot = slots_.find(slot_of(fence));
+  if (slot == slots_.end()) return true;
+  if (slot->first != fence.placing() && holds_any_of(slot->first)) return false;
+  return std::ranges::none_of(slot->second, [&](const Fence& other) {
+    return other < fence || (other != fence && held_.at(other).begun);
+  });
+}
+
+std::vector<Fence> HeldAttempts::firsts_in_slots() const {
+  std::vector<Fence> firsts;
+  firsts.reserve(slots_.size());
+  for (const auto& [name, members] : slots_) firsts.push_back(*members.begin());
+  return firsts;
+}
+
+bool HeldAttempts::has_successor(const Fence& fence) const {
+  const auto slot = slots_.find(slot_of(fence));
+  return slot != slots_.end() && fence < *slot->second.rbegin();
+}
+
 void HeldAttempts::begins(const Fence& fence) {
   if (const auto held = held_.find(fence); held != held_.end()) held->second.begun = true;
 }
 
-void HeldAttempts::add(const Fence& fence, const JobDescription& job) {
-  inherit(fence, job, std::nullopt);
-  held_.at(fence).needs_mark = tasks_of(job.shape).count() > 1 && !is_gang(job);
+void HeldAttempts::add(const Fence& fence, const JobDescription& job, AttemptId slot) {
+  inherit(fence, job, std::nullopt, slot);
+  held_.at(fence).needs_mark =
+      slot != AttemptId{} || (tasks_of(job.shape).count() > 1 && !is_gang(job));
+}
+
+void HeldAttempts::remove(const Fence& fence) {
+  if (const auto slot = slots_.find(slot_of(fence)); slot != slots_.end()) {
+    slot->second.erase(fence);
+    if (slot->second.empty()) slots_.erase(slot);
+  }
+  held_.erase(fence);
 }
 
 void HeldAttempts::inherit(const Fence& fence, const JobDescription& job,
-                           std::optional<Instant> started_at) {
+                           std::optional<Instant> started_at, AttemptId slot) {
+  remove(fence);
   Held held;
+  held.slot = slot;
+  if (slot != AttemptId{}) slots_[{fence.epoch, slot}].insert(fence);
   if (job.on_loss == OnLoss::retry) held.lease = effective_lease(job.lease);
   held.may_stop_slowly = job.spec.stop->has_value();
   held.started_at = started_at;
@@ -110,9 +160,10 @@ std::vector<EndProcesses> HeldAttempts::end_leases(Moment now) {
 }
 
 EndedAttempt HeldAttempts::ended(const Clocks& clocks, const Fence& fence, Outcome outcome) {
-  const auto entry = held_.extract(fence);
-  const Held held = entry.empty() ? Held{} : entry.mapped();
-  if (held.needs_mark && held.begun) ++rows_[fence.placing()].ended;
+  const auto entry = held_.find(fence);
+  const Held held = entry == held_.end() ? Held{} : entry->second;
+  if (held.needs_mark && held.begun) ++rows_[slot_of(fence)].ended;
+  remove(fence);
   switch (held.ending) {
     case Ending::no:
       break;
@@ -128,7 +179,9 @@ EndedAttempt HeldAttempts::ended(const Clocks& clocks, const Fence& fence, Outco
 }
 
 bool HeldAttempts::is_at_mark(const Fence& fence, const Held& held) const {
-  return held.needs_mark && fence.task >= row_of(fence.placing()).mark;
+  if (!held.needs_mark) return false;
+  if (held.slot == AttemptId{}) return fence.task >= row_of(fence.placing()).mark;
+  return fence.attempt.value >= row_of({fence.epoch, held.slot}).mark.value;
 }
 
 HeldAttempts::Row HeldAttempts::row_of(const PlacingName& placing) const {
@@ -139,7 +192,7 @@ HeldAttempts::Row HeldAttempts::row_of(const PlacingName& placing) const {
 std::vector<Fence> HeldAttempts::next_marks() const {
   std::map<PlacingName, TaskId> turns;
   for (const auto& [fence, held] : held_)
-    if (held.needs_mark) turns.try_emplace(fence.placing(), fence.task);
+    if (held.needs_mark && held.slot == AttemptId{}) turns.try_emplace(fence.placing(), fence.task);
   // Orders may overtake each other.
   for (const auto& [fence, held] : held_)
     if (const auto turn = turns.find(fence.placing()); held.begun && turn != turns.end())
@@ -150,24 +203,34 @@ std::vector<Fence> HeldAttempts::next_marks() const {
     const TaskId mark{turn.value + 2 * std::max<std::uint64_t>(row.ended, 1)};
     if (mark > row.mark) marks.push_back({placing.epoch, placing.attempt, mark});
   }
+  for (const auto& [slot, members] : slots_) {
+    const Row row = row_of(slot);
+    const std::uint64_t wanted = 2 * std::max<std::uint64_t>(row.ended, 1);
+    const std::uint64_t present = std::min<std::uint64_t>(wanted, members.size());
+    const Fence& last = *std::next(members.begin(), static_cast<std::ptrdiff_t>(present - 1));
+    // Jobs that are yet to arrive have higher numbers.
+    const TaskId mark{last.attempt.value + 1 + wanted - present};
+    if (mark > row.mark) marks.push_back({slot.epoch, slot.attempt, mark});
+  }
   return marks;
 }
 
 /// A row that is dropped is as a new one: nothing of it begins before the next mark.
 void HeldAttempts::marked(const std::vector<Fence>& marks) {
   std::erase_if(rows_, [&](const auto& row) {
-    const auto held = held_.lower_bound({row.first.epoch, row.first.attempt, TaskId{0}});
-    return held == held_.end() || held->first.placing() != row.first;
+    return !holds_any_of(row.first) && !slots_.contains(row.first);
   });
   for (auto& [placing, row] : rows_) row.ended = 0;
   for (const Fence& mark : marks) rows_[mark.placing()].mark = mark.task;
 }
 
 std::vector<Fence> HeldAttempts::awaiting_marks() const {
-  std::vector<Fence> awaiting;
+  std::vector<Fence> awaiting = firsts_in_slots();
+  std::erase_if(awaiting, [&](const Fence& fence) { return !is_at_mark(fence, held_.at(fence)); });
   std::optional<PlacingName> before;
   for (const auto& [fence, held] : held_)
-    if (std::exchange(before, fence.placing()) != fence.placing() && is_at_mark(fence, held))
+    if (held.slot == AttemptId{} && std::exchange(before, fence.placing()) != fence.placing() &&
+        is_at_mark(fence, held))
       awaiting.push_back(fence);
   return awaiting;
 }

@@ -113,12 +113,14 @@ void StateIndex::touch(const JobRecord& job) {
 void StateIndex::add(const PlacedTasks& placed) {
   by_job.emplace(placed.job, placed.name.attempt);
   by_peer.emplace(placed.peer, placed.name.attempt);
+  if (!placed.slot.is_default()) by_slot.emplace(placed.slot_name(), placed.name.attempt);
   loads[placed.peer].add(placed.name.attempt, placed.job, placed.placed_at, placed.allocation);
 }
 
 void StateIndex::remove(const PlacedTasks& placed) {
   by_job.erase({placed.job, placed.name.attempt});
   by_peer.erase({placed.peer, placed.name.attempt});
+  by_slot.erase({placed.slot_name(), placed.name.attempt});
   loads[placed.peer].remove(placed.name.attempt, placed.allocation);
 }
 
@@ -157,6 +159,25 @@ std::optional<std::uint64_t> limit_of(const JobDescription& description) {
 const PlacedTasks* find_placing(const State& state, const PlacingName& name) {
   const PlacedTasks* placed = state.placed.find(name.attempt);
   return placed != nullptr && placed->name == name ? placed : nullptr;
+}
+
+const PlacedTasks* find_slot_holder(const State& state, const PlacingName& slot) {
+  if (const PlacedTasks* opener = find_placing(state, slot))
+    return opener->slot.is_default() ? opener : nullptr;
+  const auto first = state.index.by_slot.lower_bound({slot, AttemptId{}});
+  return first != state.index.by_slot.end() && first->first == slot
+             ? state.placed.find(first->second)
+             : nullptr;
+}
+
+std::size_t count_in_slot_after(const State& state, const PlacedTasks& placed,
+                                std::size_t at_most) {
+  const PlacingName slot = placed.slot_name();
+  std::size_t count = 0;
+  for (auto next = state.index.by_slot.upper_bound({slot, placed.name.attempt});
+       count < at_most && next != state.index.by_slot.end() && next->first == slot; ++next)
+    ++count;
+  return count;
 }
 
 }  // namespace gpl

@@ -157,7 +157,8 @@ struct StateIndex {
   std::set<AttemptId> preemptible;
   std::set<std::pair<JobId, AttemptId>> by_job;
   std::set<std::pair<PeerId, AttemptId>> by_peer;
-  std::map<PeerId, PeerLoad> loads;  ///< of every known peer
+  std::set<std::pair<PlacingName, AttemptId>> by_slot;  ///< those that were assigned ahead
+  std::map<PeerId, PeerLoad> loads;                     ///< of every known peer
   std::set<std::tuple<JobId, TaskId, AttemptId>> fenced;
   /// For each assignment of an array, a range that covers all of its StoredTasks rows.
   std::map<std::pair<JobId, AttemptId>, TaskRange> stored_spans;
@@ -201,6 +202,10 @@ std::uint64_t count_placings(const State& state, JobId job);
 std::optional<std::uint64_t> limit_of(const JobDescription& description);
 /// What is placed under this name, or null.
 const PlacedTasks* find_placing(const State& state, const PlacingName& name);
+
+/// The oldest assignment that is left of the slot, or null.
+const PlacedTasks* find_slot_holder(const State& state, const PlacingName& slot);
+std::size_t count_in_slot_after(const State& state, const PlacedTasks& placed, std::size_t at_most);
 
 inline JobId key_of(const JobRecord& job) { return job.id; }
 inline AttemptId key_of(const PlacedTasks& placed) { return placed.name.attempt; }

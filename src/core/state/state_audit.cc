@@ -261,6 +261,7 @@ Status audit_allocation(const PlacedTasks& placed, const JobRecord& job, Held& h
 
 Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
   Held held;
+  std::map<PlacingName, const PlacedTasks*> slot_holders;
   return for_all(state.placed, [&](const PlacedTasks& placed) -> Status {
     const std::string name = name_of_placing(placed.name.attempt);
     const JobRecord* job = state.jobs.find(placed.job);
@@ -286,6 +287,12 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
       return wrong(name + " has an ID or epoch that was never issued");
     if (!*placed.replica->is_outgoing && !are_alone(state, placed, held.tasks[placed.job]))
       return wrong(name + " contains tasks that are also recorded elsewhere");
+    const auto [holder, is_holder] = slot_holders.try_emplace(placed.slot_name(), &placed);
+    if (!placed.slot.is_default() &&
+        (*placed.slot >= placed.name.attempt || is_spread(*job->description) ||
+         (is_holder && find_placing(state, placed.slot_name()) != nullptr) ||
+         (!is_holder && (holder->second->peer != placed.peer || !waits_in_slot(placed)))))
+      return wrong(name + " does not fit its slot");
     for (const TaskRange& range : placed.tasks) counts[placed.job].under_way += range.count();
     return audit_allocation(placed, *job, held);
   });

@@ -16,6 +16,7 @@
 #include "core/state/failure_change.h"
 #include "core/state/outcome_text.h"
 #include "core/state/service_change.h"
+#include "core/state/slot_change.h"
 #include "core/state/stored_tasks.h"
 #include "gpl/core/text.h"
 
@@ -106,7 +107,7 @@ void StateChange::describe_anew(JobId job, JobDescription description) {
   review(job);
 }
 
-void StateChange::place(JobId job, const command::Placing& placing) {
+void StateChange::place(JobId job, const command::Placing& placing, AttemptId slot) {
   for (const Instant from : waiting_from(state_.waiting, job))
     take_runs(state_.waiting, job, placing.tasks, from);
   JobRecord& record = write_job(job);
@@ -121,6 +122,7 @@ void StateChange::place(JobId job, const command::Placing& placing) {
   placed.peer = placing.peer;
   placed.allocation = placing.allocation;
   placed.placed_at = at_;
+  placed.slot = slot;
   state_.index.add(placed);
   start_charging(state_, placed);
   state_.placed.insert(std::move(placed));
@@ -188,7 +190,7 @@ void StateChange::leave(const Part& part) {
                 backdated_        ? std::optional(backdated_->second)
                 : peer != nullptr ? peer->down_at
                                   : std::nullopt);
-  state_.placed.erase(part.placing);
+  remove_from_slot(state_, part.placing, at_);
 }
 
 void StateChange::add_ended(JobId job, TaskRange tasks, const Outcome& outcome) {

@@ -34,7 +34,7 @@ class StateChange {
   void describe_anew(JobId job, JobDescription description);
 
   /// Tasks that are waiting.
-  void place(JobId job, const command::Placing& placing);
+  void place(JobId job, const command::Placing& placing, AttemptId slot = {});
   void place(const command::PlaceGang& gang);
   void start(const PlacedTasks& placed, TaskId task, Instant at);
   /// The peer is to end them. They are under way until that has been told.
@@ -121,6 +121,7 @@ struct Effect {
 Status apply(State& state, const command::Submit& submit, Effect& effect);
 Status apply(State& state, const command::Place& place, Effect& effect);
 Status apply(State& state, const command::PlaceGang& place, Effect& effect);
+Status apply(State& state, const command::PlaceAhead& place, Effect& effect);
 Status apply(State& state, const command::Start& start, Effect& effect);
 Status apply(State& state, const command::Report& report, Effect& effect);
 Status apply(State& state, const command::Cancel& cancel, Effect& effect);

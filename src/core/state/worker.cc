@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "core/place/assign_ahead.h"
 #include "core/place/card_fitness.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
@@ -243,6 +244,7 @@ void Worker::compare(const WorkerView& view) {
   ends_ = 0;
   is_urgent_ = false;
   is_saving_ = false;
+  slot_has_rival_.clear();
   const std::vector<AttemptId> placed = view.state.placed_on(self_);
   for (const AttemptId id : placed) compare(view, *view.state.find_placed(id));
   std::erase_if(rows_, [&](const auto& entry) {
@@ -278,6 +280,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   Row& row = entry->second;
   check_cards(view, placed, row, is_new);
   consider_giving_back(view, placed, row);
+  consider_revoking(view, placed, row);
   const JobRecord& job = *view.state.find_job(placed.job);
   if (is_shutting_down_ && (!job.gang || may_return_nodes(job))) {
     row.is_paused = true;
@@ -315,10 +318,12 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
                    ended->started_at.has_value(),
                    reports_results ? known->second.results : TaskResults{}});
         else
-          look_after(view, placed, known->first, known->second, task == last);
+          look_after(view, placed, known->first, known->second,
+                     task == last &&
+                         (!known->second.started_at || view.state.count_behind(placed, 1) == 0));
         if (!ended) ++under_way;
-        if (!ended && (row.is_paused || (row.last_kept && task > *row.last_kept)))
-          ask_back(view.clocks.now, known->first, known->second);
+        if (!ended && (row.is_paused || row.is_revoked || (row.last_kept && task > *row.last_kept)))
+          ask_back(view.clocks.now, placed, known->first, known->second);
         ++task.value;
         continue;
       }
@@ -329,7 +334,13 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
       task = TaskId{unknown.last.value + 1};
     }
   }
-  if (!row.is_paused) start(view, placed, next, under_way);
+  if (row.is_revoked && !next.empty()) {
+    Known& known = known_[placed.attempt_at(last)];
+    known.placed_at_look = looks_;
+    ask_back(view.clocks.now, placed, placed.attempt_at(last), known);
+  } else if (!row.is_paused) {
+    start(view, placed, next, under_way);
+  }
   if (row.last_kept && !next.empty()) wake(view.clocks.now + options_.ask_again);
   if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
 }
@@ -359,32 +370,56 @@ Outcome Worker::outcome_to_report(const ClusterState& state, const JobRecord& jo
 }
 
 /// The keeper may not have it yet, or its guard may have had it just then.
-void Worker::ask_back(Moment now, const Fence& fence, Known& known) {
+void Worker::ask_back(Moment now, const PlacedTasks& placed, const Fence& fence, Known& known) {
   if (known.started_at) return;
   if (known.ask_back_at <= now) {
     known.ask_back_at = now + options_.ask_again;
-    output_.end_waiting.push_back(fence);
+    if (placed.slot.is_default())
+      output_.end_waiting.push_back(fence);
+    else
+      output_.revoke.emplace_back(fence, placed.job);
   }
   wake(known.ask_back_at);
+}
+
+void Worker::consider_revoking(const WorkerView& view, const PlacedTasks& placed, Row& row) {
+  const Moment now = view.clocks.now;
+  const PlacedTasks& holder = view.state.holder_of(placed);
+  if (&holder == &placed && !row.holds_slot_since) row.holds_slot_since = now;
+  if (placed.slot.is_default() || row.is_revoked) return;
+  const JobRecord& job = *view.state.find_job(placed.job);
+  const auto [rival, is_new] = slot_has_rival_.try_emplace(*placed.slot);
+  if (is_new)
+    rival->second =
+        has_rival(view.state, job, {job.description->priority, JobId{}}, self_, view.clocks.at);
+  // A revocation cannot be taken back, so a pause that ends does not start the job after all.
+  row.is_revoked = rival->second || job.held || row.is_paused || is_shutting_down_ ||
+                   (offer_ && !offer_->closed.empty());
+  if (row.is_revoked || &holder == &placed) return;
+  const Moment due = std::min(row.seen_at + options_.give_back_after,
+                              *rows_.at(holder.name).holds_slot_since + options_.revoke_after);
+  row.is_revoked = now >= due;
+  if (!row.is_revoked) wake(due);
 }
 
 /// Tasks that the keeper does not have are given back only once the recorded offer shows the
 /// reason. A successor of this process then gives them back too, and the scheduler does not return
 /// them.
 void Worker::check_cards(const WorkerView& view, const PlacedTasks& placed, Row& row, bool is_new) {
+  const Allocation& allocation = view.state.holder_of(placed).allocation;
   const JobRecord& job = *view.state.find_job(placed.job);
-  if (placed.allocation.devices.empty() || (job.gang && !may_return_nodes(job))) return;
+  if (allocation.devices.empty() || (job.gang && !may_return_nodes(job))) return;
   const Requirement& asked = job.description->requirement;
   const PeerOffer& recorded = view.state.find_peer(self_)->offer;
   // The scheduler may have chosen a busy card for want of others.
   if (is_new)
-    row.had_room = placed.name.attempt < *first_own_ ||
-                   !lacks_gpu_room(recorded, placed.allocation, asked, true);
+    row.had_room =
+        placed.name.attempt < *first_own_ || !lacks_gpu_room(recorded, allocation, asked, true);
   const bool records_use =
       view.state.feature_level() >= decltype(Accelerator::outside_bytes)::added_in;
   const auto is_unfit = [&](const PeerOffer& offer) {
-    return lacks_a_card(offer, placed.allocation) ||
-           (records_use && lacks_gpu_room(offer, placed.allocation, asked, row.had_room));
+    return lacks_a_card(offer, allocation) ||
+           (records_use && lacks_gpu_room(offer, allocation, asked, row.had_room));
   };
   row.is_returned = row.is_returned || is_unfit(recorded);
   row.is_paused = row.is_returned || (offer_ && is_unfit(*offer_));
@@ -506,7 +541,8 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
                             std::vector<TasksEnd>& ends, std::vector<TaskRange>& next) {
   const bool lives = view.state.find_peer(self_)->life == life_;
   const bool is_of_other_life = !lives && placed.name.attempt < *first_own_;
-  const auto mark = marks_.find(placed.name);
+  const auto mark = marks_.find(placed.slot_name());
+  const bool is_ahead = !placed.slot.is_default();
   // The state ends a cancelled task as Cancelled either way, and learns from Lost that it may have
   // started. In a gang, Lost would replace the failure that caused the cancellation.
   const JobRecord& job = *view.state.find_job(placed.job);
@@ -523,7 +559,9 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
     if (had_begun) alike.last = task;
     if (placed.begun && placed.begun->task > task)
       alike.last = std::min(alike.last, TaskId{placed.begun->task.value - 1});
-    const bool may_have_begun = is_of_other_life && (mark == marks_.end() || task < mark->second);
+    const bool may_have_begun =
+        is_of_other_life && (mark == marks_.end() ||
+                             (is_ahead ? TaskId{placed.name.attempt.value} : task) < mark->second);
     if (may_have_begun && mark != marks_.end())
       alike.last = std::min(alike.last, TaskId{mark->second.value - 1});
     if (is_cancelled && !(may_have_begun && reports_loss)) {
@@ -536,7 +574,8 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       add_end(ends, {alike, Lost{lives ? "its keeper has no record of it"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
-    } else if (*placed.is_preempted || hand_back_ || rows_.at(placed.name).is_returned) {
+    } else if (*placed.is_preempted || hand_back_ ||
+               (rows_.at(placed.name).is_returned && !is_ahead)) {
       add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
       next.push_back(alike);
@@ -568,8 +607,9 @@ void Worker::start(const WorkerView& view, const PlacedTasks& placed,
         continue;
       }
       if (auto& since = rows_.at(placed.name).since; !since) since = view.clocks.now;
-      order = &output_.start.emplace_back(TasksOrder{
-          {placed.attempt_at(task), placed.job, placed.allocation, *job.description, try_number}});
+      order = &output_.start.emplace_back(
+          TasksOrder{{placed.attempt_at(task), placed.job, view.state.holder_of(placed).allocation,
+                      *job.description, try_number, *placed.slot}});
       order->first.description.tree = job.tree_of(task);
     }
   }

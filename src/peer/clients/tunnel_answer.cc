@@ -125,7 +125,7 @@ void open_tunnel(const TunnelContext& context, ClientSession& session, const Ope
   const JobRecord& job = *state->find_job(placed->job);
   if (!session.may_use(question, job)) return;
   if (session.open_tunnels >= net::max_tunnels) return postpone("too many connections");
-  const bool is_to_actor = asked.port == 0 && is_actor(job.description->spec);
+  const bool is_to_actor = asked.port == 0 && has_caller_socket(job.description->spec);
   // A peer that relays the request has checked its own client.
   if (is_to_actor && !session.caller().is_peer && !is_own(job, session.submitter()))
     return session.refuse(question, {Code::denied, "permission denied: " + name_of_job(job.id) +

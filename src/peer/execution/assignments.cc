@@ -80,6 +80,10 @@ void Assignments::perform(WorkerOutput output) {
   }
   for (const Fence& attempt : output.end_waiting)
     deps_.keeper.send(wire::to_keeper::End{attempt, true});
+  for (const auto& [attempt, job] : output.revoke) {
+    deps_.preparation.stop(attempt);
+    deps_.keeper.send(wire::to_keeper::End{attempt, true, {}, job});
+  }
   for (const Fence& attempt : output.forget) {
     if (deps_.attempts.is_unheard_of(attempt)) {
       deps_.keeper.send(wire::to_keeper::Discard{attempt});

@@ -67,6 +67,8 @@ Boxed<LoadHold> Neighbours::taken(const HostFacts& lent, const HostFacts& machin
 
 /// Written first and looked at then: of two at once at least one sees the other.
 bool Neighbours::claim(const AttemptOrder& order, const HostFacts& machine, Moment now) {
+  // Its slot is claimed already.
+  if (!order.slot.is_default()) return true;
   if (!claimed_.try_emplace(order.fence.attempt, order.allocation).second) return true;
   const LoadHold own = publish();
   const LoadHold others = theirs(now);
@@ -84,7 +86,8 @@ void Neighbours::settle(const ClusterState& state, PeerId self) {
                    return state.find_placed(each.first) == nullptr;
                  }) > 0;
   for (const AttemptId id : state.placed_on(self))
-    if (const PlacedTasks& placed = *state.find_placed(id); placed.begun)
+    if (const PlacedTasks& placed = *state.find_placed(id);
+        placed.slot.is_default() ? placed.begun.has_value() : !waits_in_slot(placed))
       changed = claimed_.try_emplace(id, placed.allocation).second || changed;
   if (changed) publish();
 }

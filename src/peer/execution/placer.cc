@@ -50,7 +50,8 @@ Placements Placer::place(const ClusterState& state, Instant now) {
                     milliseconds(static_cast<std::int64_t>(pause)),
                     std::move(pass.gangs),
                     std::move(pass.replacements),
-                    std::move(pass.preemptions)};
+                    std::move(pass.preemptions),
+                    std::move(pass.ahead)};
 }
 
 /// Not for long: a peer without a keeper is soon known to be down.

@@ -20,15 +20,21 @@ from ._futures import RAISED, VALUE
 _MAX_UNCONNECTED_SECONDS = 3600
 
 
+def take_stdin() -> int:
+    """Return a descriptor of standard input, which is empty from now on."""
+    taken = os.dup(0)
+    with open(os.devnull, "rb") as null:
+        os.dup2(null.fileno(), 0)
+    return taken
+
+
 def open_endpoint(directory: str | None) -> Callable[[], socket.socket]:
     """Return a function that waits for the next connection. Call this before the user's code can read stdin.
 
     A keeper passes a listening socket as stdin. Without a cluster, the program listens in `directory` instead.
     """
     if directory is None:
-        listener = socket.socket(fileno=os.dup(0))
-        with open(os.devnull, "rb") as null:
-            os.dup2(null.fileno(), 0)
+        listener = socket.socket(fileno=take_stdin())
         os.register_at_fork(after_in_child=listener.close)
         return lambda: listener.accept()[0]
     path, once = os.path.join(directory, SOCKET_NAME), threading.Semaphore()

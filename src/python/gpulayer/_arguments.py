@@ -132,11 +132,12 @@ class Writer:
 
 
 class Reader:
-    """Loads arguments on the worker. Files are in the first of `directories` that has them."""
+    """Loads arguments on the worker. Files are in the first of `directories` that has them, or come from `fetch`."""
     current: Reader
 
-    def __init__(self, directories: Sequence[str], futures: Sequence[Sequence[str]]) -> None:
-        self._directories, self._futures = directories, futures
+    def __init__(self, directories: Sequence[str], futures: Sequence[Sequence[str]],
+                 fetch: Callable[[str], memoryview] | None = None) -> None:
+        self._directories, self._futures, self._fetch = directories, futures, fetch
 
     def _load(self, part: Part) -> Any:
         if isinstance(part, bytes):
@@ -144,6 +145,8 @@ class Reader:
         for directory in self._directories:
             if os.path.exists(os.path.join(directory, part)):
                 return _values.load_file(os.path.join(directory, part))
+        if self._fetch:
+            return _values.loads(self._fetch(part))
         raise Error("a large argument is no longer available. It was in the memory of the program that made the call, "
                     "or the worker's disk is full")
 

@@ -5,7 +5,7 @@ import concurrent.futures
 import threading
 from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
-from . import _arguments, _commands, _futures, _link, _pickling, _program, _segments
+from . import _arguments, _commands, _futures, _link, _pickling, _program, _segments, _streams
 from ._errors import Error
 from ._futures import FAILED, RAISED, VALUE
 
@@ -40,7 +40,8 @@ class Context(NamedTuple):
 
 def context_for(options: Mapping[str, Any]) -> Context:
     return Context(_program.describe(not options.get("no_stage")),
-                   _commands.words_of({name: value for name, value in options.items() if name != "coalesce"}),
+                   _commands.words_of({name: value for name, value in options.items()
+                                       if name not in ("coalesce", "stream")}),
                    _link.open_link_for(options))
 
 
@@ -74,6 +75,9 @@ class _Submission:
                       *(f"--stage={path}" for path in program.staged)],
             "folder": program.folder, "modules": program.modules, "batch": 0, "only_now": self.may_run_here,
             "header": self.header, **extra}
+        if options.get("stream") and self.link.streams and len(arguments) == 1 and not is_actor and not records:
+            self.calls.offer = _streams.Offer(self.writer.segments)
+            self.header["stream"], self.request["stream"] = self.calls.offer.token, self.calls.offer.directory
 
     def start(self) -> None:
         if not self.request.get("pipelines"):  # The caller is going to wait for the answers.

@@ -15,7 +15,7 @@ import threading
 import weakref
 from typing import Any
 
-from . import _commands, _futures, _ssh, _values
+from . import _commands, _futures, _ssh, _streams, _values
 from ._errors import Error
 from ._futures import LOST, VALUE
 
@@ -34,6 +34,7 @@ class Calls:
         self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _futures.JobNumber(), None, False
         self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
         self.has_ended = threading.Event()
+        self.offer = None  # the _streams.Offer of a call that streams its values
         self.text = codecs.getincrementaldecoder("utf-8")("replace")
 
     def tell(self, kind, number, data):
@@ -52,7 +53,7 @@ class Calls:
                 self.open.clear()
             for index in sorted(self.open):
                 self.tell(LOST, index, data)
-            self.answer = self.arguments = None
+            self.answer = self.arguments = self.offer = None
             self.has_ended.set()
             with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
                 self.ended.set_result(None)
@@ -61,6 +62,8 @@ class Calls:
         else:
             if kind == VALUE and data[:1] == _values.STORED:
                 data = _futures.Stored(self.link, self.number.value, self.has_ended, *json.loads(data[1:]))
+            elif kind == VALUE and self.offer and data[:1] == _streams.STREAMED:
+                data = self.offer.take_result(data[1:].decode(errors="replace"))
             elif kind == VALUE:
                 data = _values.claim(data, self.shared)
             answer = self.answer
@@ -80,7 +83,8 @@ class Link:
         greeted = concurrent.futures.Future()
         threading.Thread(target=self._live, args=([_commands.program(), "python", "--serve", *words], variables, greeted),
                          name="gpulayer", daemon=True).start()
-        self.has_cluster, self.packs = greeted.result()
+        self.has_cluster, formats = greeted.result()
+        self.packs, self.streams = formats["packed"], formats.get("streamed", False)
         self.variables = variables
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
@@ -99,7 +103,7 @@ class Link:
                 raise Error(f"{command[0]} is older than this gpulayer. Run 'gpl python --install'")
         except Exception as error:
             return greeted.set_exception(error)
-        greeted.set_result((hello[2] == 1, json.loads(hello[3])["packed"]))
+        greeted.set_result((hello[2] == 1, json.loads(hello[3])))
         self._listen()
 
     def _read(self):

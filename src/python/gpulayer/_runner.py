@@ -19,7 +19,8 @@ import threading
 import traceback
 import types
 
-from . import _actor_server, _arguments, _functions, _jobs, _link, _pickling, _program, _segments, _source, _system, _values, _warm
+from . import (_actor_server, _arguments, _functions, _jobs, _link, _pickling, _program, _segments, _source, _streams,
+               _system, _values, _warm)
 from ._errors import SerializationError
 from ._futures import RAISED, VALUE
 
@@ -103,6 +104,7 @@ class ShellCalls:
 
 class PythonCalls:
     """Of gpulayer: pickles in and out."""
+    caller = None  # the _streams.CallerLink of a call that streams its values
 
     def __init__(self, header, function):
         self.header, self.data, self.paths, self.here = header, function, header["paths"], os.getcwd()
@@ -127,12 +129,13 @@ class PythonCalls:
 
     def arguments(self, data):
         directories = [*filter(None, [os.environ.get("GPL_INPUT")]), *self.header.get("directories", ())]
-        return _arguments.Reader(directories, self.header.get("futures", ())).arguments(data)
+        return _arguments.Reader(directories, self.header.get("futures", ()), self.caller and self.caller.get).arguments(data)
 
     def result(self, value):
         if "shared" not in self.header:  # the package of gpl 0.1.0
             return [_pickling.dumps(value, "the result", True)]
-        return _values.result_pieces(value, _segments.accept(self.header["shared"]), self.header["stores"] and self.here)
+        return _values.result_pieces(value, _segments.accept(self.header["shared"]), self.header["stores"] and self.here,
+                                     self.caller and self.caller.put)
 
     def exception(self, error):
         return _pickling.dumps_exception(error)
@@ -167,8 +170,11 @@ def _record(file, number):
     return file.read(end - begin)
 
 
-def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.environb):
-    """Its exit code. `task` has the task's variables, which `variables_of(function)` sets."""
+def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.environb, listener=None):
+    """Its exit code. `task` has the task's variables, which `variables_of(function)` sets.
+
+    A call that streams its values accepts the caller on the descriptor `listener`, or else on standard input.
+    """
     inline, here, own_pid, code = task.pop(b"GPL_CALLS").decode(), os.getcwd(), os.getpid(), 0
 
     def encode_error(error):
@@ -178,6 +184,10 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         _flush()
         if os.getpid() != own_pid:
             os._exit(code)
+
+    def ask_for_tunnel():
+        answers.write(b"\n0 connect 0\n")
+        answers.flush()
 
     def call(record):
         accept = "actor" in header and _actor_server.open_endpoint(header["actor"])
@@ -194,6 +204,10 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         stack.enter_context(variables_of(header.get("target") or hash(function)))
         first = int(task[b"GPL_TASK_ID"]) * header["batch"]
         calls = (ShellCalls if "target" in header else PythonCalls)(header, function)
+        if "stream" in header:
+            listener = _actor_server.take_stdin() if listener is None else listener
+            calls.caller = _streams.CallerLink(listener, header["stream"], ask_for_tunnel)
+            stack.callback(calls.caller.close)
         sys.path[1:1] = [path for path in map(os.path.abspath, calls.paths) if path not in sys.path]
         for number in range(first, min(first + header["batch"], header["count"])):
             try:
@@ -239,7 +253,7 @@ def serve(changed=None):
         if path:
             os.dup2(keeper.fileno(), 0)
             os.execve(sys.executable, [sys.executable, __file__, "--warm", path], variables)
-        packet, (out, err, lock) = keeper.receive_packet(3)
+        packet, (out, err, lock, *listener) = keeper.receive_packet(4)
         keeper.send_packet(b"began %d" % os.getpid())
         task = dict(entry.split(b"=", 1) for entry in packet.split(b"\0")[1:])
         os.dup2(err, 1), os.dup2(err, 2)
@@ -247,7 +261,7 @@ def serve(changed=None):
             name = re.sub(r"^\.gpl/modules/\w+/", "", os.path.relpath(changed, here) if changed.startswith(here + "/") else changed)
             print(f"gpl: restarted the Python interpreter on {variables.get('GPL_PEER')}, because {name!r} has changed", file=sys.stderr)
         with open(out, "wb") as answers:
-            code = run_task(answers, lambda function: state.variables_of(function, task), task)
+            code = run_task(answers, lambda function: state.variables_of(function, task), task, *listener)
         if _has_left_something(here, keeper):
             if is_warm and not _link.has_links():
                 os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "

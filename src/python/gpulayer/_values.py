@@ -77,8 +77,8 @@ def _load(stream: BinaryIO, whole: Callable[[], memoryview]) -> Any:
     return _pickling.load(stream, buffers)
 
 
-def loads(data: bytes | bytearray) -> Any:
-    """The value takes over a bytearray."""
+def loads(data: Piece) -> Any:
+    """The value takes over writable memory."""
     view = memoryview(data)
     if data[:1] != BUFFERS:
         return _pickling.loads(data)
@@ -92,8 +92,10 @@ def load_file(path: str, owner: object = None) -> Any:
         return _load(file, lambda: _segments.contents(file, owner))
 
 
-def result_pieces(value: Any, shared: str | None, store_in: str | None = None) -> list[Piece]:
-    """Serialize a return value. A large one goes to the caller's directory `shared`, or else stays in `store_in`."""
+def result_pieces(value: Any, shared: str | None, store_in: str | None = None,
+                  stream: Callable[[Sequence[Piece]], bytes | None] | None = None) -> list[Piece]:
+    """Serialize a return value. A large one goes to the caller's directory `shared`, or else into `stream`, or else
+    stays in `store_in`."""
     serialized = Serialized(value, "the result", True, goes_back=True)
     if serialized.size >= _segments.MIN_SHARED_BYTES and shared:
         with contextlib.suppress(OSError):
@@ -101,6 +103,10 @@ def result_pieces(value: Any, shared: str | None, store_in: str | None = None) -
                 name = "r" + os.urandom(8).hex()
                 _segments.write(os.path.join(shared, name), serialized.pieces)
                 return [SHARED + name.encode()]
+    if serialized.size >= _segments.MIN_SHARED_BYTES and stream:
+        answer = stream(serialized.pieces)
+        if answer:
+            return [answer]
     if serialized.size >= _segments.MIN_SHARED_BYTES and store_in:
         with contextlib.suppress(OSError):
             path = os.path.join(store_in, STORED_PATH)

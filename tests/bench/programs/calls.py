@@ -57,6 +57,12 @@ class Gpl(Executor):
     def coalesced(self, function, values):
         return Executor(self.package.Executor(coalesce=True)).submit_all(function, values)
 
+    def ahead(self, function, values):
+        return Executor(self.package.Executor(assign_ahead=True)).submit_all(function, values)
+
+    def stream(self, function, value):
+        return self.package.function(function, stream=True).remote(value)
+
     def method(self):
         return self.package.actor(Counter).remote().add.remote
 
@@ -73,7 +79,8 @@ class Ray:
     def submit_all(self, function, values):
         return self.ray.get([self.remote[function].remote(value) for value in values])
 
-    map = coalesced = submit_all
+    map = coalesced = ahead = submit_all
+    stream = call
 
     def method(self):
         counter = self.ray.remote(num_cpus=1)(Counter).remote()
@@ -98,18 +105,22 @@ def time_case(tool, case, rounds):
         return [timed(call, n) for n in range(300 * (rounds + 1))][300:]
     if case == "submit":
         return [timed(tool.submit_all, negate, range(2000)) for _ in range(rounds)]
-    if case == "coalesced":
-        return [timed(tool.coalesced, negate, range(2000)) for _ in range(rounds)]
+    if case in ("coalesced", "ahead"):
+        return [timed(getattr(tool, case), negate, range(2000)) for _ in range(rounds)]
     if case == "map":
         return [timed(lambda: list(tool.map(negate, range(10_000)))) for _ in range(rounds)]
-    if case == "result":
-        return [timed(lambda: ends(tool.call(filled, n))) for n in range(rounds + 3)][3:]
+    kind, _, variant = case.partition("-")
+    call = tool.stream if variant == "streamed" else tool.call
+    counted = slice(3) if variant == "first" else slice(3, None)
+    count = 3 if variant == "first" else rounds + 3
+    if kind == "result":
+        return [timed(lambda: ends(call(filled, n))) for n in range(count)][counted]
     array, times = numpy.frombuffer(bytearray(numpy.random.bytes(LARGE_BYTES)), numpy.uint8), []
-    for _ in range(rounds + 3):
-        if case == "argument":  # Nothing is known from an earlier call.
+    for _ in range(count):
+        if kind == "argument":  # Nothing is known from an earlier call.
             array += 1
-        times.append(timed(tool.call, ends, array))
-    return times[3:]
+        times.append(timed(call, ends, array))
+    return times[counted]
 
 
 def main():

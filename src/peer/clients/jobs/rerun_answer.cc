@@ -26,6 +26,10 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         return refuse(Error{Code::unsupported,
                             "the job is an actor, which serves only the program that created it. "
                             "Run that program again"});
+      if (has_caller_socket(job.spec))
+        return refuse(Error{Code::unsupported,
+                            "the call used stream=True, so its large arguments were not stored. "
+                            "Run the program that made it again"});
       if (!job.spec.secrets.empty())
         return refuse(Error{Code::unsupported,
                             "the job used --secret, and secrets are deleted when a job ends. "

@@ -295,7 +295,7 @@ void LiveCards::attempt_ended(const EndedAttempt& ended) {
   // A function's interpreter stays on the card.
   const bool leaves_card =
       ended.started_at && !state->find_job(placed->job)->description->spec.calls;
-  for (const DeviceClaim& claim : placed->allocation.devices) {
+  for (const DeviceClaim& claim : state->holder_of(*placed).allocation.devices) {
     const auto found = evidence_.find(device_id(claim.device.kind, claim.device.index));
     if (found == evidence_.end()) continue;
     if (leaves_card && found->second.is_measured && !claim.shared_memory_bytes &&

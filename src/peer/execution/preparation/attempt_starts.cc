@@ -68,7 +68,9 @@ AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting
                                                 std::vector<wire::Secret> secrets) {
   // The scheduler avoids an older keeper, but it may have placed the job before it knew of one.
   const FeatureLevel keeper_level = deps_.keeper.level();
-  if (required_level(starting.order.description) > keeper_level) return Later{};
+  if (required_level(starting.order.description) > keeper_level ||
+      (!starting.order.slot.is_default() && decltype(starting.order.slot)::added_in > keeper_level))
+    return Later{};
   if (deps_.isolates_jobs && !deps_.keeper.can_isolate())
     return FailedToStart{
         EBUSY, 125,
@@ -128,6 +130,9 @@ void AttemptStarts::start(PreparedAttempts starting, const Ready& ready) {
                       " limits --grace to " + format_duration(*grace) + "\n";
   wire::to_keeper::Start start{std::move(starting.order), ready.secrets, followed,
                                starting.remark.value_or(""), starting.submitter};
+  const ClusterState* state = deps_.replicated.known_state();
+  start.may_journal_output =
+      state != nullptr && state->feature_level() >= decltype(start.may_journal_output)::added_in;
   start.limits = deps_.limits;
   start.limits->memory_bytes = start.order.allocation.memory_bytes;
   if (starting.isolation) *start.isolation = std::move(*starting.isolation);

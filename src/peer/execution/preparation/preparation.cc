@@ -68,6 +68,7 @@ std::map<Fence, Preparation::Starting>::iterator Preparation::starting_with(cons
 
 void Preparation::fail(const Fence& attempt, const FailedToStart& failed, bool everywhere) {
   const auto starting = starting_.extract(attempt);
+  resume_awaiting();
   for (const Fence& each : starting.mapped().attempts) deps_.failed(each, failed, everywhere);
 }
 
@@ -285,6 +286,10 @@ void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
 }
 
 void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets) {
+  if (has_unprepared_predecessor(attempt)) {
+    awaiting_turn_.insert(attempt);
+    return;
+  }
   const AttemptStarts::Readiness readiness =
       deps_.starts.prepare(starting_.at(attempt), std::move(secrets));
   std::visit(
@@ -292,8 +297,30 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
                  [&](const FailedToStart& failed) { fail(attempt, failed); },
                  [&](const AttemptStarts::Ready& ready) {
                    deps_.starts.start(std::move(starting_.extract(attempt).mapped()), ready);
+                   resume_awaiting();
                  }},
       readiness);
+}
+
+/// The keeper runs the jobs of a slot in order, but only among those that it knows.
+bool Preparation::has_unprepared_predecessor(const Fence& attempt) const {
+  const AttemptId slot = *starting_.at(attempt).order.slot;
+  return slot != AttemptId{} &&
+         std::any_of(starting_.begin(), starting_.find(attempt), [&](const auto& each) {
+           return each.first.attempt == slot || *each.second.order.slot == slot;
+         });
+}
+
+void Preparation::resume_awaiting() {
+  if (awaiting_turn_.empty() || resumption_.pending()) return;
+  resumption_ = deps_.local.loop.after({}, [this] {
+    for (const Fence& attempt : std::exchange(awaiting_turn_, {})) {
+      if (starting_.contains(attempt) && has_unprepared_predecessor(attempt))
+        awaiting_turn_.insert(attempt);
+      else
+        retry(attempt);
+    }
+  });
 }
 
 void Preparation::retry(const Fence& attempt) {
@@ -314,6 +341,7 @@ bool Preparation::stop(const Fence& attempt) {
   std::erase(starting->second.attempts, attempt);
   if (!starting->second.attempts.empty()) return true;
   const auto stopped = starting_.extract(starting);
+  resume_awaiting();
   deps_.pulls.release(stopped.mapped().pin);
   const JobId job = stopped.mapped().order.job;
   if (std::none_of(starting_.begin(), starting_.end(),

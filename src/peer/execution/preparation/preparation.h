@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -92,6 +93,8 @@ class Preparation {
   void activate_python(const Fence& attempt, Starting& starting);
   void find_secrets(const Fence& attempt, Starting& starting);
   void start(const Fence& attempt, std::vector<wire::Secret> secrets);
+  bool has_unprepared_predecessor(const Fence& attempt) const;
+  void resume_awaiting();
   void retry(const Fence& attempt);
   void cancel_unwanted_inputs(JobId job);
 
@@ -99,6 +102,8 @@ class Preparation {
   std::optional<Pool> account_threads_;  ///< a hung user directory must not occupy the peer's pool
   std::optional<Strand> accounts_;       ///< a new owner's account is created once
   std::map<Fence, Starting> starting_;   ///< by what was the first of its attempts
+  std::set<Fence> awaiting_turn_;        ///< prepared, but behind another job of their slot
+  posix::Timer resumption_;
   std::optional<Strand> unpacking_;
   RetryQueue retries_{deps_.local.loop, [this](const Fence& attempt) { retry(attempt); }};
   Ticket ticket_;

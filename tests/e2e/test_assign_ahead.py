@@ -1,0 +1,137 @@
+"""Short jobs share their syncs, and wait on a worker without losing their place or running twice."""
+import collections
+import os
+import signal
+import subprocess
+
+import pytest
+from capabilities import needs
+from cluster import Cluster
+from conftest import eventually, worker_cpus
+from gates import Gate
+from members import ok
+from test_functions import script, with_package
+
+pytestmark = pytest.mark.keeps_files
+
+
+@pytest.fixture
+def cluster(gpl, run):
+    with Cluster(gpl, run.base, 0) as made:
+        yield made
+
+
+def start(cluster, *options):
+    node = cluster.add(options=options)
+    eventually(lambda: node.status()["feature_level"] >= 4, 20, "that the cluster has the newest level")
+    return node
+
+
+class Slot:
+    """On lab1's one CPU, a first job waits for `gate`, and `jobs` are assigned behind it."""
+
+    def __init__(self, cluster, *options, count=3):
+        self.node = node = start(cluster, "--cpus", "1")
+        self.gate, self.log, self.options = Gate(node.place), node.place.base / "ran", options
+        ok(node, "run", "--", "sh", "-c", "true")  # This shows that the jobs are short.
+        queued = Gate(node.place, "queued")
+        node.submit("--", "bash", "-c", queued.wait)
+        self.first, self.jobs = self.submit(self.gate.wait), [self.submit("true") for _ in range(count)]
+        queued.open()
+        eventually(self.log.exists)
+
+    def submit(self, command, *options):
+        return self.node.submit(*self.options, *options, "--", "sh", "-c", f"echo $GPL_JOB_ID >>{self.log}; {command}")
+
+    def states(self):
+        return [row["state"] for row in self.node.status(",".join(map(str, self.jobs)))["jobs"]]
+
+    def was_filled(self):
+        return "place ahead" in ok(self.node, "wal", "dump")
+
+    def ran(self):
+        return list(map(int, self.log.read_text().split()))
+
+
+@pytest.mark.parametrize("option", ["--assign-ahead", "--on-loss=retry"])
+def test_jobs_behind_a_long_one_return_to_the_queue_and_run_elsewhere(cluster, option):
+    slot = Slot(cluster, option)
+    eventually(slot.was_filled)
+    eventually(lambda: set(slot.states()) == {"queued"})
+    assert slot.ran() == [slot.first]
+    start(cluster)
+    ok(slot.node, "wait", *map(str, slot.jobs))
+    assert sorted(slot.ran()) == [slot.first, *slot.jobs] and slot.node.runs(slot.first)
+    assert {slot.node.job(job)["peer"] for job in slot.jobs} == {"lab2"}
+
+
+def test_a_job_is_not_assigned_ahead_if_a_failure_could_lose_it(cluster):
+    slot = Slot(cluster)
+    eventually(lambda: slot.node.runs(slot.first))
+    assert set(slot.states()) == {"queued"} and not slot.was_filled()
+
+
+def test_cancel_hold_and_priority_reach_jobs_that_wait_in_a_slot(cluster):
+    slot = Slot(cluster, "--assign-ahead", count=4)
+    eventually(slot.was_filled)
+    cancelled, held, *others = slot.jobs
+    ok(slot.node, "cancel", str(cancelled))
+    ok(slot.node, "hold", str(held))
+    urgent = slot.submit("true", "--priority=5")
+    eventually(lambda: slot.states() == ["cancelled", "held", "queued", "queued"])
+    slot.gate.open()
+    ok(slot.node, "wait", *map(str, others))
+    ok(slot.node, "release", str(held))
+    ok(slot.node, "wait", str(held))
+    assert slot.ran() == [slot.first, urgent, *others, held]
+
+
+@pytest.mark.parametrize("victim", ["peer", "keeper"])
+def test_jobs_in_a_slot_run_once_and_in_order_after_a_kill(cluster, victim):
+    slot = Slot(cluster, "--assign-ahead")
+    eventually(slot.was_filled)
+    if victim == "peer":
+        slot.node.restart(wait=True)
+    else:
+        os.kill(slot.node.others()[0], signal.SIGKILL)
+    slot.gate.open()
+    ok(slot.node, "wait", *map(str, slot.jobs))
+    assert slot.ran() == [slot.first, *slot.jobs]
+
+
+@needs("mount_namespace")
+def test_a_reboot_loses_only_the_jobs_below_the_watermark(cluster):
+    slot = Slot(cluster, "--assign-ahead", count=6)
+    eventually(slot.was_filled)
+    eventually(lambda: slot.node.runs(slot.first))
+    slot.node.lose()
+    slot.node.boot()
+    ok(slot.node, "wait", *map(str, slot.jobs[2:]))
+    assert slot.ran()[-4:] == slot.jobs[2:] and len(set(slot.ran())) == len(slot.ran())
+
+
+@needs("ptrace_attach")
+@pytest.mark.parametrize("option, limit", [("", 3), ("assign_ahead=True", 0.5)])
+def test_a_burst_of_calls_shares_its_syncs(cluster, option, limit):
+    if worker_cpus() < 2:
+        pytest.skip("needs two CPUs")
+    count = int(os.environ.get("GPL_TEST_CALLS", "400"))
+    node = start(cluster)
+    with_package(node.place)
+    burst = f"""
+        futures = [gpulayer.function(abs, {option}).submit(-n) for n in range(COUNT)]
+        assert [each.result() for each in futures] == list(range(COUNT))"""
+    script(node.place, "COUNT = 20", burst)
+    log, pids = node.place.base / "trace", [node.process.pid, *node.others()]
+    with subprocess.Popen(["strace", "-f", "-o", log, "-e", "trace=fsync,fdatasync,syncfs",
+                           *(f"-p{pid}" for pid in pids)], stderr=subprocess.PIPE) as tracer:
+        try:
+            for _ in pids:
+                assert b"attached" in tracer.stderr.readline()
+            script(node.place, f"COUNT = {count}", burst)
+        finally:
+            tracer.terminate()
+    calls = collections.Counter(line.split()[1].partition("(")[0] for line in log.read_text().splitlines())
+    syncs = sum(calls[name] for name in ("fsync", "fdatasync", "syncfs"))
+    print(f"{syncs / count:.2f} syncs for each job")
+    assert 0 < syncs <= limit * count
