@@ -871,9 +871,13 @@ Output
 	an attached client, only acknowledged bytes may be dropped from the job's stored
 	output. One message carries at most 256 KiB.
 
+Downloads
+	A fetch of chunks or of a file waits while 40 MiB of responses to that connection are
+	being read or sent. Beyond 4,096 waiting requests, the response is again.
+
 Input
-	At most 4 MiB may be in flight to an attempt. A sender that exceeds this is
-	disconnected. *gpl* starts with 256 KiB, and raises that as the job reads.
+	At most 4 MiB may be in flight to an attempt. Below level 4, its worker allows 1 MiB. More is
+	refused. *gpl* starts with 256 KiB, and raises that as the job reads.
 
 Tunnels
 	Each direction starts with 16 KiB of credit, and never has more than 2 MiB. Exceeding

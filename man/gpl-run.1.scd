@@ -142,10 +142,11 @@ the handling of signals.
 	It applies while your recent jobs of the same program took up to a second on average.
 	Up to 64 jobs with the same requirements, priority and *--on-loss* then wait behind each
 	running one, and are shown as starting. They return to the queue when that job has run
-	for 2 seconds, when they are held, or when a job of another person or of a higher
-	priority waits for the machine. A new priority does not reorder them. It does not apply
-	on ephemeral workers, to retries, or with *--array*, *--nodes*, *--checkpoint*,
-	*--preemptible*, *--stdin*, *--tty*, *--forward*, *--service* or another job's files.
+	for 2 seconds or they have waited for 6, when they are held, when the machine stops taking
+	jobs, or when a job of another person or of a higher priority waits for it. A new priority
+	does not reorder them. It does not apply on ephemeral workers, to a job that has failed
+	before, or with *--array*, *--nodes*, *--checkpoint*, *--preemptible*, *--stdin*, *--tty*,
+	*--forward*, *--service* or another job's files.
 
 *--notify* _COMMAND_
 	When the job ends with any outcome, queue a job of the same owner, named notify-_JOB_, that

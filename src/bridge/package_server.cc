@@ -30,6 +30,9 @@ using client::FunctionCalls;
 /// A call is pipelined only if the cluster has accepted one with the same options this recently.
 constexpr Duration max_acceptance_age = milliseconds(250);
 constexpr std::size_t max_pipelined_calls = 256;
+/// With this many calls open, further ones are collected, so that their submissions share a sync.
+constexpr std::size_t min_backlog_calls = 16;
+constexpr Duration submission_batch_time = milliseconds(20);
 
 Error invalid_package_request(const Json::exception& error) {
   return {Code::invalid,
@@ -243,9 +246,12 @@ class PackageServer {
     open.calls = std::make_unique<FunctionCalls>(
         std::move(job), std::move(list),
         events_of(id, asked.value("actor", ""), asked.value("stream", "")), voice_);
-    if (Status sent = open.calls->submit(session_, values_); !sent.ok()) return sent;
     // The next call's placement of large arguments depends on this one's.
-    if (asked.value("pipelines", false) && !has_files && may_pipeline(key)) {
+    const bool is_pipelined = asked.value("pipelines", false) && !has_files && may_pipeline(key);
+    if (is_pipelined && open_.size() >= min_backlog_calls)
+      session_.collect_for(submission_batch_time);
+    if (Status sent = open.calls->submit(session_, values_); !sent.ok()) return sent;
+    if (is_pipelined) {
       unacknowledged_.insert(id);
       channel_.send(id, PackageEvent::queued);
     }

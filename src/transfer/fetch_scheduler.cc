@@ -60,7 +60,10 @@ void FetchScheduler::take_response(std::uint64_t number, Result<wire::ChunksAre>
   if (entry.empty()) return;
   BundleOrder& order = entry.mapped().order;
   const auto done = std::exchange(order.done, nullptr);
-  if (!response.ok()) return done({std::move(response).error()});
+  if (!response.ok()) {
+    window_ = min_window;
+    return done({std::move(response).error()});
+  }
   const Moment now = heard_at_[order.source] = deps_.loop.now();
   adapt_window(order.source, now - entry.mapped().sent_at);
   ++storing_;

@@ -28,12 +28,12 @@ def start(cluster, *options):
 
 
 class Slot:
-    """On lab1's one CPU, a first job waits for `gate`, and `jobs` are assigned behind it."""
+    """On a new worker's one CPU, a first job waits for `gate`, and `jobs` are assigned behind it."""
 
     def __init__(self, cluster, *options, count=3):
         self.node = node = start(cluster, "--cpus", "1")
         self.gate, self.log, self.options = Gate(node.place), node.place.base / "ran", options
-        ok(node, "run", "--", "sh", "-c", "true")  # This shows that the jobs are short.
+        ok(node, "run", "--on", node.name, "--", "sh", "-c", "true")  # This shows that the jobs are short.
         queued = Gate(node.place, "queued")
         node.submit("--", "bash", "-c", queued.wait)
         self.first, self.jobs = self.submit(self.gate.wait), [self.submit("true") for _ in range(count)]
@@ -47,7 +47,7 @@ class Slot:
         return [row["state"] for row in self.node.status(",".join(map(str, self.jobs)))["jobs"]]
 
     def was_filled(self):
-        return "place ahead" in ok(self.node, "wal", "dump")
+        return b"place ahead" in self.node("wal", "dump", self.node.state() / "peer" / "log").stdout
 
     def ran(self):
         return list(map(int, self.log.read_text().split()))
@@ -97,6 +97,17 @@ def test_jobs_in_a_slot_run_once_and_in_order_after_a_kill(cluster, victim):
     slot.gate.open()
     ok(slot.node, "wait", *map(str, slot.jobs))
     assert slot.ran() == [slot.first, *slot.jobs]
+
+
+def test_leaving_with_end_jobs_spares_the_jobs_that_wait_in_a_slot(cluster):
+    other = start(cluster)
+    ok(other, "peers", "drain")
+    slot = Slot(cluster, "--on-loss=retry", "--no-stage")
+    eventually(slot.was_filled)
+    ok(slot.node, "leave", "--end-jobs")
+    ok(other, "peers", "resume")
+    ok(other, "wait", *map(str, slot.jobs))
+    assert other.job(slot.first)["state"] == "cancelled"
 
 
 @needs("mount_namespace")

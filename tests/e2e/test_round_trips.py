@@ -48,3 +48,18 @@ def test_files_input_and_exec_of_a_running_job(far):
     ok(node, "cancel", job)
     rounds, printed = count("run", "--no-stage", "--stdin", "--", "wc", "-c", input=bytes(8 << 20))
     assert rounds <= 14 and int(printed) == 8 << 20
+
+
+def test_a_slow_reader_of_a_large_input_gets_all_of_it(far):
+    node, _ = far
+    slow = ("--", "sh", "-c", "head -c 2M >/dev/null; sleep 0.5; wc -c")
+    assert int(ok(node, "run", "--stdin", *slow, input=bytes(12 << 20))) == 10 << 20
+    job = node.submit("--", "sleep", "99")
+    eventually(lambda: node.runs(job))
+    assert int(ok(node, "exec", "--stdin", str(job), *slow, input=bytes(12 << 20))) == 10 << 20
+
+
+def test_a_retry_gets_a_large_input_again(far):
+    node, _ = far
+    reader = '[ "$GPL_ATTEMPT" = 1 ] && head -c 14M >/dev/null && exit 1; wc -c'
+    assert int(ok(node, "run", "--stdin", "--retries", "1", "--", "sh", "-c", reader, input=bytes(30 << 20))) == 30 << 20

@@ -84,6 +84,9 @@ class Session {
   /// answer of interest. Dropped while there is no connection.
   void say(std::uint32_t question, wire::Question body);
 
+  /// Holds back what is sent during this time, so that the peer gets it together. Does nothing
+  /// while an earlier call is in effect.
+  void collect_for(Duration time);
   /// Sends requests that change nothing all at once, and waits for their responses. The next `ask`
   /// of each gets those without a round trip. Responses of earlier calls are dropped.
   void prefetch(const std::vector<wire::Question>& questions);
@@ -145,6 +148,7 @@ class Session {
 
   Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice);
 
+  void send_collected();
   void dial();
   template <class Socket>
   void dialed(Result<Socket> socket);
@@ -179,7 +183,9 @@ class Session {
   posix::Timer hello_deadline_;
   posix::Timer learning_;
   posix::Timer listening_;
-  bool has_spoken_ = false;  ///< since `listening_` was set
+  posix::Timer collecting_;
+  std::vector<std::string> collected_;  ///< for the current connection
+  bool has_spoken_ = false;             ///< since `listening_` was set
   int silent_looks_ = 0;
   Moment dialed_at_;
   Duration backoff_;

@@ -44,7 +44,7 @@ class FetchScheduler {
  public:
   using Task = std::function<void()>;
   using Response = std::function<void(Result<wire::ChunksAre>)>;
-  /// A peer serves no more at a time to one connection.
+  /// gpl 0.2.0 serves no more bundles of output files at a time to one connection.
   static constexpr std::size_t max_window = 12;
 
   struct Dependencies {

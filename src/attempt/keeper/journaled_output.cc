@@ -30,6 +30,11 @@ bool restore_file(int directory, const char* name, std::string_view content) {
 
 }  // namespace
 
+JournaledOutput::JournaledOutput(AttemptSite& site, int attempts, KeeperJournal& journal)
+    : journal_(journal),
+      directory_(::openat(attempts, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)),
+      process_(site, directory_.get()) {}
+
 std::string JournaledOutput::pack(const KeptOutput& output, std::size_t batch_bytes) {
   if (journal_.output_bytes() + batch_bytes >= max_journaled_bytes) return "";
   const auto contents = output.read_files(max_packed_bytes);

@@ -20,8 +20,7 @@ namespace gpl::attempt {
 class JournaledOutput {
  public:
   /// `attempts` is the descriptor of STATE/attempts. All arguments outlive this object.
-  JournaledOutput(AttemptSite& site, int attempts, KeeperJournal& journal)
-      : journal_(journal), process_(site, attempts) {}
+  JournaledOutput(AttemptSite& site, int attempts, KeeperJournal& journal);
 
   /// Returns "" if the files must be synced instead. `batch_bytes` are packed for the same commit.
   std::string pack(const KeptOutput& output, std::size_t batch_bytes);
@@ -34,6 +33,7 @@ class JournaledOutput {
 
  private:
   KeeperJournal& journal_;
+  posix::Fd directory_;  ///< syncfs reports each error once for an open file, so it is not shared
   SyncProcess process_;
   std::vector<Fence> syncing_;
   std::set<Fence> unrestored_;

@@ -146,8 +146,9 @@ void KeeperJournal::load(std::string_view bytes) {
   content_ = std::move(all.content);
   file_ = {posix::Fd(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)),
            all.checksum, all.end, bytes.size()};
-  // The keeper before may have been killed before the name was synced.
-  stale_ = file_.end == 0 || !file_.descriptor.valid() || !posix::sync_file(attempts_);
+  // The keeper before may have been killed before its last frames, or the name, were synced.
+  stale_ = file_.end == 0 || !file_.descriptor.valid() ||
+           !posix::sync_data(file_.descriptor.get()) || !posix::sync_file(attempts_);
   if (file_.size % JournalFile::size_step == 0 &&
       bytes.find_first_not_of('\0', file_.end) == bytes.npos)
     return;

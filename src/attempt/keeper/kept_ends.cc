@@ -13,6 +13,9 @@ namespace {
 constexpr Duration keep_again_after = seconds(1);
 constexpr Duration keep_ends_within = milliseconds(20);
 constexpr std::size_t most_ends_together = 64;
+/// In a slot, each sync is followed by that of a report and of the next assignment.
+constexpr Duration keep_slot_ends_within = milliseconds(100);
+constexpr std::size_t most_slot_ends_together = 24;
 
 // A guard without its keeper has killed long before; what is left then the kernel does not let go.
 constexpr Duration inherited_patience = seconds(30);
@@ -55,8 +58,15 @@ std::optional<Moment> KeptEnds::wake_at(Moment now) const {
 
 Status KeptEnds::restore() {
   KeeperJournal::Content known = keeper_.beginning.journal.take_content();
-  for (const auto& [fence, exit] : known.exits)
+  SyncRequest unsynced{SyncRequest::Kind::attempts, {}};
+  for (const auto& [fence, exit] : known.exits) {
     if (Status found = restore_ended(exit); !found.ok()) return found;
+    // Its exit may have been written ahead of its output.
+    if (!exit.acknowledged && !exit.left_nothing && exit.output.empty() &&
+        !keeper_.beginning.restarted)
+      unsynced.paths.push_back(AttemptFolder::name_of(fence));
+  }
+  if (!unsynced.paths.empty()) (void)perform_sync(keeper_.beginning.folders.descriptor(), unsynced);
   const Result<std::vector<Fence>> fences = keeper_.beginning.folders.list();
   if (!fences.ok()) return fences.error();
   for (const Fence& fence : fences.value()) {
@@ -148,8 +158,10 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
   ended_.push_back(exit_of(job, keeper_.held.ended(clocks, fence, std::move(outcome))));
   ended_.back().is_revocation =
       is_ahead && std::holds_alternative<Cancelled>(ended_.back().ended.outcome);
-  if (!keep_ends_at_) keep_ends_at_ = clocks.now + keep_ends_within;
-  if (!others_follow || ended_.size() >= most_ends_together) keep_ends_at_ = clocks.now;
+  if (!keep_ends_at_)
+    keep_ends_at_ = clocks.now + (is_ahead ? keep_slot_ends_within : keep_ends_within);
+  if (!others_follow || ended_.size() >= (is_ahead ? most_slot_ends_together : most_ends_together))
+    keep_ends_at_ = clocks.now;
   if (others_follow && keeper_.beginning.journal.foresee(ended_.back()) &&
       ended_.back().left_nothing)
     foreseen_.push_back(fence);

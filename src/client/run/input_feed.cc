@@ -13,8 +13,10 @@ namespace {
 constexpr std::size_t min_input_window = std::size_t{256} * 1024;
 constexpr std::size_t most_kept = 16 << 20;  // for a job that is started again
 constexpr std::size_t piece_bytes = std::size_t{64} * 1024;
-/// A keeper takes 4 MiB, and the last piece may reach beyond the window.
+/// A worker takes 4 MiB, or 1 MiB below this level. The last piece may reach beyond the window.
+constexpr FeatureLevel large_input_window_level = 4;
 constexpr std::size_t max_input_window = (std::size_t{4} << 20U) - piece_bytes;
+constexpr std::size_t max_early_input_window = (std::size_t{1} << 20U) - piece_bytes;
 constexpr Duration first_pause = milliseconds(5);
 constexpr Duration longest_pause = milliseconds(500);
 
@@ -51,9 +53,19 @@ void InputFeed::begin() {
 wire::SendInput InputFeed::all_unconfirmed() {
   accepted_ = false;
   if (seeks_) return {job_, 0, "", false};
-  sent_ = end();
-  end_sent_ = ended_;
-  return {job_, confirmed_, std::string(unconfirmed()), ended_};
+  sent_ = confirmed_;
+  return take_unsent();
+}
+
+/// After a restart of the job, more may be kept than the window allows.
+std::uint64_t InputFeed::sendable_end() const {
+  return std::max(sent_, std::min(end(), confirmed_ + window() + piece_bytes));
+}
+
+wire::SendInput InputFeed::take_unsent() {
+  const std::uint64_t from = std::exchange(sent_, sendable_end());
+  end_sent_ = ended_ && sent_ == end();
+  return {job_, from, kept_.substr(from - kept_at_, sent_ - from), end_sent_};
 }
 
 std::string_view InputFeed::unconfirmed() const {
@@ -63,16 +75,15 @@ std::string_view InputFeed::unconfirmed() const {
 /// Until the first of it is taken no more is sent: a piece that is refused must not be followed by
 /// one that is not.
 void InputFeed::send_rest() {
-  if (retry_.pending() || (sent_ == end() && end_sent_ == ended_)) return;
+  if (retry_.pending() || (sent_ == sendable_end() && (sent_ < end() || end_sent_ == ended_)))
+    return;
   const std::uint32_t number = exec_ != 0 ? exec_ : question_.number();
   if (number == 0) {
     question_ = session_.ask(
         all_unconfirmed(), [this](wire::Answer&& answer) { told(answer); },
         [this]() -> wire::Question { return all_unconfirmed(); });
   } else if (accepted_) {
-    session_.say(number, wire::SendInput{job_, sent_, kept_.substr(sent_ - kept_at_), ended_});
-    sent_ = end();
-    end_sent_ = ended_;
+    session_.say(number, take_unsent());
   }
 }
 
@@ -101,6 +112,7 @@ void InputFeed::told(const wire::Answer& answer) {
       kept_.erase(0, confirmed_ - kept_at_);
       kept_at_ = confirmed_;
     }
+    ask_for_large_window();
     send_rest();
     return pump();
   }
@@ -117,7 +129,20 @@ void InputFeed::told(const wire::Answer& answer) {
 /// Ctrl-C on a terminal must not wait behind much.
 std::size_t InputFeed::window() const {
   return reads_ ? min_input_window
-                : std::clamp<std::uint64_t>(4 * confirmed_, min_input_window, max_input_window);
+                : std::clamp<std::uint64_t>(
+                      4 * confirmed_, min_input_window,
+                      has_large_window_ ? max_input_window : max_early_input_window);
+}
+
+/// The job's worker may be any machine of the cluster.
+void InputFeed::ask_for_large_window() {
+  if (reads_ || confirmed_ < piece_bytes || level_request_.number() != 0 ||
+      session_.level() < large_input_window_level)
+    return;
+  level_request_ = session_.ask(wire::AskCluster{}, [this](wire::Answer&& answer) {
+    const auto* cluster = std::get_if<wire::ClusterStatus>(&answer);
+    has_large_window_ = cluster != nullptr && *cluster->feature_level >= large_input_window_level;
+  });
 }
 
 void InputFeed::pump() {

@@ -33,6 +33,9 @@ class InputFeed {
  private:
   void begin();
   std::size_t window() const;
+  void ask_for_large_window();
+  std::uint64_t sendable_end() const;
+  wire::SendInput take_unsent();
   void pump();
   void read_some();
   void send_rest();
@@ -44,6 +47,8 @@ class InputFeed {
   int source_;
   JobId job_;
   Asked question_;
+  Asked level_request_;
+  bool has_large_window_ = false;
   std::uint32_t exec_ = 0;  // the question of another that takes its place
   bool accepted_ = false;   // the job takes input: more may be sent before it has this
   std::function<void()> gone_;

@@ -47,7 +47,9 @@ void PieceDownload::send(Request& request) {
 }
 
 void PieceDownload::request_ahead() {
-  while (next_file_ < files_.size() && ahead_bytes_ < piece_window_bytes && !interrupted_) {
+  // A peer below level 4 disconnects when too many of its responses wait.
+  const std::uint64_t window = session_.level() >= 4 ? piece_window_bytes : piece_window_bytes / 4;
+  while (next_file_ < files_.size() && ahead_bytes_ < window && !interrupted_) {
     const wire::ResultFile& file = *files_[next_file_];
     const auto size = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
         file.size_bytes - next_offset_, min_piece_bytes, wire::piece_limit_bytes));

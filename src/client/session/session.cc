@@ -123,6 +123,16 @@ Asked Session::ask(wire::Question question, Told told, Anew anew) {
   return {*this, number};
 }
 
+void Session::collect_for(Duration time) {
+  if (!collecting_.pending()) collecting_ = loop_->after(time, [this] { send_collected(); });
+}
+
+void Session::send_collected() {
+  collecting_.cancel();
+  for (std::string& payload : std::exchange(collected_, {}))
+    if (greeted_) connection_->send(std::move(payload));
+}
+
 void Session::prefetch(const std::vector<wire::Question>& questions) {
   prefetched_.clear();
   if (questions.size() < 2) return;
@@ -206,6 +216,7 @@ void Session::insist(const wire::Question& question) {
 }
 
 Status Session::flush(std::size_t at_most_bytes) {
+  send_collected();
   return run_until([&] { return !greeted_ || connection_->queued_bytes() <= at_most_bytes; });
 }
 
@@ -214,7 +225,8 @@ void Session::say(std::uint32_t question, wire::Question body) {
   Result<std::string> payload =
       wire::encode_request(wire::ClientMessage{question, std::move(body)}, level_);
   if (payload.ok() && payload.value().size() <= wire::frame_limit_bytes)
-    return connection_->send(std::move(payload).value());
+    return collecting_.pending() ? collected_.push_back(std::move(payload).value())
+                                 : connection_->send(std::move(payload).value());
   wire::Refused refused;
   if (payload.ok())
     refused.message = "request too large: " + std::to_string(payload.value().size()) +
@@ -509,6 +521,7 @@ void Session::change_peer(const wire::Answer& cluster) {
 
 void Session::disconnected() {
   held_refusals_.clear();
+  collected_.clear();
   greeted_ = false;
   listening_.cancel();
   hello_deadline_.cancel();

@@ -452,7 +452,9 @@ std::optional<TaskRange> started_among(const PlacedTasks& placed, TaskRange task
 /// An exit of what was cancelled is the command's own: it was done before the word to end reached
 /// it, else the keeper reports that it was cancelled. What else it says of it is that it did end.
 void StateChange::take_end(const Part& part, const TasksEnd& end) {
-  const PlacedTasks placed = *state_.placed.find(part.placing);
+  PlacedTasks placed = *state_.placed.find(part.placing);
+  if (waits_in_slot(placed))
+    placed.allocation = find_slot_holder(state_, placed.slot_name())->allocation;
   if (end.began || has_run(end.outcome)) note_run(placed.job, part.tasks, part.placing);
   if (const std::optional<TaskRange> started = started_among(placed, part.tasks, end))
     stored_tasks::record_end(state_, placed, *started, end);

@@ -205,10 +205,30 @@ void ClientSession::take(std::string_view payload) {
     return answer(question, wire::Again{"the worker is still starting"});
   if (const Status allowed = check_permission(caller_, body); !allowed.ok())
     return refuse(question, allowed.error());
+  if (!ReadBudget::applies_to(body)) return start(question, body);
+  if (reads_.is_full()) return answer(question, wire::Again{});
+  reads_.add({question, std::move(body)});
+  start_reads();
+}
+
+void ClientSession::start(const OpenQuestion& question, wire::Question& body) {
   if (caller_.rights == Caller::Rights::worker)
     return work_on<WorkerRequest>(question, context_, std::move(body));
-  actions_.requested(number, body);
+  actions_.requested(question, body);
   context_.dispatch(*this, question, body);
+}
+
+void ClientSession::start_reads() {
+  while (std::optional<ReadBudget::Request> read = reads_.take(connection_->queued_bytes())) {
+    // A client may have used the number again meanwhile.
+    if (works_.contains(read->first))
+      reads_.finished(read->first);
+    else
+      start(read->first, read->second);
+  }
+  // The connection reports only that its queue is almost empty, which would leave the link idle.
+  if (reads_.has_waiting() && !next_reads_.pending())
+    next_reads_ = context_.local.loop.after(milliseconds(5), [this] { start_reads(); });
 }
 
 /// One that everybody has let go of without an answer is to be asked again.
@@ -284,6 +304,7 @@ bool ClientSession::is_about_another(const wire::Question& body) {
 }
 
 void ClientSession::answer(const OpenQuestion& question, wire::Answer answer) {
+  reads_.finished(question);
   actions_.answered(question, answer);
   const wire::PeerMessage message{question, std::move(answer)};
   Result<std::string> encoded = wire::encode_reply(message, level_);

@@ -19,6 +19,7 @@
 #include "peer/clients/handler_contexts.h"
 #include "peer/clients/jobs/admission.h"
 #include "peer/clients/members/admin_actions.h"
+#include "peer/clients/read_budget.h"
 
 namespace gpl::peer {
 
@@ -103,7 +104,6 @@ class ClientSession {
   std::map<JobId, std::map<std::pair<TaskId, std::string>, PeerId>> far_files;
   /// While their peer is away: it is waited for once, and not for each of them.
   std::optional<Moment> files_given_up_at;
-  std::size_t open_bundles = 0;  ///< requests for chunks of output files that are being served
   std::map<Fence, std::uint64_t> input_taken;  ///< bytes of this client's, by each attempt
   std::size_t open_tunnels = 0;
   /// For the tunnels that this peer relays. They share no connection with file transfers.
@@ -117,6 +117,8 @@ class ClientSession {
   OpenQuestion opened(std::uint32_t number, const wire::Question& body);
   bool is_about_another(const wire::Question& body);
   void end(std::uint32_t question);
+  void start(const OpenQuestion& question, wire::Question& body);
+  void start_reads();
   void go_on();
   void close_soon();
 
@@ -132,6 +134,8 @@ class ClientSession {
   bool hello_is_due_ = false;                 ///< by a deadline
   posix::Timer hello_deadline_;
   posix::Timer close_deadline_;
+  posix::Timer next_reads_;
+  ReadBudget reads_;
   Ticket ticket_;
   std::vector<std::unique_ptr<Answering>> ended_;  ///< until the end of the turn: may be in use
   std::map<std::uint32_t, std::unique_ptr<Answering>> works_;

@@ -26,13 +26,17 @@ constexpr Duration stall_timeout = seconds(30);
 /// The same if the only peers that are left to try have lacked room before.
 constexpr Duration retry_timeout = seconds(3);
 
+bool is_only_member(const LeaveContext& context) {
+  const ConsensusFacts facts = context.replicated.consensus().facts();
+  return facts.voters.size() + facts.learners.size() <= 1;
+}
+
 /// Returns the jobs that run on this peer, and all unfinished jobs if it is the only member.
 std::vector<JobId> lost_with_this_peer(const LeaveContext& context, const ClusterState& state) {
   std::set<JobId> jobs;
   for (const AttemptId placed : state.placed_on(context.local.identity.peer))
     jobs.insert(state.find_placed(placed)->job);
-  if (const ConsensusFacts facts = context.replicated.consensus().facts();
-      facts.voters.size() + facts.learners.size() <= 1)
+  if (is_only_member(context))
     state.for_each_job([&](const JobRecord& job) {
       if (!job.has_ended()) jobs.insert(job.id);
     });
@@ -65,7 +69,8 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     has_begun_ = true;
     context().lender.set_leaving(true);
     for (const command::Cancel& cancel : cancellations(*state))
-      context().replicated.propose(cancel, [](const Result<Applied>&) {});
+      if (!may_return(*state, cancel.job))
+        context().replicated.propose(cancel, [](const Result<Applied>&) {});
     leave_when_idle();
   }
 
@@ -87,6 +92,23 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
                                  " not ended. Wait, or pass --end-jobs to cancel unfinished jobs"});
   }
 
+  /// A job that was assigned ahead goes back to the queue, unless it starts first.
+  bool may_return(const ClusterState& state, JobId job) {
+    return !is_only_member(context()) &&
+           std::ranges::any_of(state.placed_of(job), [&](AttemptId id) {
+             return !state.find_placed(id)->slot.is_default() && !state.find_placed(id)->begun;
+           });
+  }
+
+  void cancel_started_in_slots(const ClusterState& state) {
+    for (const AttemptId id : state.placed_on(context().local.identity.peer))
+      if (const PlacedTasks& placed = *state.find_placed(id);
+          !placed.slot.is_default() && placed.begun && placed.cancelled.empty())
+        context().replicated.propose(
+            command::Cancel{placed.job, placed.tasks.front(), posix::wall_clock()},
+            [](const auto&) {});
+  }
+
   /// A machine with the role worker may cancel only its own tasks.
   std::vector<command::Cancel> cancellations(const ClusterState& state) const {
     std::vector<command::Cancel> all;
@@ -103,6 +125,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
 
   void leave_when_idle() {
     const ClusterState* state = context().replicated.state();
+    if (state != nullptr && ends_jobs_) cancel_started_in_slots(*state);
     // A cancelled job queues its notification, which the last peer would wait for and never start.
     if (state != nullptr && !state->queued_notifications().empty())
       for (const JobId job : lost_with_this_peer(context(), *state))

@@ -133,8 +133,8 @@ TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Dige
 }
 
 TreePull::~TreePull() {
-  for (auto& [peer, source] : sources_) site_.far.forget(source.asking);
-  // Its destructor may wait for the disk.
+  for (auto& [peer, source] : sources_) drop(peer);
+  // The store's destructor may wait for the disk, so the last reference must go on the pool.
   if (transfer_.all_bytes > 0)
     site_.pool.submit([store = std::move(store_)] {}, Pool::Length::lengthy);
 }

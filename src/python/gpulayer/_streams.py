@@ -9,6 +9,7 @@ import contextlib
 import functools
 import mmap
 import os
+import selectors
 import socket
 import struct
 import tempfile
@@ -106,32 +107,51 @@ class _Server:
     def directory(self) -> str:
         with self._lock:
             if not os.path.isdir(self._directory):  # A logout can empty /dev/shm.
-                self._directory = tempfile.mkdtemp(dir=_segments.directory_for())
-                listener = socket.socket(socket.AF_UNIX)
-                listener.bind(os.path.join(self._directory, SOCKET_NAME))
+                directory, listener = tempfile.mkdtemp(dir=_segments.directory_for()), socket.socket(socket.AF_UNIX)
+                try:
+                    listener.bind(os.path.join(directory, SOCKET_NAME))
+                except OSError as error:
+                    listener.close()
+                    raise Error(f"cannot create a socket in {directory} for stream=True: {error}") from None
                 listener.listen(socket.SOMAXCONN)
                 threading.Thread(target=self._accept, args=(listener,), name="gpulayer", daemon=True).start()
+                self._directory = directory
             return self._directory
 
     def _accept(self, listener: socket.socket) -> None:
-        listener.settimeout(None)
+        """A program that is exiting waits for its calls, but cannot start threads. This one then serves them in turn."""
+        selector = selectors.DefaultSelector()
+        selector.register(listener, selectors.EVENT_READ)
         while True:
-            try:
-                connection = listener.accept()[0]
-            except OSError:  # There are no descriptors left.
-                time.sleep(0.1)
-                continue
-            try:
-                threading.Thread(target=self._serve, args=(connection,), name="gpulayer", daemon=True).start()
-            except RuntimeError:  # The program is exiting, and waits for its calls.
-                self._serve(connection)
+            for key, _ in selector.select():
+                if key.data is None:
+                    self._take_connection(listener, selector)
+                elif not self._serve_request(key.data):
+                    selector.unregister(key.data)
+                    key.data.close()
+
+    def _take_connection(self, listener: socket.socket, selector: selectors.BaseSelector) -> None:
+        try:
+            connection = listener.accept()[0]
+        except OSError:  # There are no descriptors left.
+            return time.sleep(0.1)
+        connection.settimeout(None)
+        try:
+            threading.Thread(target=self._serve, args=(connection,), name="gpulayer", daemon=True).start()
+        except RuntimeError:
+            selector.register(connection, selectors.EVENT_READ, connection)
 
     def _serve(self, connection: socket.socket) -> None:
-        connection.settimeout(None)
-        with connection, contextlib.suppress(OSError, KeyError, ValueError, OverflowError):
-            while True:
-                kind, token, name, number = _REQUEST.unpack(_receive(connection, _REQUEST.size))
-                self.offers[token.decode()].serve(connection, kind, name.rstrip(b"\0").decode(), number)
+        with connection:
+            while self._serve_request(connection):
+                pass
+
+    def _serve_request(self, connection: socket.socket) -> bool:
+        with contextlib.suppress(OSError, KeyError, ValueError, OverflowError):
+            kind, token, name, number = _REQUEST.unpack(_receive(connection, _REQUEST.size))
+            self.offers[token.decode()].serve(connection, kind, name.rstrip(b"\0").decode(), number)
+            return True
+        return False
 
 
 @functools.lru_cache(maxsize=None)

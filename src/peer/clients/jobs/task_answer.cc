@@ -10,7 +10,7 @@ namespace gpl::peer {
 namespace {
 
 /// Of one client, beyond what the job has taken: the keeper holds it.
-constexpr std::uint64_t most_input_bytes = std::uint64_t{1024} * 1024;
+constexpr std::uint64_t most_input_bytes = std::uint64_t{4} * 1024 * 1024;
 
 const LocalAttempt* running_attempt(const LocalAttempts& attempts, JobId job, TaskId task) {
   const LocalAttempt* running = nullptr;

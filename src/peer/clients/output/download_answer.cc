@@ -14,21 +14,14 @@ namespace {
 
 constexpr Duration download_timeout = seconds(60);
 constexpr Duration download_retry_delay = milliseconds(500);
-/// Each takes up to 4 MiB of memory. Another peer has one session for all its clients.
-constexpr std::size_t max_open_bundles = 12;
 
 /// Reads the chunks here, or relays the request to their holder.
 class ResultChunksAnswer : public AnsweringWith<DownloadContext> {
  public:
   ResultChunksAnswer(ClientSession& session, OpenQuestion question, const DownloadContext& context,
                      wire::FetchChunks request)
-      : AnsweringWith(session, std::move(question), context), request_(std::move(request)) {
-    ++this->session().open_bundles;
-  }
-  ~ResultChunksAnswer() override {
-    --session().open_bundles;
-    context().bulk.forget(relayed_);
-  }
+      : AnsweringWith(session, std::move(question), context), request_(std::move(request)) {}
+  ~ResultChunksAnswer() override { context().bulk.forget(relayed_); }
 
   void begin() override {
     const PeerId holder = request_.results->value().holder;
@@ -141,7 +134,6 @@ class FileAnswer : public AnsweringWith<DownloadContext> {
 void fetch_result_chunks(const DownloadContext& context, ClientSession& session,
                          const OpenQuestion& question, wire::FetchChunks& asked) {
   if (!session.may_change(question, asked.results->value().job)) return;
-  if (session.open_bundles >= max_open_bundles) return session.answer(question, wire::Again{});
   session.work_on<ResultChunksAnswer>(question, context, std::move(asked));
 }
 

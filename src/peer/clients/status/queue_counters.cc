@@ -15,6 +15,7 @@ QueueCounters::QueueCounters(const ReplicatedState& replicated, ClusterEvents& e
         const ClusterState* state = replicated.known_state();
         if (state == nullptr) return;
         for (const AttemptId assignment : applied.placed) count_wait(*state, assignment);
+        for (const JobId id : applied.ended) assigned_ahead_.erase(id);
         for (const JobId id : applied.ended)
           if (const JobRecord* job = state->find_job(id))
             ++counts_.ends[static_cast<std::size_t>(classify_end(*state, *job))];
@@ -29,6 +30,8 @@ void QueueCounters::count_wait(const ClusterState& state, AttemptId assignment) 
   if (!has_never_run(job) || !job.refused_by.empty() ||
       state.placed_of(job.id).front() != assignment)
     return;
+  if (assigned_ahead_.contains(job.id)) return;
+  if (!placed->slot.is_default()) assigned_ahead_.insert(job.id);
   const Duration wait = std::max(placed->placed_at - job.submitted_at, Duration{});
   const auto bucket =
       std::ranges::count_if(wire::QueueStatistics::wait_bounds_seconds,

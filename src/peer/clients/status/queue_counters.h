@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include "gpl/wire/load_message.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/replicated_state.h"
@@ -18,6 +19,7 @@ class QueueCounters {
   void count_wait(const ClusterState& state, AttemptId assignment);
 
   wire::QueueStatistics counts_;
+  std::set<JobId> assigned_ahead_;  ///< unfinished jobs, which may return to the queue unstarted
   Ticket ticket_;
 };
 

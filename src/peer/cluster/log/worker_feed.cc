@@ -18,6 +18,7 @@ bool is_routine(const ClusterState& state, const Command& command, const Applied
            (!job->gang && !job->failed_too_often && !is_service(*job->description));
   }
   return std::holds_alternative<command::Place>(command) ||
+         std::holds_alternative<command::PlaceAhead>(command) ||
          std::holds_alternative<command::Start>(command) ||
          std::holds_alternative<command::Copied>(command) ||
          std::holds_alternative<command::Checkpoint>(command) ||
