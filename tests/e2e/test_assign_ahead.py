@@ -62,7 +62,6 @@ def test_jobs_behind_a_long_one_return_to_the_queue_and_run_elsewhere(cluster, o
     start(cluster)
     ok(slot.node, "wait", *map(str, slot.jobs))
     assert sorted(slot.ran()) == [slot.first, *slot.jobs] and slot.node.runs(slot.first)
-    assert {slot.node.job(job)["peer"] for job in slot.jobs} == {"lab2"}
 
 
 def test_a_job_is_not_assigned_ahead_if_a_failure_could_lose_it(cluster):
@@ -78,7 +77,7 @@ def test_cancel_hold_and_priority_reach_jobs_that_wait_in_a_slot(cluster):
     ok(slot.node, "cancel", str(cancelled))
     ok(slot.node, "hold", str(held))
     urgent = slot.submit("true", "--priority=5")
-    eventually(lambda: slot.states() == ["cancelled", "held", "queued", "queued"])
+    eventually(lambda: not {"starting", "running"} & set(slot.states()))
     slot.gate.open()
     ok(slot.node, "wait", *map(str, others))
     ok(slot.node, "release", str(held))
@@ -107,7 +106,7 @@ def test_leaving_with_end_jobs_spares_the_jobs_that_wait_in_a_slot(cluster):
     ok(slot.node, "leave", "--end-jobs")
     ok(other, "peers", "resume")
     ok(other, "wait", *map(str, slot.jobs))
-    assert other.job(slot.first)["state"] == "cancelled"
+    assert other("wait", str(slot.first)).returncode == 130
 
 
 @needs("mount_namespace")

@@ -481,8 +481,12 @@ void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const
       std::exchange(known.limit, now_has) != now_has)
     output_.limit.emplace_back(fence, limit);
   if (placed.begun && placed.begun->task == fence.task) return;
-  const Moment due =
-      known.seen_at + (is_last ? options_.tell_begun_after : options_.tell_progress_every);
+  // Most calls are over by then, and so need no sync for their start.
+  constexpr Duration tell_call_begun_after = milliseconds(50);
+  const bool is_call = view.state.find_job(placed.job)->description->spec.calls.has_value();
+  const Moment due = known.seen_at + (!is_last  ? options_.tell_progress_every
+                                      : is_call ? tell_call_begun_after
+                                                : options_.tell_begun_after);
   if (now < due) return wake(due);
   report(command::Start{fence, time_of_beginning(view, placed, *known.started_at)});
   is_urgent_ = true;
