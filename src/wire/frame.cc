@@ -13,8 +13,6 @@ namespace {
 // A large payload goes on its own, by moving; small ones share a piece up to this size.
 constexpr std::size_t large_payload_bytes = std::size_t{8} * 1024;
 constexpr std::size_t shared_piece_bytes = std::size_t{64} * 1024;
-// Once this much of a frame has arrived, memory is reserved for all of it.
-constexpr std::size_t min_trusted_bytes = std::size_t{256} * 1024;
 // Memory that is not given back between frames.
 constexpr std::size_t kept_capacity_bytes = std::size_t{4} * 1024;
 
@@ -38,8 +36,6 @@ Result<std::optional<std::string_view>> FrameReader::next() {
       taken_ += frame_header_bytes + length;
       return std::optional(rest.substr(frame_header_bytes, length));
     }
-    // Growing step by step would copy a large frame again. The next read may reach beyond it.
-    if (rest.size() >= min_trusted_bytes) held_.reserve(taken_ + length + 2 * min_trusted_bytes);
   } else if (rest.empty() && held_.capacity() > kept_capacity_bytes) {
     // Not by assignment: that of a short string keeps the memory.
     std::string().swap(held_);

@@ -319,7 +319,7 @@ TEST_CASE("no more of a command's output is on its way than its window") {
   scene.connect();
   scene.start(1, "sleep 1000");
   REQUIRE(scene.runs(1));
-  scene.send(to::Exec{scene.fence(1), 1, {"/bin/sh", "-c", "head -c 1000000 /dev/zero"}});
+  scene.send(to::Exec{scene.fence(1), 1, {"/bin/sh", "-c", "head -c 9000000 /dev/zero"}});
   std::uint64_t bytes = 0;
   bool ended = false;
   const auto gather = [&] {
@@ -342,7 +342,7 @@ TEST_CASE("no more of a command's output is on its way than its window") {
     if (bytes > taken) scene.send(to::ExecTaken{1, bytes - std::exchange(taken, bytes)});
     return ended;
   }));
-  CHECK(bytes == 1'000'000);
+  CHECK(bytes == 9'000'000);
 }
 
 TEST_CASE("when its peer hangs up, its commands within attempts are ended") {

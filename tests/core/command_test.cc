@@ -37,17 +37,19 @@ TEST_CASE("every command keeps its number in the log") {
                                           "wake",           "set quota",
                                           "usage tick",     "preempt",
                                           "change roster",  "record action",
-                                          "change pool"};
+                                          "change pool",    "place ahead"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);
 }
 
-TEST_CASE("the commands from copy records on need feature level 3") {
+TEST_CASE("the commands from copy records on need feature level 3 or 4") {
   for (const Command& command : all) {
     CAPTURE(name_of(command));
     CHECK(feature_level_of(command) ==
-          (command.index() >= Command(command::Copied{}).index() ? 3 : 1));
+          (command.index() >= Command(command::PlaceAhead{}).index() ? 4
+           : command.index() >= Command(command::Copied{}).index()   ? 3
+                                                                     : 1));
   }
   command::Submit submit;
   submit.job.shape = Array{};

@@ -97,8 +97,8 @@ bool ProcessChecker::locked(PeerId peer, const Allocation& allocation) const {
 }
 
 void ProcessChecker::ended(const ProcessKey& key, const Outcome& outcome) {
-  running_.erase(key);
-  if (forbids_repeats_) ends_.try_emplace(key, world_.now(), outcome);
+  // An attempt that only waited in a keeper that is gone can still start in the next one.
+  if (running_.erase(key) > 0 && forbids_repeats_) ends_.try_emplace(key, world_.now(), outcome);
   if (const auto* exited = std::get_if<Exited>(&outcome)) exits_[key.fence] = exited->code;
 }
 
