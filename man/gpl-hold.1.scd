@@ -11,7 +11,11 @@ gpl-hold - prevent queued jobs from starting
 # DESCRIPTION
 
 A held job starts no tasks until *gpl-release*(1). Tasks that are already running
-continue. The job keeps its position in the submission order. An error for one job does
+continue. A job that is shown as starting is already assigned to a machine, and may start
+despite the hold; the command says so. If it was assigned ahead (*--assign-ahead* in
+*gpl-run*(1)), it returns to the queue as soon as that machine's worker learns of the hold.
+
+The job keeps its position in the submission order. An error for one job does
 not affect the others.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs

@@ -20,7 +20,8 @@ the ranks of a multi-node job.
 
 With *--tail*, *--since*, *--timestamps* or several jobs, output is processed as lines. A
 line that a progress bar overwrote is printed once, in its final form. With several jobs,
-each line is prefixed with its job number.
+each line is prefixed with its job number, and up to 4 MiB of each of the next nine jobs are
+read ahead.
 
 The tasks of an array are printed machine by machine, in the order in which they started.
 Each line is prefixed with its task number, as in *[17] done*. _JOB_._TASK_ prints one

@@ -143,8 +143,11 @@ the handling of signals.
 	Up to 64 jobs with the same requirements, priority and *--on-loss* then wait behind each
 	running one, and are shown as starting. They return to the queue when that job has run
 	for 2 seconds or they have waited for 6, when they are held, when the machine stops taking
-	jobs, or when a job of another person or of a higher priority waits for it. A new priority
-	does not reorder them. It does not apply on ephemeral workers, to a job that has failed
+	jobs or its worker is stopped, or when a job of another person or of a higher priority waits
+	for it. A worker that is out of reach can start them for 10 more seconds, even if they
+	were held or cancelled. A new priority does not reorder them.
+
+	The option does not apply on ephemeral workers, to a job that has failed
 	before, or with *--array*, *--nodes*, *--checkpoint*, *--preemptible*, *--stdin*, *--tty*,
 	*--forward*, *--service* or another job's files.
 

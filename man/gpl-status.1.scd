@@ -78,7 +78,8 @@ The states of a peer are:
 ## The table of jobs
 
 STATE is *queued* with the position in the queue, *held* (*gpl-hold*(1)), *blocked* (by
-*--after* or *--service*), *starting*, *running*, *succeeded*, *failed* with the exit code
+*--after* or *--service*), *starting* (assigned to a machine, where it may wait behind other
+short jobs), *running*, *succeeded*, *failed* with the exit code
 or signal, *interrupted* (by Ctrl-C), *timed out*, *cancelled*, *failed to start* or
 *lost*. For an array in progress, it includes the number of ended tasks and of all tasks.
 

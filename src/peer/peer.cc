@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 #include <variant>
@@ -68,6 +69,8 @@ struct Peer::State {
   bool is_settling() const;
   void leave(const std::function<void(Status)>& done);
   void stop();
+  bool has_jobs_ahead();
+  void return_jobs_and_stop(Moment deadline);
   void terminate(std::function<bool()> is_shutting_down);
 
   PeerOptions options;
@@ -92,6 +95,7 @@ struct Peer::State {
 
   posix::Timer without_leader;  ///< it serves all the same
   posix::Timer last_words;
+  posix::Timer returning_jobs;
   Ticket ticket;
 };
 
@@ -216,7 +220,25 @@ void Peer::State::leave(const std::function<void(Status)>& done) {
   });
 }
 
-void Peer::State::stop() {
+void Peer::State::stop() { return_jobs_and_stop(local.loop.now() + stop_at_most); }
+
+bool Peer::State::has_jobs_ahead() {
+  const ClusterState* state = cluster->replicated().known_state();
+  return state != nullptr &&
+         std::ranges::any_of(state->placed_on(local.identity.peer), [&](AttemptId id) {
+           const PlacedTasks& placed = *state->find_placed(id);
+           return !placed.slot.is_default() && !placed.begun;
+         });
+}
+
+/// Jobs that were assigned ahead would wait for this worker's return. A closed offer revokes them.
+void Peer::State::return_jobs_and_stop(Moment deadline) {
+  if (local.loop.now() < deadline && has_jobs_ahead()) {
+    execution->lender().shut_down();
+    returning_jobs =
+        local.loop.after(milliseconds(20), [this, deadline] { return_jobs_and_stop(deadline); });
+    return;
+  }
   cluster->consensus().give_up(false, stop_at_most, [this](const Status& given_up) {
     if (!given_up.ok()) local.tell("stopping without having handed over this peer's vote");
     local.loop.stop();

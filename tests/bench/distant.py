@@ -67,7 +67,7 @@ def timed(script, base, env):
 
 
 def time_gpl(binary, base, files, delay):
-    with Cluster(binary, base, 1, ["cpus = 4\n"]) as cluster:
+    with Cluster(binary, base, 1) as cluster:
         node = cluster.nodes[0]
         jobs = [str(node.submit("--", "cp", files / "small" / f"a{letter}", ".")) for letter in "abcdefghij"]
         large = str(node.submit("--", "sh", "-c", "head -c 128M /dev/urandom >large"))

@@ -109,6 +109,28 @@ def test_leaving_with_end_jobs_spares_the_jobs_that_wait_in_a_slot(cluster):
     assert other("wait", str(slot.first)).returncode == 130
 
 
+def test_a_stopping_worker_returns_the_jobs_that_wait_in_a_slot(cluster):
+    other = start(cluster)
+    ok(other, "peers", "drain")
+    slot = Slot(cluster, "--assign-ahead", "--no-stage")
+    eventually(slot.was_filled)
+    slot.node.stop()
+    ok(other, "peers", "resume")
+    ok(other, "wait", *map(str, slot.jobs))
+    slot.gate.open()
+    assert sorted(slot.ran()) == [slot.first, *slot.jobs]
+
+
+def test_hold_warns_about_a_job_that_is_already_assigned(cluster):
+    node, silent = start(cluster), start(cluster)
+    ok(node, "run", "--on", silent.name, "--no-stage", "--", "true")
+    silent.pause()
+    job = node.submit("--on", silent.name, "--no-stage", "--", "true")
+    eventually(lambda: node.job(job)["state"] == "starting")
+    assert b"may start despite the hold" in node("hold", str(job), check=True).stderr
+    silent.resume()
+
+
 @needs("mount_namespace")
 def test_a_reboot_loses_only_the_jobs_below_the_watermark(cluster):
     slot = Slot(cluster, "--assign-ahead", count=6)

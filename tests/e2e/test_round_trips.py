@@ -31,6 +31,8 @@ def test_get_and_logs_of_ten_jobs(far):
     ok(node, "wait", *jobs)
     assert count("get", *jobs, "--into", "got")[0] <= 8
     assert [(node.place.work / "got" / job / "f").read_text() for job in jobs] == [f"{n}\n" for n in range(10)]
+    rounds, printed = count("explain", *jobs)
+    assert rounds <= 6 and all(f"job {job}: ".encode() in printed for job in jobs)
     rounds, printed = count("logs", *jobs)
     assert rounds <= 6 and [line.split()[-1] for line in printed.splitlines()] == [b"%d" % n for n in range(10)]
 

@@ -48,8 +48,18 @@ int explain_one(Call& call, const wire::JobSummary& job) {
 
 int explain(Call& call) {
   int worst = 0;
-  for (const client::ChosenJob& chosen : call.jobs)
-    worst = std::max(worst, explain_one(call, chosen.job));
+  // An explanation of a large cluster is long, and the peer queues all that were asked for.
+  constexpr std::size_t jobs_at_once = 16;
+  for (std::span<const client::ChosenJob> left = call.jobs; !left.empty();) {
+    const auto jobs = left.first(std::min(jobs_at_once, left.size()));
+    left = left.subspan(jobs.size());
+    std::vector<wire::Question> questions;
+    for (const client::ChosenJob& chosen : jobs)
+      questions.emplace_back(wire::AskExplanation{chosen.job.id, {}});
+    call.session->prefetch(questions);
+    for (const client::ChosenJob& chosen : jobs)
+      worst = std::max(worst, explain_one(call, chosen.job));
+  }
   return worst;
 }
 

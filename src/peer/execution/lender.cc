@@ -231,8 +231,7 @@ void Lender::set_draining(bool draining, std::function<void(const Status&)> done
 bool Lender::is_draining() const { return peer::is_draining(deps_.local.state_folder); }
 
 void Lender::shut_down() {
-  is_shutting_down_ = true;
-  if (probed_) tell();
+  if (!std::exchange(is_shutting_down_, true) && probed_) tell();
 }
 
 void Lender::set_leaving(bool leaving) {
