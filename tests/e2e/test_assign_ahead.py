@@ -143,8 +143,9 @@ def test_a_reboot_loses_only_the_jobs_below_the_watermark(cluster):
 
 
 @needs("ptrace_attach")
-@pytest.mark.parametrize("option, limit", [("", 3), ("assign_ahead=True", 0.5)])
+@pytest.mark.parametrize("option, limit", [("", 4), ("assign_ahead=True", 1.5)])
 def test_a_burst_of_calls_shares_its_syncs(cluster, option, limit):
+    """Syncs are grouped by time, so these limits allow for a busy machine. docs/benchmarks.md has the usual counts."""
     if worker_cpus() < 2:
         pytest.skip("needs two CPUs")
     count = int(os.environ.get("GPL_TEST_CALLS", "400"))

@@ -74,7 +74,7 @@ def test_a_worker_stores_the_variables_and_arguments_of_its_own_jobs_only(gpl):
         start(worker)
         # The script is staged for both calls, so it must not contain the private argument itself.
         script(with_package(one), "def echo(text): return text", """
-            assert gpulayer.function(on="lab1")(echo).remote("private".upper()) == "private".upper()
+            assert gpulayer.function(on="lab1")(echo).remote("private-argument".upper()) == "private-argument".upper()
             assert gpulayer.function(on="w1")(echo).remote("own-argument") == "own-argument"
         """)
         inbox = one.base / "inbox"
@@ -83,7 +83,7 @@ def test_a_worker_stores_the_variables_and_arguments_of_its_own_jobs_only(gpl):
         eventually(lambda: inbox.exists() and inbox.read_text() == "own\n", what="the notification")
         assert ok(one, "logs", f"{own}.2") == "own"
         assert stores(worker, "# public")
-        assert not stores(worker, "private-value") and not stores(worker, "PRIVATE")
+        assert not stores(worker, "private-value") and not stores(worker, "PRIVATE-ARGUMENT")
 
         # A machine that joins after the shared key was retired gets the keys of earlier jobs.
         ok(one, "key", "rotate")

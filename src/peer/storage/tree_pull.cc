@@ -15,7 +15,8 @@ constexpr char part_coming = '>';
 constexpr char part_there = '+';
 constexpr Duration ask_fellows_every = milliseconds(50);
 constexpr std::size_t most_sources = 16;
-constexpr std::uint64_t pull_commit_bytes = std::uint64_t{256} << 20U;
+constexpr std::uint64_t min_pull_commit_bytes = std::uint64_t{4} << 20U;
+constexpr std::uint64_t max_pull_commit_bytes = std::uint64_t{256} << 20U;
 constexpr Duration pull_commit_interval = seconds(1);
 /// Other peers can fetch a part from here only after its commit.
 constexpr Duration shared_pull_commit_interval = milliseconds(100);
@@ -340,8 +341,11 @@ void TreePull::fetched(PeerId peer, std::size_t part, const transfer::FetchedBun
 void TreePull::commit_if_due() {
   const bool is_last = transfer_.here_bytes == transfer_.all_bytes;
   const Duration interval = has_fellows() ? shared_pull_commit_interval : pull_commit_interval;
+  // Batches grow with the transfer, so that a failure repeats only a small part of it.
+  const std::uint64_t batch_bytes =
+      std::clamp(transfer_.here_bytes / 4, min_pull_commit_bytes, max_pull_commit_bytes);
   if (is_committing_ || written_.empty() ||
-      (!is_last && written_bytes_ < pull_commit_bytes && committed_at_ &&
+      (!is_last && written_bytes_ < batch_bytes && committed_at_ &&
        site_.loop.now() < *committed_at_ + interval))
     return;
   is_committing_ = true;
