@@ -49,6 +49,23 @@ def timed(action):
     return time.perf_counter() - began
 
 
+def run_with_loop_share(shares, node, *words, cwd):
+    """Appends the share of the client's and the peer's CPU time that the peer's event loop used."""
+    def cpu_times():
+        pid = node.process.pid
+        loop, peer = (sum(map(int, pathlib.Path(path).read_text().rpartition(")")[2].split()[11:13]))
+                      / os.sysconf("SC_CLK_TCK") for path in (f"/proc/{pid}/task/{pid}/stat", f"/proc/{pid}/stat"))
+        return loop, peer + sum(os.times()[2:4])
+    before = cpu_times()
+    node(words[0], "--peers", node.address(), *words[1:], cwd=cwd, check=True, timeout=300)
+    loop, total = (now - then for now, then in zip(cpu_times(), before))
+    shares.append(loop / max(total, 0.01))
+
+
+def report_loop_shares(shares):
+    print(f"  {'on the event loop':17}", *(f"{name} {statistics.median(each):.0%} " for name, each in shares.items()))
+
+
 def fill(folder, kind):
     """Gives the file that is changed."""
     (folder / "usr").mkdir(parents=True)
@@ -72,6 +89,7 @@ def report(label, times):
 def transfer(base, binaries, kind, rounds, all_steps):
     """Returns the median times of the first transfer."""
     times = collections.defaultdict(lambda: collections.defaultdict(list))
+    shares = collections.defaultdict(list)
     source = base / "source"
     file = fill(source, kind)
     sh(f"echo {kind}: $(find {source} -type f | wc -l) files, $(du -sh --apparent-size {source} | cut -f1)")
@@ -87,8 +105,8 @@ def transfer(base, binaries, kind, rounds, all_steps):
             for name, binary in binaries.items():
                 (to / name).mkdir(parents=True)
                 clusters.append(Cluster(binary, to / name, 1))
-                ways[name] = lambda node=clusters[-1].nodes[0]: node(
-                    "run", "--peers", node.address(), "--stage", ".", "--", "true", cwd=source, check=True, timeout=300)
+                ways[name] = lambda name=name, node=clusters[-1].nodes[0]: run_with_loop_share(
+                    shares[name] if step == "first" else [], node, "run", "--stage", ".", "--", "true", cwd=source)
             ways["rsync"] = lambda: sh(f"rsync -a --delete -e '{shlex.join(ssh[:-1])}' {source}/ {ssh[-1]}:{to}/rsync")
             for step, change in steps.items():
                 sh(change)
@@ -102,6 +120,7 @@ def transfer(base, binaries, kind, rounds, all_steps):
                 sh(f"mv {source}/moved {source}/usr")
             if kind == "large":  # ext4 is slow to make files for a while after many were removed
                 shutil.rmtree(to)
+    report_loop_shares(shares)
     return [report(step, row) for step, row in times.items()][0]
 
 
@@ -112,7 +131,7 @@ def fetch(base, binaries, kind, rounds):
     source = base / "source"
     sh(f"mkdir {source}; cd {source}; {make}")
     print(f"{kind}: {len(list(source.glob('out/*')))} files", flush=True)
-    times = collections.defaultdict(list)
+    times, shares = collections.defaultdict(list), collections.defaultdict(list)
     with sshd(base / "ssh") as ssh:
         for number in range(rounds):
             to = base / str(number)
@@ -123,8 +142,7 @@ def fetch(base, binaries, kind, rounds):
                 node = cluster.nodes[0]
                 job = node("submit", "--", "cp", "-r", source / "out", ".", check=True).stdout.decode().strip()
                 node("wait", job, check=True, timeout=300)
-                times[name].append(timed(
-                    lambda: node("get", "--peers", node.address(), job, cwd=here, check=True, timeout=300)))
+                times[name].append(timed(lambda: run_with_loop_share(shares[name], node, "get", job, cwd=here)))
                 cluster.end()
                 sh(f"diff -r {source}/out {here}/out")
             times["rsync"].append(timed(
@@ -132,6 +150,7 @@ def fetch(base, binaries, kind, rounds):
             if kind == "fetch-large":
                 shutil.rmtree(to)
     report("gpl get", times)
+    report_loop_shares(shares)
 
 
 def limit(base, first):

@@ -1,7 +1,6 @@
 #include "core/place/assign_ahead.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <optional>
 #include <utility>
 
@@ -89,7 +88,7 @@ std::vector<OpenSlot> find_open_slots(const ClusterState& state, Instant now, Se
     for (const AttemptId id : state.placed_on(room.peer())) {
       const PlacedTasks& placed = *state.find_placed(id);
       if (waits_in_slot(placed) || placed.name.epoch != state.epoch() ||
-          std::abs((now - placed.placed_at).count_ms) >= longest_short_job.count_ms)
+          std::max(now - placed.placed_at, placed.placed_at - now) >= longest_short_job)
         continue;
       // A slot is refilled when it is half empty, so that one entry assigns many jobs.
       const std::size_t waiting = state.count_behind(placed, depth);
