@@ -40,11 +40,13 @@ def test_get_and_logs_of_ten_jobs(far):
 def test_files_input_and_exec_of_a_running_job(far):
     node, count = far
     made = node.place.base / "made"
-    job = str(node.submit("--", "sh", "-c", f"for n in $(seq 40); do echo $n >f$n; done; seq 1000000 >big; touch {made}; sleep 99"))
+    writer = f"for n in $(seq 40); do echo $n >f$n; done; seq 1000000 >big; touch {made}; sleep 99"
+    job = str(node.submit("--", "sh", "-c", writer))
     eventually(made.exists)
     assert count("get", job, "--into", "got")[0] <= 9
     got = node.place.work / "got"
-    assert (got / "big").read_text().split() == list(map(str, range(1, 1000001))) and (got / "f40").read_text() == "40\n"
+    assert (got / "big").read_text().split() == list(map(str, range(1, 1000001)))
+    assert (got / "f40").read_text() == "40\n"
     rounds, printed = count("exec", job, "--", "cat", "big")
     assert rounds <= 9 and printed == (got / "big").read_bytes()
     ok(node, "cancel", job)
@@ -64,4 +66,5 @@ def test_a_slow_reader_of_a_large_input_gets_all_of_it(far):
 def test_a_retry_gets_a_large_input_again(far):
     node, _ = far
     reader = '[ "$GPL_ATTEMPT" = 1 ] && head -c 14M >/dev/null && exit 1; wc -c'
-    assert int(ok(node, "run", "--stdin", "--retries", "1", "--", "sh", "-c", reader, input=bytes(30 << 20))) == 30 << 20
+    counted = ok(node, "run", "--stdin", "--retries", "1", "--", "sh", "-c", reader, input=bytes(30 << 20))
+    assert int(counted) == 30 << 20

@@ -27,7 +27,8 @@ def test_values_stream_between_hosts_and_are_not_stored(pair):  # noqa: F811
     separate(laptop, box)
     script(laptop, DOUBLE, """
         array = numpy.arange(3_000_000)
-        for call in (double.remote, lambda *args: double.submit(*args).result(), double.options(secrets=["HOME"]).remote):
+        for call in (double.remote, lambda *args: double.submit(*args).result(),
+                     double.options(secrets=["HOME"]).remote):
             doubled, size, typed = call(array, bytes(2_000_000))
             assert (doubled == 2 * array).all() and (size, typed) == (2_000_000, "") and array[1] == 1
             doubled += 1
@@ -35,7 +36,8 @@ def test_values_stream_between_hosts_and_are_not_stored(pair):  # noqa: F811
         assert double.submit(numpy.ones(300_000), double.options(stream=False).submit(b"ab")).result()[1] == 3
         assert [each[0] for each in double.map([1, 2])] == [2, 4]""")
     for machine in pair:
-        assert machine.bash(f"find {machine.state} -size +1M -not -path '*/log/*' -not -path '*/wal/*' -not -name '*spare*' "
+        assert machine.bash(f"find {machine.state} -size +1M -not -path '*/log/*' -not -path '*/wal/*' "
+                            "-not -name '*spare*' "
                             "-not -name '*reserve*'").stdout == b""
     assert "stream=True" in refused(laptop, "rerun", "1")
 

@@ -48,7 +48,6 @@ class InputFeed {
   JobId job_;
   Asked question_;
   Asked level_request_;
-  bool has_large_window_ = false;
   std::uint32_t exec_ = 0;  // the question of another that takes its place
   bool accepted_ = false;   // the job takes input: more may be sent before it has this
   std::function<void()> gone_;
@@ -63,6 +62,7 @@ class InputFeed {
   bool readable_ = false;
   posix::Watch watch_;
   bool watched_ = false;
+  bool has_large_window_ = false;
   Duration pause_;  // before the job is offered it again
   posix::Timer retry_;
 };

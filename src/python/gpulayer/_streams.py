@@ -119,7 +119,7 @@ class _Server:
             return self._directory
 
     def _accept(self, listener: socket.socket) -> None:
-        """A program that is exiting waits for its calls, but cannot start threads. This one then serves them in turn."""
+        """An exiting program waits for its calls, but cannot start threads. This one then serves them in turn."""
         selector = selectors.DefaultSelector()
         selector.register(listener, selectors.EVENT_READ)
         while True:
@@ -175,7 +175,8 @@ class CallerLink:
             self._connection.close()
         self._connection = None
 
-    def _converse(self, patience: float, exchange: Callable[[socket.socket], None], progress: Callable[[], int]) -> bool:
+    def _converse(self, patience: float, exchange: Callable[[socket.socket], None],
+                  progress: Callable[[], int]) -> bool:
         """Repeat the exchange until it succeeds, or has made no progress for `patience` seconds."""
         if not self._connection:
             self._ask_for_tunnel()
@@ -230,4 +231,5 @@ class CallerLink:
                 while rest:  # The time limit of sendall would be for the whole piece.
                     rest = rest[connection.send(rest):]
             _receive(connection, _NUMBER.size)
-        return STREAMED + name.encode() if self._converse(_RESULT_PATIENCE_SECONDS, exchange, lambda: confirmed) else None
+        was_received = self._converse(_RESULT_PATIENCE_SECONDS, exchange, lambda: confirmed)
+        return STREAMED + name.encode() if was_received else None
