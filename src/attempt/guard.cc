@@ -12,6 +12,7 @@
 #include <csignal>
 #include <cstring>
 #include <iterator>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -520,12 +521,12 @@ class GuardProcess {
   /// An order into `order_`; what comes with a start is in `packet_` and `descriptors_`.
   Received receive(posix::Blocking blocking) {
     using Kind = posix::ReceivedPacket::Kind;
-    packet_.resize(posix::max_packet_bytes);
-    const auto [kind, size] = posix::receive_packet(link_.get(), packet_, blocking, &descriptors_);
+    const auto [kind, size] = posix::receive_packet(
+        link_.get(), {packet_.get(), posix::max_packet_bytes}, blocking, &descriptors_);
     if (kind == Kind::nothing_yet) return Received::nothing;
     if (size < sizeof order_) return Received::end;
     if (kind == Kind::descriptors_lost) return Received::cut_off;
-    std::memcpy(&order_, packet_.data(), sizeof order_);
+    std::memcpy(&order_, packet_.get(), sizeof order_);
     packet_bytes_ = size;
     return Received::order;
   }
@@ -535,10 +536,10 @@ class GuardProcess {
     Launch launch;
   };
   Next take_launch() {
-    return {order_, read_launch(order_,
-                                std::string_view(packet_).substr(sizeof order_,
-                                                                 packet_bytes_ - sizeof order_),
-                                descriptors_)};
+    return {
+        order_,
+        read_launch(order_, std::string_view(packet_.get(), packet_bytes_).substr(sizeof order_),
+                    descriptors_)};
   }
 
   /// What there is to tell, if anything.
@@ -565,7 +566,8 @@ class GuardProcess {
   std::uint32_t number_ = 1;    ///< of the attempt
   std::optional<Next> next_;    ///< begins when this one is over
   GuardOrder order_;
-  std::string packet_;
+  // Zeroing it would cost each start 16 page faults.
+  std::unique_ptr<char[]> packet_ = std::make_unique_for_overwrite<char[]>(posix::max_packet_bytes);
   std::size_t packet_bytes_ = 0;
   std::vector<int> descriptors_;
   pid_t first_ = -1;

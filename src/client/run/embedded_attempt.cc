@@ -104,10 +104,13 @@ void EmbeddedAttempt::carry(Moment) {
 
 void EmbeddedAttempt::read_some(Channel& channel) {
   if (!channel.source.valid() || !channel.queue.drained()) return;
-  char bytes[65536];  // a pipe's default capacity: pipe(7)
+  // On the stack, the protection against clashes would touch each page of it.
+  constexpr std::size_t pipe_capacity_bytes = 65536;
+  const auto buffer = std::make_unique_for_overwrite<char[]>(pipe_capacity_bytes);
+  char* const bytes = buffer.get();
   ssize_t got = 0;
   do {
-    got = ::read(channel.source.get(), bytes, sizeof bytes);
+    got = ::read(channel.source.get(), bytes, pipe_capacity_bytes);
   } while (got < 0 && errno == EINTR);
   if (got > 0) {
     const std::size_t last = std::min(static_cast<std::size_t>(got), last_words_bytes);

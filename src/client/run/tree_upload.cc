@@ -56,7 +56,7 @@ Status TreeUpload::put_at(const artifact::Chunk& chunk, const artifact::FilePosi
 }
 
 Status TreeUpload::close_bundle(wire::PutChunks message) {
-  static const std::size_t max_queued = std::min(std::thread::hardware_concurrency(), 4U);
+  static const std::size_t max_queued = std::min(std::thread::hardware_concurrency(), 16U);
   if (bundle_.empty()) return success();
   const bool compresses = session_.crosses_network();
   queued_.push_back(std::async(
