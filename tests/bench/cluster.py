@@ -195,7 +195,7 @@ def pids(node):
     for entry in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):
             name = open(f"/proc/{entry}/comm").read().strip()
-            if name in ("gpl", "gpl-keeper") and environ in open(f"/proc/{entry}/environ", "rb").read().split(b"\0"):
+            if name in (os.path.basename(node.place.gpl), "gpl-keeper") and environ in open(f"/proc/{entry}/environ", "rb").read().split(b"\0"):
                 if name == "gpl-keeper":  # what it forks for a moment is younger
                     keeper = min(int(entry), keeper or int(entry))
                 else:
@@ -218,6 +218,9 @@ def syncs(nodes, what, jobs, log):
     for node in nodes:
         for kind, pid in pids(node).items():
             owner[pid] = f"{node.name}'s {kind}"
+        keeper = pids(node)["keeper"]
+        for child in subprocess.getoutput(f"pgrep -x -P {keeper} gpl-sync").split():
+            owner[int(child)] = f"{node.name}'s sync process"
     threads = {thread: name for pid, name in owner.items() for thread in map(int, os.listdir(f"/proc/{pid}/task"))}
     attach = [word for pid in owner for word in ("-p", str(pid))]
     tracer = subprocess.Popen(["strace", "-f", "-q", "-e", "trace=fdatasync,fsync,sync_file_range,syncfs", "-o", log,
