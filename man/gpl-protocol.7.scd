@@ -462,10 +462,13 @@ Final response
 *14 release job* (job)
 	Response: done.
 
-*15 rerun job* (request, job, again, tasks..., after...@3, parent@4, resumes@4)
+*15 rerun job* (request, job, again, tasks..., after...@3, parent@4, resumes@4,
+description?@4, secrets...@4)
 	Submits a new job with the same description and tree, but with _after_ and _parent_
 	instead of its own. _Tasks_ limits an array to those ranges. A job that had
 	secrets is refused. _Again_ is as in submit job, and _resumes_ as in checkpoint wish.
+	A _description_ is submitted in place of the job's own, with _secrets_. It may name
+	only that job's trees.
 	Response: submitted.
 
 *16 signal task* (job, task, signal)
@@ -1600,7 +1603,7 @@ parent@4)
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
 batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
-sealed@4)
+sealed@4, is session@4)
 	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
@@ -1610,6 +1613,7 @@ sealed@4)
 	_Sealed_ occurs only in the log and in snapshots. It is a log key's _key_, followed by a
 	libsodium sealed box for that key. The box holds each value of _env_, followed by a NUL
 	byte, and then _calls_. Those values and _calls_ are empty in the spec.
+	A job with _is session_ runs the sshd of *gpl-dev*(1) instead of its command.
 
 *job port* (number, is fixed)
 	The job gets port _number_ if that is free. Otherwise, or if it is below 1024, the

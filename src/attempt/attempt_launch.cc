@@ -415,6 +415,10 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
     add_function_variables(*spec.calls, account.has_value(), source.asked);
   }
+  if (*spec.is_session) {
+    words = {posix::own_program(), "__dev", "host", spec.name};
+    source.asked.push_back({"GPL_SESSION", temp_folder + "/session"});
+  }
   if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
   if (is_gang(job)) words.insert(words.begin(), {posix::own_program(), "__node"});
   if (job.has_lines) {

@@ -23,9 +23,10 @@ constexpr int in_submit = JobOption::in_submit;
 constexpr int in_serve = JobOption::in_serve;
 constexpr int in_call = JobOption::in_call;
 constexpr int in_map = JobOption::in_map;
+constexpr int in_dev = JobOption::in_dev;
 constexpr int in_file = JobOption::in_file;
 constexpr int in_functions = in_call | in_map;
-constexpr int all_commands = in_run | in_submit | in_serve | in_functions;
+constexpr int all_commands = in_run | in_submit | in_serve | in_dev | in_functions;
 constexpr int everywhere = all_commands | in_file;
 
 template <class Value, class Target>
@@ -58,6 +59,37 @@ constexpr const char* files_group =
     "  gpl uploads (stages) this directory, minus .gitignore and .gplignore matches.";
 
 constexpr JobOption declared_options[] = {
+    {{"name", Kind::value, "NAME", "Session:",
+      "name the session, whose ssh host is NAME.gpl (default: dev, or dev-JOB with --from)", 0,
+      "name the session (default: dev)"},
+     Type::text,
+     in_dev,
+     Requires::nothing},
+    {{"sync", Kind::flag, "", "Session:",
+      "keep running, and copy local edits into the session. A file that was edited in the session "
+      "is never overwritten",
+      0, "copy local edits into the session, until Ctrl-C"},
+     Type::flag,
+     in_dev,
+     Requires::nothing},
+    {{"from", Kind::value, "JOB[.N]", "Session:",
+      "start with the code, data, environment and checkpoint of this job. For an array, the "
+      "default is its first failed task",
+      0, "open a job's code, environment and checkpoint"},
+     Type::text,
+     in_dev,
+     Requires::nothing},
+    {{"edit-ssh-config", Kind::flag, "",
+      "Session:", "add the Include line for sessions to ~/.ssh/config without asking"},
+     Type::flag,
+     in_dev,
+     Requires::nothing},
+    {{"json", Kind::flag, "", "Session:",
+      "print the job number, the ssh host, its configuration file and the session's directory as "
+      "JSON"},
+     Type::flag,
+     in_dev,
+     Requires::nothing},
     {{"name", Kind::value, "NAME",
       "Service:", "name the service (required). If a service has this name already, it is updated",
       0, "name the service (required)"},
@@ -190,7 +222,7 @@ constexpr JobOption declared_options[] = {
       "run in a container, with apptainer, singularity, podman or Docker. IMAGE is a name such as "
       "ubuntu:24.04, or a .sif file, which is uploaded once"},
      Type::path,
-     in_run | in_submit | in_serve | in_file,
+     in_run | in_submit | in_serve | in_dev | in_file,
      Requires::nothing},
     {{"platform", Kind::value, "OS/ARCH", "Resources:",
       "require an operating system (linux, macos), an architecture or both, such as linux/aarch64. "
@@ -255,7 +287,7 @@ constexpr JobOption declared_options[] = {
       "(default: no limit)",
       0, "terminate the job after DUR, such as 2h"},
      Type::duration,
-     in_run | in_submit | in_functions | in_file,
+     in_run | in_submit | in_functions | in_dev | in_file,
      Requires::nothing,
      [](Text text, JobRequest& to) { return store(parse_duration(text), to.job.spec.time_limit); }},
     {{"grace", Kind::value, "DUR", "Job:",
@@ -414,7 +446,7 @@ constexpr JobOption declared_options[] = {
       "get' can download any output file",
       0, "keep a second copy of the matching output files"},
      Type::text,
-     in_submit | in_serve | in_file,
+     in_submit | in_serve | in_dev | in_file,
      Requires::nothing},
     {{"stage", Kind::list, "PATH", files_group,
       "also upload PATH, an ignored file or directory inside this directory (repeatable)"},
@@ -436,7 +468,7 @@ constexpr JobOption declared_options[] = {
       "back up the job's subdirectory DIR to a second machine, and restore it when the job is "
       "retried or restarted"},
      Type::text,
-     in_run | in_submit | in_serve | in_file,
+     in_run | in_submit | in_serve | in_dev | in_file,
      Requires::cluster,
      [](Text text, JobRequest& to) {
        return assign(plain_path(text), to.job.checkpoint.emplace().folder);
@@ -444,7 +476,7 @@ constexpr JobOption declared_options[] = {
     {{"checkpoint-every", Kind::value, "DUR", files_group,
       "interval between checkpoint backups (default: 5m)"},
      Type::duration,
-     in_run | in_submit | in_serve | in_file,
+     in_run | in_submit | in_serve | in_dev | in_file,
      Requires::nothing,
      [](Text text, JobRequest& to) {
        return store(parse_duration(text), to.job.checkpoint->every);
@@ -543,6 +575,7 @@ constinit const std::span<const JobOption> job_options = declared_options;
 constinit const std::span<const cli::OptionRow> run_options = rows_in<in_run>;
 constinit const std::span<const cli::OptionRow> submit_options = rows_in<in_submit>;
 constinit const std::span<const cli::OptionRow> serve_options = rows_in<in_serve>;
+constinit const std::span<const cli::OptionRow> dev_options = rows_in<in_dev>;
 constinit const std::span<const cli::OptionRow> call_options = rows_in<in_call>;
 constinit const std::span<const cli::OptionRow> map_options = rows_in<in_map>;
 

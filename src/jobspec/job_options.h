@@ -34,6 +34,7 @@ struct JobOption {
     in_serve = 4,
     in_call = 8,
     in_map = 16,
+    in_dev = 64,
     in_file =
         32,  ///< a key of the job files of `gpl run` and of `gpl serve`, if they have the option
   };

@@ -40,6 +40,8 @@ struct Sparing {
   std::int64_t provisional(std::int64_t mtime_ns) const;
   bool is_provisional = false;  ///< what is delivered now gets that time
   LinkRules links = {};
+  /// Sorted paths that the job received after `since`, and that have not changed here afterwards.
+  std::vector<std::string> replaceable = {};
 };
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,

@@ -22,6 +22,8 @@ class PortForward {
   /// Binds the local port. Connections wait until `follow` has found a route.
   Status listen(const net::PeerAddress& address);
   const net::PeerAddress& address() { return forwarder_.listener().address(); }
+  /// Forwards one connected, non-blocking socket, without a local port.
+  void adopt(posix::Fd socket) { forwarder_.accept(std::move(socket)); }
   void follow(const wire::WatchRoutes& target, std::uint16_t remote_port = 0);
   bool has_target_ended() const { return forwarder_.routes().has_ended; }
   const std::optional<Error>& refusal() const { return refusal_; }

@@ -124,6 +124,8 @@ struct JobSpec {
   /// The values of `env` and `calls`, which are then empty, encrypted to a LogKey. The peer that
   /// admits the job sets it. Clients and keepers never see it.
   Since<4, std::string> sealed = {};
+  /// A development session: it runs an sshd on its `port`, and `command` is only for listings.
+  Since<4, bool> is_session = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

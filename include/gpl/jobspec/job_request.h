@@ -22,7 +22,7 @@ extern const std::span<const cli::OptionRow> run_options;
 extern const std::span<const cli::OptionRow> submit_options;
 /// And for `gpl call` and `gpl map`.
 extern const std::span<const cli::OptionRow> call_options, map_options;
-extern const std::span<const cli::OptionRow> serve_options;
+extern const std::span<const cli::OptionRow> serve_options, dev_options;
 
 /// What this process knows besides what it was asked.
 struct Surroundings {

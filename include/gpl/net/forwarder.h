@@ -30,6 +30,8 @@ class Forwarder {
   Forwarder(posix::Loop& loop, Callbacks callbacks);
 
   ForwardListener& listener() { return listener_; }
+  /// Forwards a connected, non-blocking socket.
+  void accept(posix::Fd socket);
   /// See OpenTunnel::port.
   void set_remote_port(std::uint16_t port) { remote_port_ = port; }
   /// Sends the tunnels to all workers over one connection, for which `connect` is given this ID.
@@ -57,7 +59,6 @@ class Forwarder {
     std::optional<Moment> retry_at;
   };
 
-  void accept(posix::Fd socket);
   void dispatch();
   const wire::Route* choose_route(Moment now);
   void on_response(ClientId id, Result<wire::Answer> response);

@@ -152,6 +152,10 @@ struct RerunJob {
   Hint<3, std::vector<Dependency>> after = {};
   Hint<4, JobId> parent = {};   ///< as in JobDescription
   Since<4, bool> resumes = {};  ///< as in CheckpointWish
+  /// Replaces the job's description, and must have no other trees. `tasks`, `after`, `parent` and
+  /// `resumes` are then ignored.
+  Since<4, Boxed<JobDescription>> description = {};
+  Since<4, std::vector<Secret>> secrets = {};  ///< of `description`
 };
 /// To the process group of a task that runs.
 struct SignalTask {

@@ -517,7 +517,7 @@ std::vector<EnvironmentVariable> slurm_variables_of(const Array& array) {
 }
 
 JobDescription abridged(const JobDescription& job) {
-  static_assert(job_field_count == 64,
+  static_assert(job_field_count == 65,
                 "a job has a new field. Decide whether abridged() keeps it for an ended job, "
                 "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
                 "notification_for() in notification_jobs.cc passes it on");

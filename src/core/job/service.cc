@@ -47,6 +47,19 @@ Status validate_health_options(const ServiceOptions& service) {
   return success();
 }
 
+Status validate_session(const JobDescription& job) {
+  const JobSpec& spec = job.spec;
+  if (*job.requirement.image)
+    return Error{Code::invalid,
+                 "a session cannot run in an image. Use 'gpl run -t --image IMAGE -- bash'"};
+  const auto* array = std::get_if<Array>(&job.shape);
+  const bool is_one_task = array ? array->tasks.first == array->tasks.last : !is_spread(job);
+  if (!is_one_task || !*spec.port || spec.calls || *spec.batch || spec.pass_stdin)
+    return Error{Code::invalid,
+                 "a session must be one task with a port, and no input, function or batch script"};
+  return success();
+}
+
 }  // namespace
 
 Status validate_service_name(std::string_view name) {
@@ -70,6 +83,7 @@ Status validate_service_options(const JobDescription& job) {
   const std::optional<JobPort>& port = *job.spec.port;
   if (port && port->is_fixed && port->number == 0)
     return Error{Code::invalid, "port: must be between 1 and 65535"};
+  if (*job.spec.is_session) return validate_session(job);
   if (port && (std::holds_alternative<Array>(job.shape) || job.spec.calls))
     return Error{Code::invalid, "forward: cannot be combined with an array or a function call"};
   const ServiceOptions* service = service_of(job);

@@ -22,6 +22,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
     read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
       if (found.empty()) return refuse(Error{Code::not_found, options_lost});
       JobDescription& job = asked_.job = std::move(found.begin()->second);
+      if (*rerun_.description) return submit_replacement();
       if (is_actor(job.spec))
         return refuse(Error{Code::unsupported,
                             "the job is an actor, which serves only the program that created it. "
@@ -57,6 +58,17 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
   }
 
  private:
+  /// The right to read the earlier job is what gives access to the trees.
+  void submit_replacement() {
+    const std::vector<ContentId> allowed = trees_of(asked_.job);
+    asked_.job = **rerun_.description;
+    asked_.secrets = *rerun_.secrets;
+    for (const ContentId& tree : trees_of(asked_.job))
+      if (std::ranges::count(allowed, tree) == 0)
+        return refuse(Error{Code::invalid, "a rerun can use only the files of the original job"});
+    find_holder();
+  }
+
   /// The job's home peer may have evicted its inputs because another peer holds them.
   void find_holder() {
     const std::vector<ContentId> trees = trees_of(asked_.job);
