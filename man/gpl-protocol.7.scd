@@ -1603,7 +1603,7 @@ parent@4)
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
 batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
-sealed@4, is session@4)
+sealed@4, is session@4, worker data...?@4, python path?@4)
 	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
@@ -1614,6 +1614,11 @@ sealed@4, is session@4)
 	libsodium sealed box for that key. The box holds each value of _env_, followed by a NUL
 	byte, and then _calls_. Those values and _calls_ are empty in the spec.
 	A job with _is session_ runs the sshd of *gpl-dev*(1) instead of its command.
+	_Python path_ replaces PYTHONPATH in _env_. Its relative entries are in the job's directory.
+
+*worker data* (path, name)
+	A peer refuses the job unless the absolute _path_ is readable there. If _name_ is
+	not empty, the job's tree has a symbolic link of that name to _path_.
 
 *job port* (number, is fixed)
 	The job gets port _number_ if that is free. Otherwise, or if it is below 1024, the
@@ -2048,8 +2053,9 @@ warnings..., architectures...@3)
 *attempt order* (attempt, job, allocation, description, try number, slot@4)
 	The launch specification: everything needed to run the attempt.
 
-*allocation* (cpus, memory, devices..., environment, unified bytes@4)
-	_Unified bytes_ is GPU memory that also counts against the host's memory.
+*allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4)
+	_Unified bytes_ is GPU memory that also counts against the host's memory. With
+	_is last resort_, no other peer could run the job, and a refusal ends it.
 
 *resource limits* (memory bytes, processes, is enforced, max grace?@4)
 

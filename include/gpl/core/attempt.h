@@ -125,6 +125,8 @@ struct Allocation {
   std::string environment;  ///< root of the Python environment chosen; "": none
   /// The host memory that its --gpu-memory takes on a card with unified memory.
   Hint<4, std::uint64_t> unified_bytes = {};
+  /// The peer has refused the job before, and no other peer could run it. A new refusal is final.
+  Hint<4, bool> is_last_resort = {};
 
   std::uint64_t host_bytes() const {
     return memory_bytes + std::min(*unified_bytes, ~memory_bytes);  // saturates

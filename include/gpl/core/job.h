@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -45,6 +46,15 @@ struct JobInput {
   std::string path;                                    ///< relative to that job's directory
   std::string name;  ///< where it appears, relative to this job's directory
   friend bool operator==(const JobInput&, const JobInput&) = default;
+};
+
+/// A file or directory that the job's machine must have already (`--worker-data`).
+struct WorkerData {
+  static constexpr std::size_t max_count = 32;         ///< of one job
+  static constexpr std::size_t max_path_bytes = 1023;  ///< of `path`, and of `name`
+  std::string path;                                    ///< absolute
+  std::string name;  ///< of a symbolic link to it in the job's tree; "": there is none
+  friend bool operator==(const WorkerData&, const WorkerData&) = default;
 };
 
 /// The settings of a Slurm batch script that gpl has no options for. The script itself is in the
@@ -126,8 +136,16 @@ struct JobSpec {
   Since<4, std::string> sealed = {};
   /// A development session: it runs an sshd on its `port`, and `command` is only for listings.
   Since<4, bool> is_session = {};
+  Since<4, Boxed<std::vector<WorkerData>>> worker_data = {};
+  /// Replaces the PYTHONPATH of `env`. Its relative entries are in the job's directory.
+  Hint<4, Boxed<std::string>> python_path = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
+
+inline std::span<const WorkerData> worker_data_of(const JobSpec& spec) {
+  if (!*spec.worker_data) return {};
+  return **spec.worker_data;
+}
 
 /// Whether a path in a job's directory holds return values, which are not the user's own files.
 inline bool is_value_path(std::string_view path) {

@@ -112,6 +112,26 @@ Status validate_inputs(const JobSpec& spec) {
   return success();
 }
 
+Status validate_worker_data(const JobSpec& spec) {
+  if (worker_data_of(spec).size() > WorkerData::max_count)
+    return invalid_job("worker data: more than " + std::to_string(WorkerData::max_count) +
+                       " paths. Name a directory that contains them");
+  for (const auto& [path, name] : worker_data_of(spec)) {
+    if (std::max(path.size(), name.size()) > WorkerData::max_path_bytes)
+      return invalid_job("worker data: a path is longer than " +
+                         std::to_string(WorkerData::max_path_bytes) + " bytes");
+    if (!path.starts_with('/') || holds_nul(path))
+      return invalid_job("worker data: " + before_nul(path) + " is not an absolute path");
+    if (name.empty()) continue;
+    if (!lies_in_a_folder(name))
+      return invalid_job("worker data: " + before_nul(name) +
+                         " is not a path inside the job's directory");
+    if (spec.staging == StagingMode::none)
+      return invalid_job("worker data: a link cannot be created with --no-stage. Remove =" + name);
+  }
+  return success();
+}
+
 Status validate_batch(const JobSpec& spec) {
   const BatchScript* batch = spec.batch->get();
   if (batch == nullptr) return success();
@@ -318,12 +338,15 @@ Status validate(const JobSpec& spec) {
   const Status checks[] = {validate_command(spec.command), validate_name(spec.name),
                            validate_env(spec.env),         validate_stage(spec),
                            validate_outputs(spec.outputs), validate_inputs(spec),
-                           validate_batch(spec),           validate_stop(spec)};
+                           validate_batch(spec),           validate_stop(spec),
+                           validate_worker_data(spec)};
   for (const Status& check : checks) {
     if (!check.ok()) return check;
   }
   if (spec.time_limit && *spec.time_limit <= Duration{})
     return invalid_job("time limit: must be greater than zero");
+  if (*spec.python_path && holds_nul(**spec.python_path))
+    return invalid_job("PYTHONPATH: contains a NUL byte");
   if (spec.umask->value_or(0) > 0777) return invalid_job("umask: must be at most 0777");
   return success();
 }
@@ -517,7 +540,7 @@ std::vector<EnvironmentVariable> slurm_variables_of(const Array& array) {
 }
 
 JobDescription abridged(const JobDescription& job) {
-  static_assert(job_field_count == 65,
+  static_assert(job_field_count == 67,
                 "a job has a new field. Decide whether abridged() keeps it for an ended job, "
                 "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
                 "notification_for() in notification_jobs.cc passes it on");
