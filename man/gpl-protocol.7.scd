@@ -132,7 +132,7 @@ copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume
 files in checkpoints, editable installs on the submitting machine, *gpl data prune*,
 disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *--min-ready*,
 *--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
-log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
+the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -1396,6 +1396,11 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	is left holds the allocation. A job stays queued if it cannot share the slot, or if 64
 	wait there already. It is refused if the slot has ended.
 
+*30 set gpu idleness* (placing, idleness, at)
+	Level 4. A worker reports the gpu idleness of an assignment with one task. The stage
+	stopping acts like preempt, but the attempt ends as timed out. It is refused unless
+	all nodes of the attempt were warned and the waiter is still queued.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -1590,7 +1595,7 @@ carry no known answers.
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
 submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
-parent@4)
+parent@4, gpu idle limit?@4)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1681,7 +1686,11 @@ for, serves uv@3, activation@3, os@3, has import hook@4)
 
 *held data* (set, peer, used at, pinned)
 
-*disk usage* (peer, inputs bytes, jobs bytes, copies bytes, other bytes, free bytes, is complete)
+*disk usage* (peer, inputs bytes, jobs bytes, copies bytes, other bytes, free bytes, is complete,
+caches bytes)
+
+*gpu idleness* (stage, limit, waiter)
+	Stages: active, idle, warned, stopping. _Waiter_ is the job that needs the GPUs, or 0.
 
 *transfer* (tree, peer, bytes here, all bytes)
 
@@ -1797,7 +1806,8 @@ is ephemeral@3)
 
 *signalled* (signal, core dumped, exceeded?@3)
 
-*timed out* (signal)
+*timed out* (signal, gpu idle limit@4)
+	_Gpu idle limit_ is 0 if the time limit ended the attempt.
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
 	asked to.
 
@@ -1835,7 +1845,7 @@ submitted at level@3, service?@3, failing places...@4) _(+)_
 
 	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
 	resources, lost contact, max failures, service, idle, update, quota, fair share,
-	preempted, pool. For the last seven, see
+	preempted, pool, gpu idle@4. For the last eight, see
 	*gpl-status*(1). Retry delay means that the next attempt is
 	not due yet. Keeper upgrade means that the running keepers do not support an
 	option of the job. Peer unavailable means that the job's possible peers are

@@ -7,6 +7,7 @@
 
 #include "gpl/core/container.h"
 #include "gpl/core/device.h"
+#include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/toml_table.h"
 
@@ -115,6 +116,14 @@ void read_job_limits(probe::TomlTable& table, Configuration& configuration) {
     take("max_processes", parse_process_limit(std::to_string(*count)), configuration.max_processes);
   if (const auto time = table.string("max_grace", "for example, \"2m\""))
     take("max_grace", parse_duration(*time), configuration.max_grace);
+  if (const auto size = table.string("max_cache_size", "for example, \"100G\""))
+    take("max_cache_size", parse_size(*size), configuration.max_cache_bytes);
+  if (const auto time = table.string("gpu_idle_limit", "for example, \"1h\"")) {
+    Result<Duration> limit = parse_duration(*time);
+    if (limit.ok())
+      if (Status valid = validate_gpu_idle_limit(limit.value()); !valid.ok()) limit = valid.error();
+    take("gpu_idle_limit", limit, configuration.gpu_idle_limit);
+  }
 }
 
 void read_busy_gpus(probe::TomlTable& table, Configuration& configuration) {

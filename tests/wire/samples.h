@@ -157,6 +157,8 @@ inline std::vector<Command> sample_commands() {
       command::RecordAction{{AuditEvent::Kind::cluster, 0, {1, 2}, at, "ana", "drain", "lab2"}, at},
       command::ChangePool{1, pool_change::ReleaseAllocation{2}, at},
       command::PlaceAhead{peer, fence.placing(), {JobId{13}, JobId{14}}, at},
+      command::SetGpuIdleness{
+          fence.placing(), {GpuIdleness::Stage::warned, seconds(1), JobId{13}}, at},
   };
 }
 

@@ -30,9 +30,10 @@ struct Signalled {
   Hint<3, std::optional<LimitExceeded>> exceeded = {};  ///< the reason for a SIGKILL
   friend bool operator==(const Signalled&, const Signalled&) = default;
 };
-/// Its time limit ended it.
+/// Its time limit or its GPU idle limit ended it.
 struct TimedOut {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or is not known
+  Hint<4, Duration> gpu_idle_limit = {};  ///< set if that limit ended it
   friend bool operator==(const TimedOut&, const TimedOut&) = default;
 };
 /// A person ended it.
@@ -169,6 +170,20 @@ enum class Readiness : std::uint8_t {
   unready = 0,
   ready = 1,
   unused = 2,  ///< ready, and without a connection for the service's --idle time
+};
+
+/// How close an attempt is to being stopped for its idle GPUs. See gpu_idle.h.
+struct GpuIdleness {
+  enum class Stage : std::uint8_t {
+    active = 0,    ///< within its limit, or its load is unknown
+    idle = 1,      ///< all of its GPUs have been idle for `limit`
+    warned = 2,    ///< also, `waiter` needs them
+    stopping = 3,  ///< final
+  };
+  Stage stage = Stage::active;
+  Duration limit = {};
+  JobId waiter = {};
+  friend bool operator==(const GpuIdleness&, const GpuIdleness&) = default;
 };
 
 /// What an attempt left on its worker. It was durable there before the end was reported.

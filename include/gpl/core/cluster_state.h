@@ -219,6 +219,7 @@ struct PlacedTasks {
   /// The assignment that opened its slot, if it was assigned ahead (command::PlaceAhead). When it
   /// takes over the allocation, `placed_at` becomes that time.
   Hint<4, AttemptId> slot = {};
+  Hint<4, GpuIdleness> idleness = {};  ///< the stage `stopping` implies `is_preempted`
 
   PlacingName slot_name() const { return {name.epoch, slot.is_default() ? name.attempt : *slot}; }
   Fence attempt_at(TaskId task) const { return {name.epoch, name.attempt, task}; }

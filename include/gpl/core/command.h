@@ -326,6 +326,17 @@ struct PlaceAhead {
   friend bool operator==(const PlaceAhead&, const PlaceAhead&) = default;
 };
 
+/// A worker reports a change of an attempt's idleness. Has no effect if the assignment has ended or
+/// is stopping. The stage `stopping` acts like Preempt, but the attempt ends as TimedOut. It is
+/// refused unless all nodes of the attempt were warned and the waiter is still queued.
+struct SetGpuIdleness {
+  static constexpr FeatureLevel added_in = 4;
+  PlacingName placing;
+  GpuIdleness idleness;
+  Instant at;
+  friend bool operator==(const SetGpuIdleness&, const SetGpuIdleness&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -347,7 +358,8 @@ struct Commands
                    command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
                    command::SetReadiness, command::ReplaceReplicas, command::Wake,
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
-                   command::RecordAction, command::ChangePool, command::PlaceAhead> {};
+                   command::RecordAction, command::ChangePool, command::PlaceAhead,
+                   command::SetGpuIdleness> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

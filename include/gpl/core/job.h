@@ -342,6 +342,8 @@ struct JobDescription {
   Hint<4, bool> assigns_ahead = {};
   /// The job that submitted this one, and may be waiting for it. It affects only placement.
   Hint<4, JobId> parent = {};
+  /// An attempt whose GPUs are idle for this long is stopped if another job waits for them.
+  Since<4, std::optional<Duration>> gpu_idle_limit = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 
@@ -416,6 +418,8 @@ inline constexpr std::size_t most_dependencies = 1024;
 
 /// Whether the description makes sense by itself: Code::invalid names the field and the value.
 Status validate(const JobDescription& description);
+/// Code::invalid unless it is from 1 second to 365 days.
+Status validate_gpu_idle_limit(Duration limit);
 /// The part of `validate` that refuses the kinds of job that cannot run in an image.
 Status validate_container_job(const JobDescription& job);
 

@@ -1,5 +1,7 @@
 #pragma once
 
+#include "gpl/core/feature_level.h"
+
 /// The status of a job as typed values. Messages are for people: no program parses them.
 /// The enumerator names appear in JSON output and must not change.
 namespace gpl {
@@ -32,7 +34,10 @@ enum class JobReason {
   fair_share,    ///< it waits for resources, and another queue goes first
   preempted,     ///< it is stopping, or has just stopped, to make room for another job
   pool,          ///< it waits for a pool to start a worker
+  gpu_idle,      ///< its GPUs have been idle for longer than its GPU idle limit
 };
+template <>
+inline constexpr AddedEnumerator<JobReason> added<JobReason::gpu_idle> = {4, JobReason::none, true};
 
 enum class CheckpointState {
   disabled,  ///< the job has no --checkpoint

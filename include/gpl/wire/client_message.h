@@ -661,6 +661,7 @@ struct DiskUsage {
   std::uint64_t other_bytes = 0;
   std::uint64_t free_bytes = 0;
   bool is_complete = true;  ///< otherwise measuring took too long, and the sizes are lower bounds
+  std::uint64_t caches_bytes = 0;  ///< the cache directories of jobs
 };
 struct DataSets {
   std::vector<HeldData> held;

@@ -470,6 +470,12 @@ Status validate(const JobDescription& job) {
         "tty: a terminal requires a job with a single task that reads standard input");
   if (*job.preemptible && (is_service(job) || job.spec.pass_stdin))
     return invalid_description("preemptible: cannot be combined with --stdin, --tty or a service");
+  if (const std::optional<Duration>& limit = *job.gpu_idle_limit) {
+    if (is_service(job))
+      return invalid_description("gpu-idle-limit: does not apply to a service. Use --idle");
+    if (Status valid = validate_gpu_idle_limit(*limit); !valid.ok())
+      return invalid_description("gpu-idle-limit: " + valid.error().message);
+  }
   if (job.spec.pass_stdin && is_array)
     return invalid_description("stdin: the tasks of an array cannot share standard input");
   if (is_gang(job) && (job.spec.pass_stdin || job.spec.calls || job.max_failures))
@@ -539,8 +545,13 @@ std::vector<EnvironmentVariable> slurm_variables_of(const Array& array) {
           {"SLURM_ARRAY_TASK_MAX", std::to_string(array.tasks.last.value)}};
 }
 
+Status validate_gpu_idle_limit(Duration limit) {
+  if (limit >= seconds(1) && limit <= seconds(std::int64_t{365} * 86400)) return success();
+  return Error{Code::invalid, "must be from 1s to 365d"};
+}
+
 JobDescription abridged(const JobDescription& job) {
-  static_assert(job_field_count == 67,
+  static_assert(job_field_count == 68,
                 "a job has a new field. Decide whether abridged() keeps it for an ended job, "
                 "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
                 "notification_for() in notification_jobs.cc passes it on");

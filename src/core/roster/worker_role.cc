@@ -15,6 +15,8 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
   if (const auto* ready = std::get_if<command::SetReadiness>(&command))
     return ready->attempt.attempt;
   if (const auto* stop = std::get_if<command::Preempt>(&command)) return stop->placing.attempt;
+  if (const auto* idle = std::get_if<command::SetGpuIdleness>(&command))
+    return idle->placing.attempt;
   return std::nullopt;
 }
 

@@ -274,7 +274,8 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
                                       : !placed.replica.is_default())
       return wrong(name + " is not a valid replica");
     // An ephemeral worker, which may have left since, can hand back any job.
-    if (*placed.is_preempted && !*job->description->preemptible && !state.roster->is_in_use())
+    if (*placed.is_preempted && !*job->description->preemptible && !state.roster->is_in_use() &&
+        placed.idleness->stage != GpuIdleness::Stage::stopping)
       return wrong(name + " is preempted, but its job is not preemptible");
     for (const TaskRange& range : placed.cancelled)
       if (common_tasks(placed.tasks, range) != std::vector{range})

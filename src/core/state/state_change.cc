@@ -283,6 +283,12 @@ void note_tries(State& state, const RetriedTasks& run) {
   add_run(state.retried, run);
 }
 
+/// Lengthens the pause before a retry, so that it does not take idle GPUs back from their waiter.
+std::uint32_t extra_doublings(const Outcome& outcome) {
+  const auto* timed_out = std::get_if<TimedOut>(&outcome);
+  return timed_out != nullptr && !timed_out->gpu_idle_limit.is_default() ? 5 : 0;
+}
+
 bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
   if (is_success(outcome) || std::holds_alternative<Cancelled>(outcome)) return false;
   return job.retry_on.empty() || std::find(job.retry_on.begin(), job.retry_on.end(),
@@ -310,7 +316,7 @@ void StateChange::end_or_try_again(const Part& part, const Outcome& outcome) {
     }
     ++run.count;
     note_tries(state_, run);
-    queue_again(alike, try_again_from(at_, run.count));
+    queue_again(alike, try_again_from(at_, run.count + extra_doublings(outcome)));
   }
 }
 
@@ -362,7 +368,8 @@ void StateChange::end_try(JobId id) {
   if (!is_lost && !job.gang->was_refused) ++job.gang->failures;
   for (const Instant from : waiting_from(state_.waiting, id))
     take_runs(state_.waiting, id, all, from);
-  add_run(state_.waiting, WaitingTasks{id, all, try_again_from(at_, job.gang->number)});
+  add_run(state_.waiting,
+          WaitingTasks{id, all, try_again_from(at_, job.gang->number + extra_doublings(outcome))});
 }
 
 namespace {
@@ -436,6 +443,15 @@ bool has_run(const Outcome& outcome) {
          std::holds_alternative<TimedOut>(outcome);
 }
 
+/// The outcome of an attempt that its GPU idle limit has stopped, or nothing. An attempt that ended
+/// by itself first keeps its own.
+std::optional<Outcome> idle_outcome_of(const PlacedTasks& placed, const Outcome& reported) {
+  const auto* stopped = std::get_if<Cancelled>(&reported);
+  if (stopped == nullptr || placed.idleness->stage != GpuIdleness::Stage::stopping)
+    return std::nullopt;
+  return TimedOut{stopped->signal, placed.idleness->limit};
+}
+
 /// The tasks among `tasks` that started, or may have started, before they ended in this way.
 std::optional<TaskRange> started_among(const PlacedTasks& placed, TaskRange tasks,
                                        const TasksEnd& end) {
@@ -459,8 +475,11 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   if (const std::optional<TaskRange> started = started_among(placed, part.tasks, end))
     stored_tasks::record_end(state_, placed, *started, end);
   record_result(state_, placed, part.tasks, end, at_);
+  const std::optional<Outcome> idle_outcome = idle_outcome_of(placed, end.outcome);
   if (state_.jobs.find(placed.job)->gang) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
+    if (placed.idleness->stage == GpuIdleness::Stage::stopping)
+      return end_node(part, idle_outcome.value_or(end.outcome), false);
     // A node may fail because another one was preempted a moment earlier.
     const bool is_preempted =
         *placed.is_preempted && !std::holds_alternative<TimedOut>(end.outcome);
@@ -485,6 +504,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     const Part other{part.placing, range};
     if (const auto* lost = std::get_if<Lost>(&end.outcome))
       lose_recorded({other}, *lost);
+    else if (idle_outcome)
+      end_or_try_again(other, *idle_outcome);
     else if (*placed.is_preempted && std::holds_alternative<Cancelled>(end.outcome))
       queue_preempted(other, started_among(placed, range, end).has_value());
     else if (end.refusal == TasksEnd::Refusal::given_back || may_begin_elsewhere(other, end))

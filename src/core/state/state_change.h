@@ -122,6 +122,7 @@ Status apply(State& state, const command::Submit& submit, Effect& effect);
 Status apply(State& state, const command::Place& place, Effect& effect);
 Status apply(State& state, const command::PlaceGang& place, Effect& effect);
 Status apply(State& state, const command::PlaceAhead& place, Effect& effect);
+Status apply(State& state, const command::SetGpuIdleness& set, Effect& effect);
 Status apply(State& state, const command::Start& start, Effect& effect);
 Status apply(State& state, const command::Report& report, Effect& effect);
 Status apply(State& state, const command::Cancel& cancel, Effect& effect);
