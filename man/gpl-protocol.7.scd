@@ -1595,7 +1595,8 @@ carry no known answers.
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
 submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
-parent@4, gpu idle limit?@4)
+parent@4, gpu idle limit?@4,
+builds for@4)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1661,10 +1662,18 @@ sealed@4, is session@4, worker data...?@4, python path?@4)
 
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
-platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4)
+platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
+locked?@4)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
+
+*locked environment* (file, key, options..., activation)
+	_File_ is the path of uv.lock or pixi.lock in the job's directory. _Key_ has 32 hex digits,
+	and names the environment in its owner's cache. _Options_ are passed to the tool. A worker
+	that lacks the environment reports *failed to start* with _needs build_. The state machine
+	then queues the task again, and assigns to that worker a new job whose _builds for_ names
+	the waiting one. _Build_ in the waiting job's summary names the new job.
 
 *avoidance* (busy gpus, places...)
 
@@ -1814,7 +1823,7 @@ is ephemeral@3)
 *cancelled* (signal)
 	_Signal_ is as in timed out.
 
-*failed to start* (errno, exit, message)
+*failed to start* (errno, exit, message, needs build@4)
 	_Errno_ is 0 if the cause was not a system error.
 
 *lost* (why, is gone@3)
@@ -1824,7 +1833,8 @@ is ephemeral@3)
 started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, where...,
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
 description?, failed tasks..., cancelled, checkpoint, is own, status@3, user@3, copies?@3,
-submitted at level@3, service?@3, failing places...@4) _(+)_
+submitted at level@3, service?@3, failing places...@4,
+build@4) _(+)_
 	_State_ is one of the strings queued, held, blocked, starting, running and ended.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
 	behind the first 10,000. _Left out bytes_ counts dropped output. _Description_ is
@@ -1845,7 +1855,7 @@ submitted at level@3, service?@3, failing places...@4) _(+)_
 
 	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
 	resources, lost contact, max failures, service, idle, update, quota, fair share,
-	preempted, pool, gpu idle@4. For the last eight, see
+	preempted, pool, gpu idle@4, environment@4. For the last nine, see
 	*gpl-status*(1). Retry delay means that the next attempt is
 	not due yet. Keeper upgrade means that the running keepers do not support an
 	option of the job. Peer unavailable means that the job's possible peers are

@@ -46,6 +46,8 @@ struct FailedToStart {
   int errno_value = 0;  ///< the system's reason, 0 when it was not the system's
   int exit = 125;       ///< 126 not executable, 127 not found, 125 gpl itself could not
   std::string message;  ///< for a person
+  /// The worker lacks the job's locked environment. The task waits for a build, and has not failed.
+  Hint<4, bool> needs_build = {};
   friend bool operator==(const FailedToStart&, const FailedToStart&) = default;
 };
 /// What became of the command is not known.

@@ -45,6 +45,14 @@ struct RefusedBy {
   friend bool operator==(const RefusedBy&, const RefusedBy&) = default;
 };
 
+/// The latest job that was to build another job's locked environment on a peer.
+struct EnvironmentBuild {
+  PeerId peer;
+  JobId job;
+  std::uint32_t count = 0;  ///< of builds since a task last ran there
+  friend bool operator==(const EnvironmentBuild&, const EnvironmentBuild&) = default;
+};
+
 /// The latest try of a gang. Tasks that are over, or were not needed, wait for the others.
 struct GangTry {
   PlacingName name;  ///< that of node 0
@@ -143,6 +151,7 @@ struct JobRecord {
   Hint<4, std::vector<StoredTasks>> earlier_attempts = {};
   Hint<4, std::vector<PeerId>> input_copies = {};  ///< hold its trees and secrets, besides its home
   Hint<4, std::vector<PeerId>> full_peers = {};    ///< had no room for a copy of its data
+  Hint<4, std::vector<EnvironmentBuild>> builds = {};  ///< one for each peer, oldest first
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.

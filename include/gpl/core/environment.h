@@ -73,6 +73,15 @@ struct JobPython {
   friend bool operator==(const JobPython&, const JobPython&) = default;
 };
 
+/// An environment that uv or pixi builds on each worker, from a lock file among the job's files.
+struct LockedEnvironment {
+  std::string file;  ///< uv.lock or pixi.lock, by its path in the job's directory
+  std::string key;   ///< a digest, in hex, of everything in the job that affects the build
+  std::vector<std::string> options = {};  ///< for the tool: Python version, extras and the like
+  std::string activation = {};            ///< as in JobPython
+  friend bool operator==(const LockedEnvironment&, const LockedEnvironment&) = default;
+};
+
 /// Of a machine's environments the one that is the job's; null: none.
 const PythonEnvironment* same_as(const JobPython& python,
                                  const std::vector<PythonEnvironment>& environments);

@@ -344,6 +344,8 @@ struct JobDescription {
   Hint<4, JobId> parent = {};
   /// An attempt whose GPUs are idle for this long is stopped if another job waits for them.
   Since<4, std::optional<Duration>> gpu_idle_limit = {};
+  /// Set in a job that builds the locked environment of this other job; never by a client.
+  Since<4, JobId> builds_for = {};
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 
@@ -353,6 +355,7 @@ inline constexpr std::size_t job_field_count =
     member_count<JobSpec> + member_count<Requirement> + member_count<JobDescription>;
 
 inline bool is_notification(const JobDescription& job) { return !job.notifies.is_default(); }
+inline bool is_build(const JobDescription& job) { return !job.builds_for.is_default(); }
 inline bool is_gang(const JobDescription& job) { return std::holds_alternative<Gang>(job.shape); }
 inline bool is_service(const JobDescription& job) {
   return std::holds_alternative<Service>(job.shape);

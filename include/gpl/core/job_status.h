@@ -35,9 +35,13 @@ enum class JobReason {
   preempted,     ///< it is stopping, or has just stopped, to make room for another job
   pool,          ///< it waits for a pool to start a worker
   gpu_idle,      ///< its GPUs have been idle for longer than its GPU idle limit
+  environment,   ///< its environment is being built from a lock file
 };
 template <>
 inline constexpr AddedEnumerator<JobReason> added<JobReason::gpu_idle> = {4, JobReason::none, true};
+template <>
+inline constexpr AddedEnumerator<JobReason> added<JobReason::environment> = {
+    4, JobReason::resources, true};
 
 enum class CheckpointState {
   disabled,  ///< the job has no --checkpoint

@@ -104,6 +104,7 @@ struct Requirement {
   Since<4, std::vector<std::string>> exclude = {};  ///< names or IDs of peers
   /// Set only in the scheduler's own copy. A submitted requirement that has it is invalid.
   Hint<4, Boxed<Avoidance>> avoid = {};
+  Since<4, Boxed<LockedEnvironment>> locked = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

@@ -485,6 +485,7 @@ struct JobSummary {
   Hint<3, Boxed<ServiceSummary>> service = {};
   /// The places where it kept failing although it works elsewhere.
   Hint<4, std::vector<FailingPlace>> failing_places = {};
+  Hint<4, JobId> build = {};  ///< the latest job that builds or built its locked environment
 };
 struct JobList {
   std::vector<JobSummary> jobs;

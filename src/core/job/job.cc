@@ -551,7 +551,7 @@ Status validate_gpu_idle_limit(Duration limit) {
 }
 
 JobDescription abridged(const JobDescription& job) {
-  static_assert(job_field_count == 68,
+  static_assert(job_field_count == 70,
                 "a job has a new field. Decide whether abridged() keeps it for an ended job, "
                 "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
                 "notification_for() in notification_jobs.cc passes it on");
@@ -574,6 +574,7 @@ JobDescription abridged(const JobDescription& job) {
   row.checkpoint = job.checkpoint;
   row.submitted_by = job.submitted_by;
   row.notifies = job.notifies;
+  row.builds_for = job.builds_for;
   return row;
 }
 
