@@ -1620,7 +1620,9 @@ sealed@4, is session@4, worker data...?@4, python path?@4)
 	libsodium sealed box for that key. The box holds each value of _env_, followed by a NUL
 	byte, and then _calls_. Those values and _calls_ are empty in the spec.
 	A job with _is session_ runs the sshd of *gpl-dev*(1) instead of its command.
-	_Python path_ replaces PYTHONPATH in _env_. Its relative entries are in the job's directory.
+	_Python path_ has a colon-separated entry for each one of PYTHONPATH in _env_: the path of
+	its copy in the job's directory, or nothing. A copy that starts with ./ is searched before
+	the original, and any other after it.
 
 *worker data* (path, name)
 	A peer refuses the job unless the absolute _path_ is readable there. If _name_ is

@@ -137,7 +137,7 @@ struct JobSpec {
   /// A development session: it runs an sshd on its `port`, and `command` is only for listings.
   Since<4, bool> is_session = {};
   Since<4, Boxed<std::vector<WorkerData>>> worker_data = {};
-  /// Replaces the PYTHONPATH of `env`. Its relative entries are in the job's directory.
+  /// For each entry of PYTHONPATH in `env`, its copy in the job's directory. See gpl-protocol(7).
   Hint<4, Boxed<std::string>> python_path = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
