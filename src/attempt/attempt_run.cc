@@ -15,6 +15,7 @@
 #include "attempt/isolation/errands.h"
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_view.h"
+#include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/terminal.h"
@@ -111,6 +112,24 @@ void AttemptRun::confine(const ResourceLimits& limits, Boxed<Isolation> isolatio
   // The directory that an earlier attempt has left belongs to the worker.
   if (isolation_ && std::exchange(has_temp_folder_, false))
     site_.removal.remove_temp_folder(std::exchange(temp_folder_, TempFolder::plan()));
+}
+
+void AttemptRun::use_cache_of(const Submitter& owner) {
+  std::string key = cache_owner_key(owner);
+  // Code that was cached under one account must not run under another.
+  if (isolation_) key += " as " + std::to_string(isolation_->account.uid);
+  cache_ = JobCache::open(site_.options.state_folder, key, site_.caches).value_or(nullptr);
+}
+
+bool AttemptRun::lock_cache() { return !cache_ || cache_->try_lock(); }
+
+/// The mount lasts as long as the namespace, which spares later attempts a request to the helper.
+void AttemptRun::mount_cache() {
+  const Status mounted =
+      space_->mount({posix::JobMount::Kind::writable, cache_->path(), cache_->path()});
+  if (mounted.ok()) return;
+  note("the job runs without a cache directory: " + mounted.error().message);
+  cache_.reset();
 }
 
 void AttemptRun::enter(std::shared_ptr<JobNamespace> space) {
@@ -285,6 +304,7 @@ void AttemptRun::step(Moment now) {
   carry(now);
   if (phase_ != Phase::closing || !take_rest(now)) return;
   phase_ = Phase::over;
+  cache_.reset();
   if (const auto* exited = std::get_if<Exited>(&*outcome_); container_ && exited != nullptr)
     if (auto failure = container_->find_start_failure(exited->code, sole_error_output()))
       outcome_ = std::move(*failure);
@@ -317,7 +337,7 @@ std::optional<Moment> AttemptRun::wake_at(Moment now) const {
 /// Whoever holds a device may hold it for long: the attempt waits, and holds nothing meanwhile.
 void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
-  if (awaits_hiding_check()) return;
+  if (awaits_hiding_check() || !lock_cache()) return;
   if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
   const std::uint16_t fixed_port = fixed_port_of(order_.description);
   awaits_port_ = fixed_port != 0 && is_port_taken(fixed_port);
@@ -342,7 +362,8 @@ void AttemptRun::place(Moment now) {
 bool AttemptRun::make_ready() {
   const bool chooses_devices =
       order_.allocation.devices.empty() && order_.description.requirement.gpus > 0;
-  return phase_ == Phase::placing && !chooses_devices && !awaits_hiding_check() && prepare().ok();
+  return phase_ == Phase::placing && !chooses_devices && !awaits_hiding_check() && lock_cache() &&
+         prepare().ok();
 }
 
 void AttemptRun::line_up(AttemptRun& before) {
@@ -432,18 +453,21 @@ Status AttemptRun::prepare_command() {
   if (isolation_ && !mounts_)
     if (Status isolated = isolate(""); !isolated.ok()) return isolated;
   if (!isolation_ && !view_) mount("");
+  if (isolation_ && cache_) mount_cache();
   // The source of the first mount is the private copy, or the lower layer of its overlay.
   Result<posix::Command> command =
       command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,
                  mounts_ ? mounts_->mounts().front().source : visible_work_path(), other_cards_,
                  port_, isolation_ ? std::optional(isolation_->account) : std::nullopt);
   if (!command.ok()) return command.error();
+  if (cache_) cache_->add_variables(command.value().environment);
   if (view_) command.value().view = view_->holder().pid;
   const std::optional<TerminalSize>& terminal = order_.description.spec.terminal;
   if (*order_.description.requirement.image) {
     auto container = ContainerLaunch::prepare(order_, site_, limits_, command.value());
     if (!container.ok()) return container.error();
     container_ = std::make_unique<ContainerLaunch>(std::move(container).value());
+    if (cache_) container_->share_directory(cache_->path());
     container_->wrap(command.value(), terminal.has_value());
   }
   if (terminal) give_terminal(*terminal, command.value().argv);
@@ -510,6 +534,7 @@ Launch AttemptRun::common_launch() const {
   Launch launch;
   launch.command = command_;
   launch.locks = {folder_.descriptor()};
+  if (cache_) launch.locks.push_back(cache_->descriptor());
   launch.umask = *order_.description.spec.umask;
   launch.limits = limits_;
   launch.is_container = container_ != nullptr;

@@ -204,6 +204,10 @@ void ContainerLaunch::configure_docker(const ResourceLimits& limits) {
   if (limits.processes > 0) add_arguments({"--pids-limit=" + std::to_string(limits.processes)});
 }
 
+void ContainerLaunch::share_directory(const std::string& path) {
+  add_arguments({bind_mount_option(path, path)});
+}
+
 void ContainerLaunch::wrap(posix::Command& command, bool has_terminal) const {
   std::vector<std::string> prefix = arguments_;
   if (has_terminal && !is_apptainer_like(runtime_))

@@ -26,6 +26,8 @@ class ContainerLaunch {
                                          const ResourceLimits& limits,
                                          const posix::Command& command);
 
+  /// Makes a directory of the host writable at the same path.
+  void share_directory(const std::string& path);
   /// Replaces the arguments and the environment.
   void wrap(posix::Command& command, bool has_terminal) const;
 

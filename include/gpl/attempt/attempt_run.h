@@ -28,6 +28,7 @@
 namespace gpl::attempt {
 
 class ContainerLaunch;
+class JobCache;
 class MountSet;
 class MountView;
 class SaveEvents;
@@ -105,6 +106,7 @@ struct AttemptSite {
   std::map<PathTest, bool> tested_paths = {};  ///< by a keeper, in the background
   /// See HeldAttempts::kill_at. Empty: no attempt has a lease.
   std::function<std::optional<Moment>(const Fence&)> kill_at = {};
+  std::map<std::string, std::weak_ptr<JobCache>> caches = {};  ///< see JobCache::open
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output
@@ -122,6 +124,8 @@ class AttemptRun {
 
   /// Must be called before `mount` and `begin`.
   void confine(const ResourceLimits& limits, Boxed<Isolation> isolation);
+  /// Gives it the cache directory of `owner`. Call it after `confine`, and before `begin`.
+  void use_cache_of(const Submitter& owner);
   /// Null unless it runs under an account of its own.
   const Isolation* isolation() const { return isolation_.get(); }
   /// Which device nodes it must not see depends on a test that is still running.
@@ -249,6 +253,8 @@ class AttemptRun {
   Outcome start_failure(const posix::SpawnFailure& failure) const;
   Status prepare();
   Status prepare_command();
+  bool lock_cache();
+  void mount_cache();
   Status check_cards();
   Status choose_port();
   Status launch(const std::vector<posix::Fd>& device_locks);
@@ -276,6 +282,7 @@ class AttemptRun {
   std::shared_ptr<JobNamespace> space_;
   std::unique_ptr<MountSet> mounts_;  ///< in `space_`
   std::unique_ptr<ContainerLaunch> container_;
+  std::shared_ptr<JobCache> cache_;
   std::string temp_folder_;
   bool has_temp_folder_ = false;
   posix::Fd temp_folder_lock_;

@@ -75,7 +75,7 @@ struct Configuration {
   std::optional<std::vector<ContainerRuntime>> container_runtimes;
   bool has_devices = false;                     ///< the file sets `devices`, even if to all of them
   std::optional<Duration> gpu_idle_limit = {};  ///< for all jobs; a job may set a shorter one
-  /// For the cache directories of all owners together. If unset, a tenth of the disk.
+  /// For the cache directories of all owners together. See attempt::CacheLimits.
   std::optional<std::uint64_t> max_cache_bytes = {};
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };

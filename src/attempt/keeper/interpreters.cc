@@ -126,7 +126,7 @@ struct Interpreters::Interpreter {
     }
     launch.stdio = {its.get(), launch.stdio.err, launch.stdio.err};
     launch.locks.erase(launch.locks.begin());
-    has_devices = !launch.locks.empty();
+    has_devices = !devices.empty();
     launch.mark.clear();
     launch.mark_to = -1;
     return guard.start(launch);

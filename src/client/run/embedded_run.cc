@@ -1,4 +1,5 @@
 #include "gpl/client/embedded_run.h"
+#include "gpl/attempt/cache_eviction.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -462,6 +463,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   {
     EmbeddedAttempt attempt(keeper.site(), std::move(order), std::move(run.folder), temp_folder,
                             targets, voice);
+    attempt.use_cache_of({});
     attempt.begin(std::move(request.secrets));
     keeper.run(attempt);
     cards.stop();
@@ -482,6 +484,10 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   report.results =
       settle(runs.value(), run, request, place.staged().entries, taken_at, *report.outcome, voice);
   if (!report.results.complete && report.exit_status == 0) report.exit_status = 125;
+  if (const Status trimmed =
+          attempt::trim_caches_if_due(state_folder, configuration.max_cache_bytes);
+      !trimmed.ok())
+    voice.say("warning: " + trimmed.error().message);
   return report;
 }
 
