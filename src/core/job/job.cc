@@ -551,10 +551,11 @@ Status validate_gpu_idle_limit(Duration limit) {
 }
 
 JobDescription abridged(const JobDescription& job) {
-  static_assert(job_field_count == 70,
-                "a job has a new field. Decide whether abridged() keeps it for an ended job, "
-                "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
-                "notification_for() in notification_jobs.cc passes it on");
+  static_assert(
+      job_field_count == 70,
+      "a job has a new field. Decide whether abridged() keeps it for an ended job, "
+      "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
+      "notification_for() in notification_jobs.cc and build_for() in build_jobs.cc pass it on");
   JobDescription row;
   row.spec.command = shortened(job.spec.command);
   row.spec.name = job.spec.name;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/core/locked_environment.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -321,6 +322,7 @@ static Status validate_carried(const Requirement& requirement) {
 
 Status validate(const Requirement& requirement) {
   if (Status carried = validate_carried(requirement); !carried.ok()) return carried;
+  if (Status locked = validate_locked(requirement); !locked.ok()) return locked;
   if (Status exclusions = check_exclusions(requirement); !exclusions.ok()) return exclusions;
   if (requirement.gpus < 0) return invalid_requirement("--gpus cannot be negative");
   if (requirement.gpus == 0 &&

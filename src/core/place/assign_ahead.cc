@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/place/card_fitness.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/scheduler.h"
@@ -36,7 +37,8 @@ bool is_ready(const ClusterState& state, JobId job, Instant now) {
 /// A job that has failed or was refused needs a pass to choose its place.
 bool can_go_ahead(const ClusterState& state, const JobRecord& job, Instant now) {
   return allows_assigning_ahead(*job.description) && job.refused_by.empty() &&
-         !*job.failure_history && is_ready(state, job.id, now);
+         running_build(state, job) == nullptr && !*job.failure_history &&
+         is_ready(state, job.id, now);
 }
 
 /// How many such jobs a slot takes, by the run time of the submitter's latest similar jobs.

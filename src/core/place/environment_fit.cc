@@ -408,9 +408,11 @@ std::vector<Reason> judge_own_python(const Requirement& requirement, const PeerV
 void choose_environment(const Requirement& requirement, const PeerView& peer, Placement& placement,
                         std::vector<Reason>& reasons) {
   if (!requirement.wants_environment() && !requirement.python) return;
-  const std::vector<Reason> lacks = requirement.python
-                                        ? judge_own_python(requirement, peer, placement)
-                                        : judge_environments(requirement, peer, placement);
+  // The client checks the frameworks of a locked environment against the lock file.
+  const std::vector<Reason> lacks =
+      requirement.python    ? judge_own_python(requirement, peer, placement)
+      : *requirement.locked ? std::vector<Reason>()
+                            : judge_environments(requirement, peer, placement);
   reasons.insert(reasons.end(), lacks.begin(), lacks.end());
   for (const FrameworkWish& wish : requirement.frameworks) {
     if (wish.backend && !usable_device(peer, *wish.backend)) {

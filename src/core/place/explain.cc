@@ -30,7 +30,9 @@ std::string describe(const Requirement& requirement, const Placement& placement,
     }
     parts.push_back(std::move(id));
   }
-  if (placement.environment) {
+  if (*requirement.locked) {
+    parts.push_back("environment from " + (*requirement.locked)->file);
+  } else if (placement.environment) {
     parts.push_back("environment " + peer.environments[*placement.environment].name);
   } else if (requirement.python) {
     parts.push_back("environment " + requirement.python->environment.name +

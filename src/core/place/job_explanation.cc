@@ -7,6 +7,7 @@
 
 #include "core/place/explanation_parts.h"
 #include "core/place/steering.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/links.h"
@@ -221,6 +222,9 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
   } else if (const std::optional<Wait> wait = service_wait(state, *job)) {
     explanation.verdict = Verdict::blocked;
     explanation.headline = (wait->reason == JobReason::idle ? "idle: " : "blocked: ") + wait->text;
+  } else if (const std::string build = format_build_wait(state, *job); !build.empty()) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + build;
   } else if (std::string port = format_port_wait(state, *job, now); !port.empty()) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = std::move(port);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/state/failure_change.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 
@@ -116,7 +117,7 @@ class ReplacementPlanner {
 
   /// Whether no replica of this version is starting or stopping.
   bool is_settled() const {
-    return job_.service_state().reservations.empty() &&
+    return job_.service_state().reservations.empty() && running_build(state_, job_) == nullptr &&
            std::ranges::all_of(state_.placed_of(job_.id), [&](AttemptId id) {
              const PlacedTasks& placed = *state_.find_placed(id);
              return has_proven_itself(placed) || state_.find_peer(placed.peer)->down_at;

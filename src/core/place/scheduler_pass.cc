@@ -9,6 +9,7 @@
 
 #include "core/place/steering.h"
 #include "core/state/state_change.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/links.h"
@@ -127,6 +128,7 @@ TaskRange PassAtWork::Remaining::take_batch() {
 PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaining,
                                         bool counts_checks) {
   if (remaining.ready.empty() || remaining.assignments == 0) return Look::done;
+  if (awaits_builds(*state_, job)) return Look::done;
   if (!ledger_.allows(job, demand_of(*job.description))) {
     if (ledger_.may_earmark(job) && !is_impossible(place_of(job))) ledger_.earmark(job);
     return Look::capped;
@@ -145,7 +147,9 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
   ++looked_;
   const auto room = find_room(wish, job);
   if (!room && place_on_trial(job, steering, remaining)) return Look::placed;
-  if (!room) return job.refused_by.empty() ? Look::stuck : Look::refused;
+  if (!room)
+    return job.refused_by.empty() && running_build(*state_, job) == nullptr ? Look::stuck
+                                                                            : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
   const Allocation& allocation = *wish.seen[*room].allocation;
   places_.push_back(
@@ -234,6 +238,7 @@ void PassAtWork::keep_connected(std::vector<std::size_t>& rooms, std::size_t wan
 
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
   const PeerId peer = search_.rooms()[room].peer();
+  if (running_build(*state_, job, peer) != nullptr) return true;
   if (!keeper_supports(state_->find_peer(peer)->offer, *job.description)) return true;
   if (*state_->find_peer(peer)->offer.ephemeral && !job.may_run_on_ephemeral()) return true;
   if (!has_time_for(state_->find_peer(peer)->offer, job.description->spec.time_limit, now_))
@@ -427,7 +432,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
   });
   wish.never_alone = candidates.empty() && fits_lifetimes && record.refused_by.empty() &&
-                     fixed_port_of(job) == 0 && job.services->empty() &&
+                     record.builds->empty() && fixed_port_of(job) == 0 && job.services->empty() &&
                      format_keeper_wait(*state_, job).empty();
   return std::nullopt;
 }

@@ -7,6 +7,7 @@
 
 #include "core/place/explanation_parts.h"
 #include "core/pool/pool_explanation.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/links.h"
@@ -153,6 +154,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
   const std::vector<Dependency> blocking = state.blocked_by(id);
   if (!blocking.empty()) return {JobReason::dependency, wait_for_jobs(blocking)};
   if (std::optional<Wait> wait = service_wait(state, job)) return std::move(*wait);
+  if (std::string build = format_build_wait(state, job); !build.empty())
+    return {JobReason::environment, std::move(build)};
   if (const auto at = state.ready_at(id); at && !is_due(*at, now))
     return {pauses_after_preemption(job) ? JobReason::preempted : JobReason::retry_delay,
             format_last_attempt(job) + ", retrying in " + format_short(*at - now)};

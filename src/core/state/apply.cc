@@ -105,6 +105,10 @@ Status check_submit(const State& state, const JobDescription& job) {
   if (!valid.ok()) return valid;
   if (is_notification(job))
     return Error{Code::invalid, "a notification cannot be submitted or rerun by itself"};
+  if (is_build(job))
+    return Error{Code::invalid,
+                 "the build of an environment cannot be submitted or rerun by itself. Rerun " +
+                     name_of_job(*job.builds_for)};
   for (const Dependency& dependency : job.after) {
     if (state.jobs.find(dependency.job) == nullptr) {
       Error error = no_such_job(dependency.job);

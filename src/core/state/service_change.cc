@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/place/card_fitness.h"
+#include "core/state/build_jobs.h"
 #include "core/state/outcome_text.h"
 #include "gpl/core/text.h"
 
@@ -110,6 +111,10 @@ void ServiceChange::resized(JobId id) {
 void ServiceChange::end_replica(const PlacedTasks& placed, const TasksEnd& end) {
   const JobId id = placed.job;
   const StateChange::Part part{placed.name.attempt, placed.tasks.front()};
+  if (asks_for_build(end.outcome) && !*placed.replica->is_outgoing) {
+    change_.queue_again(part, {});
+    return state_.index.touch(job(id));
+  }
   const bool refused_before =
       std::ranges::count(job(id).refused_by, RefusedBy{placed.peer, {}}) > 0;
   const bool goes_elsewhere = change_.may_begin_elsewhere(part, end) && !refused_before;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "core/state/account_change.h"
+#include "core/state/build_jobs.h"
 #include "core/state/dependencies.h"
 #include "core/state/failure_change.h"
 #include "core/state/outcome_text.h"
@@ -366,6 +367,7 @@ void StateChange::end_try(JobId id) {
   if (job.cancelled && !is_success(outcome)) return end_waiting(id, all, cancelled_by(outcome));
   if (!again) return end_waiting(id, all, outcome);
   if (!is_lost && !job.gang->was_refused) ++job.gang->failures;
+  if (asks_for_build(outcome)) --job.gang->number;  // no rank has started
   for (const Instant from : waiting_from(state_.waiting, id))
     take_runs(state_.waiting, id, all, from);
   add_run(state_.waiting,
@@ -474,6 +476,9 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   if (end.began || has_run(end.outcome)) note_run(placed.job, part.tasks, part.placing);
   if (const std::optional<TaskRange> started = started_among(placed, part.tasks, end))
     stored_tasks::record_end(state_, placed, *started, end);
+  // A build is of use only on its own peer, so it is never queued again.
+  if (is_build(*state_.jobs.find(placed.job)->description)) return this->end(part, end.outcome);
+  const bool awaits_build = update_builds(state_, *this, placed, end, at_);
   record_result(state_, placed, part.tasks, end, at_);
   const std::optional<Outcome> idle_outcome = idle_outcome_of(placed, end.outcome);
   if (state_.jobs.find(placed.job)->gang) {
@@ -486,7 +491,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     const bool is_returned = end.refusal == TasksEnd::Refusal::given_back &&
                              may_return_nodes(*state_.jobs.find(placed.job));
     return end_node(part, end.outcome,
-                    is_preempted || is_returned || may_begin_elsewhere(part, end));
+                    is_preempted || is_returned || awaits_build || may_begin_elsewhere(part, end));
   }
   if (is_service(*state_.jobs.find(placed.job)->description)) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
@@ -508,7 +513,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
       end_or_try_again(other, *idle_outcome);
     else if (*placed.is_preempted && std::holds_alternative<Cancelled>(end.outcome))
       queue_preempted(other, started_among(placed, range, end).has_value());
-    else if (end.refusal == TasksEnd::Refusal::given_back || may_begin_elsewhere(other, end))
+    else if (awaits_build || end.refusal == TasksEnd::Refusal::given_back ||
+             may_begin_elsewhere(other, end))
       queue_again(other, {});
     else
       end_or_try_again(other, end.outcome);

@@ -1,0 +1,106 @@
+#include "core/state/build_jobs.h"
+
+#include <algorithm>
+
+#include "gpl/core/service.h"
+
+namespace gpl {
+namespace {
+
+constexpr Duration build_time_limit = seconds(std::int64_t{4} * 3600);
+
+JobDescription build_for(const JobRecord& record) {
+  // A new field of a job fails the assertion in abridged(), which refers here.
+  const JobDescription& subject = *record.description;
+  JobDescription job;
+  // Only for listings: the keeper derives the real command from `locked`.
+  job.spec.command = {"build", (*subject.requirement.locked)->file};
+  job.spec.name = "environment-" + std::to_string(record.id.value);
+  job.spec.env = subject.spec.env;
+  job.spec.sealed = subject.spec.sealed;
+  job.spec.staging = subject.spec.staging;
+  job.spec.folder = subject.spec.folder;
+  job.spec.time_limit = build_time_limit;
+  job.tree = subject.tree;
+  job.requirement.locked = subject.requirement.locked;
+  for (const DataSet& set : subject.requirement.data)
+    if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)
+      job.requirement.data.push_back(set);
+  // The waiting jobs can go elsewhere as soon as the worker is unreachable.
+  job.on_loss = OnLoss::fail;
+  job.submitted_by = subject.submitted_by;
+  job.builds_for = record.id;
+  return job;
+}
+
+JobId find_shared_build(const State& state, const JobRecord& subject, PeerId peer) {
+  JobId found;
+  for_each_of(state.index.by_peer, peer, [&](AttemptId id) {
+    const JobRecord& other = *state.jobs.find(state.placed.find(id)->job);
+    const LockedEnvironment* locked = other.description->requirement.locked->get();
+    if (is_build(*other.description) && !other.cancelled && locked != nullptr &&
+        locked->key == (*subject.description->requirement.locked)->key &&
+        is_same_user(other.submitter, subject.submitter))
+      found = other.id;
+  });
+  return found;
+}
+
+JobId start_build(State& state, StateChange& change, const PlacedTasks& placed, Instant at) {
+  const JobRecord& subject = *state.jobs.find(placed.job);
+  const JobId id = state.counters.next_job;
+  ++state.counters.next_job.value;
+  JobRecord job;
+  job.id = id;
+  job.request = {~subject.request.high, subject.request.low + id.value};
+  while (state.index.requests.contains(job.request)) ++job.request.low;
+  job.submitter = subject.submitter;
+  job.description = std::make_shared<const JobDescription>(build_for(subject));
+  job.submitted_at = at;
+  job.submitted_at_level = state.counters.feature_level;
+  job.input_copies = subject.input_copies;
+  change.add_job(std::move(job));
+  change.place(id, {{}, placed.peer, {}});
+  return id;
+}
+
+/// The next attempt may have a new build. The tasks of an array share a failed one, or each would
+/// repeat it.
+void reset_build_count(State& state, const PlacedTasks& placed, const TasksEnd& end) {
+  if (end.refusal != TasksEnd::Refusal::none || std::holds_alternative<Cancelled>(end.outcome))
+    return;
+  JobRecord& job = state.jobs.write(placed.job);
+  const auto entry = std::ranges::find(*job.builds, placed.peer, &EnvironmentBuild::peer);
+  if (entry == job.builds->end()) return;
+  const JobRecord* build = state.jobs.find(entry->job);
+  if (!std::holds_alternative<Array>(job.description->shape) ||
+      (has_begun(end.outcome) && build != nullptr && build->failed_count == 0))
+    entry->count = 0;
+}
+
+}  // namespace
+
+bool update_builds(State& state, StateChange& change, const PlacedTasks& placed,
+                   const TasksEnd& end, Instant at) {
+  const JobRecord& job = *state.jobs.find(placed.job);
+  if (!*job.description->requirement.locked) return false;
+  if (!asks_for_build(end.outcome)) {
+    reset_build_count(state, placed, end);
+    return false;
+  }
+  const PeerRecord& peer = *state.peers.find(placed.peer);
+  if (job.cancelled || peer.down_at || !peer.offer.closed.empty()) return true;
+  EnvironmentBuild build{placed.peer, find_shared_build(state, job, placed.peer), 1};
+  if (build.job == JobId{}) build.job = start_build(state, change, placed, at);
+  std::vector<EnvironmentBuild>& builds = *change.write_job(placed.job).builds;
+  if (const auto last = std::ranges::find(builds, placed.peer, &EnvironmentBuild::peer);
+      last != builds.end())
+    build.count = last->job == build.job ? std::max(last->count, 1U) : last->count + 1;
+  std::erase_if(builds, [&](const EnvironmentBuild& each) {
+    return each.peer == placed.peer || state.peers.find(each.peer) == nullptr;
+  });
+  builds.push_back(build);
+  return true;
+}
+
+}  // namespace gpl
