@@ -54,6 +54,9 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 *forward*
 	Connect a local port to a service or job. See *gpl-forward*(1).
 
+*dev*
+	Start a session for ssh and editors. See *gpl-dev*(1).
+
 ## Monitor jobs
 
 *status*

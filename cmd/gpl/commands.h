@@ -80,6 +80,7 @@ std::span<const Command* const> commands();
 
 extern const Command invite_command, join_command, members_command, revoke_command, pool_command;
 extern const Command docker_command, container_init_command;
+extern const Command dev_command, session_process_command;
 extern const Command ssh_relay_command, web_command, metrics_command;
 extern const Command run_command, submit_command, status_command, explain_command, wait_command,
     logs_command, attach_command, cancel_command, hold_command, release_command, exec_command,

@@ -36,6 +36,7 @@ nav:
       - docs/distributed-jobs.md
       - docs/services.md
       - docs/examples/README.md
+      - docs/dev.md
       - docs/debugging.md
       - docs/failures.md
       - docs/troubleshooting.md
@@ -77,6 +78,7 @@ nav:
       - docs/internals/python.md
       - docs/internals/gangs.md
       - docs/internals/services.md
+      - docs/internals/sessions.md
       - docs/internals/pools.md
       - docs/internals/web.md
       - docs/internals/measurements.md

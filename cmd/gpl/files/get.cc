@@ -25,6 +25,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "gpl/core/time.h"
+#include "gpl/dev/sync_record.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/transfer/fetch_scheduler.h"
@@ -272,14 +273,24 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
   if (skipped > 0 && getting.has_target() && !getting.quiet())
     complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
              printable(spec ? spec->folder : ".") + ". Add the pattern '**' to download all files");
+  static const std::string state = config::user_folders().value_or({}).state;
+  dev::SyncRecord synced(state, job);
+  std::vector<artifact::Entry> entries = files.value().entries();
+  if (synced.load() && !getting.has_patterns())
+    std::erase_if(entries,
+                  [&](const artifact::Entry& file) { return synced.is_synced_copy(file); });
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
-  const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
-    return listed.files.value().bring(wanted, target, shows, sparing);
+  const auto bring = [&](const auto& wanted, const std::string& target, artifact::Sparing sparing) {
+    sparing.replaceable = synced.unchanged_in(target, wanted);
+    auto delivered = listed.files.value().bring(wanted, target, shows, sparing);
+    // Without the record, a later --sync reports a conflict, and loses nothing.
+    if (delivered.ok()) (void)synced.add_fetched(target, delivered.value().done);
+    return delivered;
   };
-  getting.get({job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
-               files.value().entries(), bring,
-               spec && job.is_own ? spec->outputs : std::vector<std::string>()},
-              several);
+  getting.get(
+      {job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
+       std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>()},
+      several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);
   const std::string& lacking = files.value().lacking();
   if (lacking.empty()) return;

@@ -90,6 +90,7 @@ class Delivery {
     const std::int64_t mtime_ns = posix::mtime_ns(status);
     return posix::ctime_ns(status) / 1'000'000 > sparing.since.since_epoch_ms &&
            mtime_ns != sparing.provisional(mtime_ns) &&
+           !std::ranges::binary_search(sparing.replaceable, entry.path) &&
            !has_same_content(from_.get(), to_.get(), entry.path);
   }
 
@@ -281,6 +282,7 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
   }
   for (const auto& [link, below] : by_link) {
     Sparing inner = sparing;
+    inner.replaceable.clear();
     inner.links = sparing.links.below(link);
     Result<Delivered> part = deliver(joined({from, link}, "/"), below, joined({to, link}, "/"),
                                      handover, inner, durability);

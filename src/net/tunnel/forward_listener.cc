@@ -57,7 +57,7 @@ bool ForwardListener::is_abandoned(int socket) const {
   const posix::RemoteEnd end = posix::remote_end_of(socket);
   if (end == posix::RemoteEnd::open) return false;
   // After a half-close, the program still waits for the response.
-  return end == posix::RemoteEnd::reset ||
+  return end == posix::RemoteEnd::reset || listeners_.empty() ||
          (is_loopback_host(address().host) && !posix::user_at_other_end(socket));
 }
 

@@ -1,0 +1,212 @@
+#include <csignal>
+#include <string>
+
+#include "commands.h"
+#include "gpl/client/job_words.h"
+#include "gpl/dev/project_sync.h"
+#include "gpl/dev/session_client.h"
+#include "gpl/dev/session_host.h"
+#include "gpl/dev/session_request.h"
+#include "gpl/jobspec/job_request.h"
+#include "gpl/views/json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr const char* dev_help_head =
+    R"(Start a development session that ssh and editors can enter, or reattach to it.
+
+  gpl dev --gpus 1                  then: ssh dev.gpl
+  gpl dev --gpus 1 --sync           also copy local edits as you save them
+  gpl dev --from 12                 open what job 12 ran, with its checkpoint
+
+Usage: gpl dev [OPTIONS]
+
+A session is a job with its own sshd. A login has the job's copy of this
+directory, its Python and its GPUs. The session runs until 'gpl cancel NAME'.
+'gpl get NAME' downloads the files that changed there, also after it has ended.
+)";
+constexpr const char* dev_help_tail =
+    R"(
+Exit code: 0 the session is ready; 1 it has ended, or ssh or --sync failed;
+125 job rejected or cluster unreachable; 130 interrupted; 2 usage error.
+)";
+
+std::string dev_fault(const ParsedOptions& options) {
+  if (!options.rest.empty())
+    return "unexpected argument: " + shell_words(options.rest) +
+           ". Name the session with --name, and run commands in it with ssh";
+  if (options.has("sync") && options.has("no-stage"))
+    return "--sync cannot be combined with --no-stage, which already uses this directory";
+  const Status valid =
+      options.has("name") ? dev::validate_session_name(options.last("name")) : success();
+  return valid.ok() ? "" : valid.error().message;
+}
+
+Status check_sync_source(const Call& call, const wire::JobSummary& job, const std::string& here) {
+  const JobSpec& spec = job.description->spec;
+  if (!call.options.has("sync")) return success();
+  if (spec.staging == StagingMode::none)
+    return Error{Code::invalid,
+                 "--sync: " + name_of_job(job.id) + " has --no-stage, and so no copy to update"};
+  if (spec.folder == here) return success();
+  return Error{Code::invalid, "--sync: " + name_of_job(job.id) + " has the files of " +
+                                  spec.folder +
+                                  ". Run the command there, or start another session with --name"};
+}
+
+Result<wire::JobSummary> reattach_session(Call& call, JobId id, const std::string& here) {
+  Result<wire::JobSummary> job = dev::describe_job(*call.session, id);
+  if (!job.ok()) return job;
+  if (Status usable = check_sync_source(call, job.value(), here); !usable.ok())
+    return usable.error();
+  const std::string& folder = job.value().description->spec.folder;
+  const bool ignores_options =
+      dev::has_job_options(call.options) || (call.options.has("from") && call.options.has("name"));
+  call.voice.say(
+      "reattaching to " + name_of_job(id) +
+      (folder == here ? "" : ", which has the files of " + folder) +
+      (ignores_options ? ". It keeps the options that it started with" : "") +
+      (ignores_options || folder != here ? ". For another session, pass a new --name" : ""));
+  return job;
+}
+
+Result<wire::JobSummary> find_or_submit_session(Call& call, const std::string& name,
+                                                const std::optional<client::ChosenJob>& origin,
+                                                const jobspec::Surroundings& around) {
+  client::Session& peer = *call.session;
+  const Result<std::optional<JobId>> found = dev::find_session(peer, name);
+  if (!found.ok()) return found.error();
+  if (found.value()) return reattach_session(call, *found.value(), around.here);
+  if (Status usable = origin ? check_sync_source(call, origin->job, around.here) : success();
+      !usable.ok())
+    return usable.error();
+  const Instant selected_at = posix::wall_clock();
+  const Result<JobId> id =
+      origin ? dev::submit_session_from(peer, *origin, call.options, name, call.voice)
+             : dev::submit_session(call.options, name, call.voice);
+  Result<wire::JobSummary> job = id.ok() ? dev::describe_job(peer, id.value()) : id.error();
+  if (!job.ok() || origin) return job;
+  if (const Status recorded = dev::record_submitted_files({around.folders.state, job.value()},
+                                                          *job.value().description, selected_at);
+      !recorded.ok())
+    complain("warning: --sync may miss deleted files: " + recorded.error().message);
+  return job;
+}
+
+int announce_session(Call& call, JobId id, const dev::SshEntry& entry,
+                     const dev::SessionLogin& login) {
+  const std::string number = std::to_string(id.value);
+  if (!login.warning.empty()) complain("warning: " + login.warning);
+  Status usable = entry.write(id, login, cluster_choice(call.options).peers);
+  if (usable.ok()) usable = entry.test();
+  const Result<wire::JobSummary> job =
+      usable.ok() ? dev::describe_job(*call.session, id) : usable.error();
+  if (!job.ok()) {
+    complain("cannot log in to the session: " + job.error().message + "\n'gpl logs " + number +
+             "' shows the messages of its sshd, and 'gpl cancel " + number + "' ends it");
+    return 1;
+  }
+  const bool is_included = entry.ensure_included(call.options.has("edit-ssh-config"), call.voice);
+  call.voice.say(entry.host() + " is ready on " + in_words(job.value().where) +
+                 ", until 'gpl cancel " + number + "'");
+  if (call.options.has("json"))
+    return print(to_text({{"schema", 1},
+                          {"job", id},
+                          {"host", entry.host()},
+                          {"ssh_config", entry.file()},
+                          {"directory", login.directory}}));
+  if (!is_included) return print(shell_words({"ssh", "-F", entry.file(), entry.host()}) + "\n");
+  call.voice.say("for VS Code, run: " +
+                 shell_words({"code", "--remote", "ssh-remote+" + entry.host(), login.directory}));
+  return print("ssh " + entry.host() + "\n");
+}
+
+int sync_session(Call& call, const wire::JobSummary& job, const dev::SshEntry& entry,
+                 const jobspec::Surroundings& around) {
+  if (Status usable = check_sync_source(call, job, around.here); !usable.ok())
+    return complain_of(usable.error(), 1);
+  call.session->reconnect_forever();
+  std::optional<Outcome> outcome;
+  const auto has_ended = [&]() -> Result<bool> {
+    const Result<wire::JobSummary> now = dev::describe_job(*call.session, job.id);
+    if (!now.ok()) return now.error();
+    outcome = now.value().outcome;
+    return outcome.has_value();
+  };
+  const Status synced = dev::sync_project({around.folders.state, job}, *job.description, entry,
+                                          has_ended, call.voice);
+  if (!synced.ok()) return complain_of(synced.error(), 1);
+  complain("the session has ended: " + client::outcome_words(*outcome) + ". 'gpl get " +
+           std::to_string(job.id.value) + "' downloads the files that changed there");
+  return 1;
+}
+
+int develop(Call& call) {
+  ::signal(SIGPIPE, SIG_IGN);
+  const Result<jobspec::Surroundings> around = jobspec::look_around();
+  if (!around.ok()) return complain_of(around.error(), exit_failed);
+  std::optional<client::ChosenJob> origin;
+  if (call.options.has("from")) {
+    Result<client::ChosenJob> chosen = dev::choose_origin(*call.session, call.options.last("from"));
+    if (!chosen.ok()) return complain_of(chosen.error(), exit_failed);
+    origin = std::move(chosen).value();
+  }
+  std::string name = origin ? "dev-" + client::selector_of({*origin}) : "dev";
+  std::ranges::replace(name, '.', '-');
+  if (call.options.has("name")) name = call.options.last("name");
+
+  const dev::SshEntry entry(around.value().folders, name);
+  Result<posix::Fd> lock = entry.lock();
+  const Result<std::string> key = lock.ok() ? entry.public_key() : lock.error();
+  const Result<wire::JobSummary> job =
+      key.ok() ? find_or_submit_session(call, name, origin, around.value()) : key.error();
+  if (!job.ok()) return complain_of(job.error(), exit_failed);
+  lock.value().reset();
+
+  call.session->set_job(job.value().id);
+  const Result<dev::SessionLogin> login =
+      dev::await_session(*call.session, job.value().id, key.value(), call.voice);
+  if (!login.ok() && login.error().code == Code::busy)
+    return complain_of(login.error(), 128 + SIGINT);
+  if (!login.ok()) return complain_of_answer(login.error(), *call.session);
+  const int code = announce_session(call, job.value().id, entry, login.value());
+  return code == 0 && call.options.has("sync")
+             ? sync_session(call, job.value(), entry, around.value())
+             : code;
+}
+
+/// `proxy JOB` is stored in users' ssh files, so its form must not change.
+int run_session_process(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  const std::string role = words.size() >= 2 ? words[0] : "";
+  if (role == "host") return complain_of(dev::host_session(words[1]), exit_failed);
+  if (role == "login") {
+    const Result<int> code = dev::log_in(words[1]);
+    return code.ok() ? code.value() : complain_of(code.error(), exit_failed);
+  }
+  const auto job = role == "proxy" ? number_in<std::uint64_t>(words[1]) : std::nullopt;
+  if (!job) return usage_error("__dev", "this command is for gpl's own use");
+  ::signal(SIGPIPE, SIG_IGN);
+  const Result<config::Folders> folders = own_folders();
+  const auto peer = folders.ok() ? open_session(call.options, call.voice) : folders.error();
+  if (!peer.ok()) return complain_of(peer.error(), exit_failed);
+  return complain_of(dev::proxy_to_session(*peer.value(), JobId{*job}, folders.value(), call.voice),
+                     1);
+}
+
+}  // namespace
+
+const Command dev_command = {.name = "dev",
+                             .summary = "start a session for ssh and editors",
+                             .run = develop,
+                             .options = jobspec::dev_options,
+                             .help = dev_help_head,
+                             .more_help = dev_help_tail,
+                             .takes = Takes::refused_word,
+                             .needs = Needs::cluster,
+                             .fault = dev_fault};
+const Command session_process_command = {
+    .name = "__dev", .summary = "", .run = run_session_process};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "gpl/artifact/entry.h"
+#include "gpl/core/result.h"
+#include "gpl/posix/fd.h"
+#include "gpl/wire/client_message.h"
+
+namespace gpl::dev {
+
+/// What this machine has sent to a session and fetched from it. It is kept in the state directory.
+/// Without it, more files count as edited on both sides, and nothing is lost.
+class SyncRecord {
+ public:
+  struct File {
+    std::string stamp;         ///< the local file's status; "" if it must be read again
+    std::string content;       ///< the last that both sides had, as `content_at` names it
+    std::string offered;       ///< contents without a response yet, each after a space
+    std::string written_ns;    ///< the modification time in the session, if a sync wrote the file
+    bool is_from_here = true;  ///< otherwise the session made it, and a sync never deletes it
+  };
+
+  SyncRecord(const std::string& state_directory, const wire::JobSummary& job);
+
+  /// Returns false if the job has no record.
+  bool load();
+  Status save() const;
+  /// Only the holder of the result may save. Code::busy if another process has it.
+  Result<posix::Fd> lock() const;
+  /// Deletes the records of other sessions that were last saved more than 90 days ago.
+  void remove_old_records() const;
+
+  /// Whether this output file is merely a local edit that was synced.
+  bool is_synced_copy(const artifact::Entry& output) const;
+  /// The sorted paths of `outputs` whose version in `directory` is the one that the session got.
+  std::vector<std::string> unchanged_in(const std::string& directory,
+                                        const std::vector<artifact::Entry>& outputs) const;
+  /// Records downloads into `directory`, so that local edits of them may replace the session's.
+  Status add_fetched(const std::string& directory,
+                     const std::vector<artifact::Entry>& outputs) const;
+  /// Returns the last fetched content, by path.
+  std::map<std::string, std::string> read_fetched() const;
+
+  std::string root;  ///< the local directory of the session
+  std::map<std::string, File> files;
+
+ private:
+  bool is_root(const std::string& directory) const;
+
+  std::string directory_;
+};
+
+}  // namespace gpl::dev

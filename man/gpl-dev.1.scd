@@ -1,0 +1,106 @@
+gpl-dev(1)
+
+# NAME
+
+gpl-dev - start a session for ssh and editors
+
+# SYNOPSIS
+
+*gpl dev* [_OPTIONS_]
+
+# DESCRIPTION
+
+A session is a job that runs its own *sshd*(8). *gpl dev* submits one, or finds your
+session of that name. It waits until a login works, and prints the ssh command.
+
+The session holds its resources until *gpl-cancel*(1), *--time-limit* or
+*--gpu-idle-limit* ends it. A lost link or a restart of the worker closes ssh connections,
+but not the programs that have detached from them. A session ends with its machine.
+
+The worker needs OpenSSH's sshd, ssh-keygen and sftp-server, and an account with a working
+shell. The system's ssh service need not run. This machine needs ssh and ssh-keygen. The
+whole cluster needs gpl 0.3.0.
+
+# OPTIONS
+
+*--name* _NAME_
+	The job's name. The ssh host is _NAME_.gpl. It has up to 63 lower-case letters,
+	digits, dashes, dots and underscores. The default is dev, or dev-_JOB_ with *--from*.
+
+*--sync*
+	Keep running, and copy local edits into the session. See *SYNCING*.
+
+*--from* _JOB_[._N_]
+	Start with the files, data, variables, environment, resources and checkpoint of a job.
+	For an array, the default is its first failed task. A multi-node job gives one node.
+	Secrets, services, output files and a function's arguments are not restored, and
+	project defaults do not apply. Any GPU option replaces all of the job's, except for
+	the count. *--cpus*, *--memory*, *--on*, *--exclude*, *--env*, *--env-file*,
+	*--secret*, *--time-limit*, *--gpu-idle-limit*, *--priority* and *--allow-pending* work
+	too. Other job options are refused.
+
+*--edit-ssh-config*
+	Add the Include line to ~/.ssh/config without asking. Otherwise gpl asks on a
+	terminal, until you respond with yes or no.
+
+*--json*
+	Print an object with the keys job, host, ssh_config and directory.
+
+*--quiet*
+	Print only the ssh command, warnings and errors.
+
+*--peers* _HOST_[:_PORT_],...
+	See *gpl*(1). Later logins use the same peers.
+
+*--help*
+	Print the options.
+
+These options of *gpl-run*(1) also apply to a new session: *--gpus*, *--gpu*,
+*--gpu-memory*, *--gpu-share*, *--gpu-model*, *--compute-capability*, *--no-build-check*,
+*--framework*, *--integration*, *--environment*, *--platform*, *--label*, *--grace*,
+*--signal*, *--notify*, *--after*, *--service*, *--out*, *--stage*, *--data*,
+*--worker-data*, *--checkpoint*, *--checkpoint-every*, *--no-git* and *--no-stage*. A
+session cannot use *--image*.
+
+# LOGINS
+
+A login starts in the job's directory, with the job's variables. bash, zsh and fish read
+their interactive start-up files, after which gpl restores the job's PATH and GPUs. Files
+such as ~/.profile are not read. tmux gets a server of its own.
+
+Python is a virtual environment on top of the job's. pip installs there, and the layer is
+deleted with the session. It lies in the job's TMPDIR.
+
+sshd listens on the worker's loopback address, and accepts only the keys that its owner's
+*gpl dev* has sent. Anyone who may use *gpl-exec*(1) on the job, or who has the job's Unix
+account, can add a key. On a rootless worker, all jobs share one account. A port that you
+open in a session is open to the worker's other users.
+
+# SYNCING
+
+*--sync* must run in the directory from which the job was submitted. It selects files as
+*gpl-run*(1) does, with the same limits, and leaves out .git, data and the checkpoint. It
+reconnects by itself, and catches up on edits that were made while it did not run.
+
+A file in the session is replaced only if its content came from this machine, or was
+downloaded by *gpl-get*(1) and is at most 16 MiB. Otherwise gpl reports the conflict. A
+deletion applies only to unchanged files that came from this machine. Nothing is written
+through a symbolic link.
+
+Without a pattern, *gpl-get*(1) skips the files that *--sync* wrote. It does not delete
+local files. Commits that you make in the session do not come back.
+
+# FILES
+
+~/.config/gpl/ssh
+	Your key for sessions, and the ssh configuration and host key of each name. Run
+	*gpl dev* again after you move the gpl binary, or if the job has started again.
+
+# EXIT STATUS
+
+0 if the session is ready. 1 if it has ended, or if ssh or *--sync* failed. 125 if the job
+was rejected or the cluster is unreachable. 130 after Ctrl-C. 2 for a usage error.
+
+# SEE ALSO
+
+*gpl*(1), *gpl-run*(1), *gpl-exec*(1), *gpl-get*(1), *ssh_config*(5)

@@ -1,0 +1,171 @@
+#include "gpl/dev/project_sync.h"
+
+#include <fcntl.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <set>
+
+#include "dev/sync_sender.h"
+#include "gpl/client/taken_files.h"
+#include "gpl/posix/change_watch.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/foreground_process.h"
+#include "gpl/posix/socket.h"
+
+namespace gpl::dev {
+namespace {
+
+/// Catches what no event reports, such as an edit from another machine or a resolved conflict.
+constexpr Duration full_scan_interval = seconds(3);
+constexpr int change_poll_ms = 20;
+
+/// Selects as a submission does, except for the paths that the job has from elsewhere.
+Result<artifact::Selection> select_project(const JobDescription& job) {
+  const JobSpec& spec = job.spec;
+  std::vector<std::string> never = {".gpl"};
+  for (const std::string& text : spec.data)
+    if (const Result<client::DataWish> data = client::parse_data(text); data.ok())
+      never.push_back(data.value().name);
+  for (const WorkerData& data : worker_data_of(spec))
+    if (!data.name.empty()) never.push_back(data.name);
+  if (job.checkpoint) never.push_back(job.checkpoint->folder);
+  if (const auto& python = job.requirement.python;
+      python && python->environment.root.starts_with(spec.folder + "/"))
+    never.push_back(python->environment.root.substr(spec.folder.size() + 1));
+  auto selection =
+      client::select_files(spec, spec.folder, nullptr, client::Voice(true), std::move(never));
+  // `gpl get` gives such a name to the session's side of a conflict.
+  if (selection.ok())
+    std::erase_if(selection.value().entries, [](const artifact::Entry& entry) {
+      constexpr std::string_view mark = ".gpl-";
+      const std::size_t at = entry.path.rfind(mark);
+      return at != entry.path.npos && number_in<std::uint64_t>(entry.path.substr(at + mark.size()));
+    });
+  return selection;
+}
+
+/// Decides when the project is scanned again.
+class ProjectWatch {
+ public:
+  ProjectWatch() {
+    if (posix::ChangeWatch::uses_kernel_events()) events_ = posix::ChangeWatch::create();
+  }
+
+  Result<artifact::Selection> scan(const JobDescription& job) {
+    if (events_) events_->reset();
+    const Instant started = posix::awake_clock();
+    Result<artifact::Selection> selection = select_project(job);
+    const Instant now = posix::awake_clock();
+    // Without events, scanning takes at most a third of one CPU.
+    next_scan_ =
+        now + (events_ ? full_scan_interval
+                       : std::max(milliseconds(200), milliseconds(2 * (now - started).count_ms)));
+    if (!selection.ok() || !events_) return selection;
+    std::set<std::string> directories = {job.spec.folder};
+    for (const artifact::Entry& entry : selection.value().entries)
+      if (entry.type == artifact::EntryType::directory)
+        directories.insert(local_path_of(job.spec.folder, entry));
+    if (!std::ranges::all_of(
+            directories, [&](const auto& each) { return events_->add(each) || errno != ENOSPC; }))
+      events_.reset();
+    // A new directory may have changed before it was watched.
+    if (directories != directories_) next_scan_ = now;
+    directories_ = std::move(directories);
+    return selection;
+  }
+
+  bool is_due() const {
+    return next_scan_ <= posix::awake_clock() || (events_ && events_->has_changed());
+  }
+
+ private:
+  std::optional<posix::ChangeWatch> events_;
+  std::set<std::string> directories_;
+  Instant next_scan_;
+};
+
+/// Returns success when the connection ends.
+Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
+                 const client::Voice& voice) {
+  ProjectWatch watch;
+  std::string problem;
+  Instant next_retry;
+  // The receiver sends nothing by itself, so a readable socket has ended.
+  for (pollfd link{socket, POLLIN, 0}; ::poll(&link, 1, change_poll_ms) <= 0;) {
+    if (!watch.is_due()) continue;
+    const Result<artifact::Selection> selection = watch.scan(job);
+    if (!selection.ok()) {
+      if (problem.empty()) voice.complain("syncing is paused: " + selection.error().message);
+      problem = selection.error().message;
+      continue;
+    }
+    if (!std::exchange(problem, {}).empty()) voice.say("syncing continues");
+    const bool retries = next_retry <= posix::awake_clock();
+    const Status pushed = sender.push(selection.value().entries, retries);
+    if (!pushed.ok()) return pushed.error().code == Code::busy ? success() : pushed;
+    if (retries) next_retry = posix::awake_clock() + seconds(2);
+  }
+  return success();
+}
+
+}  // namespace
+
+Status record_submitted_files(SyncRecord record, const JobDescription& job, Instant selected_at) {
+  constexpr std::uint64_t max_hashed_bytes = std::uint64_t{16} << 20U;
+  const Result<posix::Fd> lock = record.lock();
+  const Result<artifact::Selection> selection = lock.ok() ? select_project(job) : lock.error();
+  if (!selection.ok()) return selection.error();
+  record.remove_old_records();
+  record.root = job.spec.folder;
+  for (const artifact::Entry& entry : selection.value().entries) {
+    const std::string path = local_path_of(record.root, entry);
+    SyncRecord::File file{
+        stamp_of(entry),
+        entry.size_bytes <= max_hashed_bytes ? content_at(AT_FDCWD, path).value_or("?") : "?", "",
+        ""};
+    // File times lag behind the clock by up to one tick.
+    struct stat status {};
+    const bool is_as_submitted =
+        ::lstat(path.c_str(), &status) == 0 &&
+        Instant{posix::ctime_ns(status) / 1'000'000} + milliseconds(10) < selected_at;
+    record.files[entry.path] = is_as_submitted ? std::move(file) : SyncRecord::File();
+  }
+  return record.save();
+}
+
+Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry& entry,
+                    const std::function<Result<bool>()>& has_ended, const client::Voice& voice) {
+  const Result<posix::Fd> lock = record.lock();
+  if (!lock.ok()) return lock.error();
+  record.load();
+  record.root = job.spec.folder;
+  for (std::string reported;; ::poll(nullptr, 0, 1000)) {
+    int ends[2];
+    if (!posix::make_socket_pair(ends)) return posix::io_error("cannot create a socket");
+    const posix::Fd socket(ends[0]);
+    posix::Fd other(ends[1]);
+    const Result<posix::Fd> errors = posix::make_stream_file();
+    if (!errors.ok()) return errors.error();
+    const auto ssh = posix::ForegroundProcess::start(
+        entry.command(std::string(sync_command)), {other.get(), other.get(), errors.value().get()});
+    if (!ssh.ok()) return ssh.error();
+    other.reset();
+    if (SyncSender sender(socket.get(), record, voice); sender.greet()) {
+      voice.say("syncing your edits to " + entry.host() +
+                ". Ctrl-C stops that, and leaves the session running");
+      reported.clear();
+      if (Status synced = sync_over(socket.get(), sender, job, voice); !synced.ok()) return synced;
+    }
+    const std::string output = posix::read_stream_file(errors.value());
+    const std::string message =
+        "not syncing: " + (output.empty() ? "the connection has ended"
+                                          : std::string(trimmed(split(output, '\n').front())));
+    if (std::exchange(reported, message) != message) voice.complain(message);
+    const Result<bool> ended = has_ended();
+    if (!ended.ok()) return ended.error();
+    if (ended.value()) return success();
+  }
+}
+
+}  // namespace gpl::dev

@@ -1,0 +1,204 @@
+#include "gpl/dev/session_host.h"
+
+#include <fcntl.h>
+#include <grp.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <vector>
+
+#include "dev/session_shell.h"
+#include "dev/small_files.h"
+#include "dev/sync_receiver.h"
+#include "gpl/attempt/temp_folder.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/mount_namespace.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/posix/this_process.h"
+#include "gpl/probe/machine.h"
+#include "gpl/python/package.h"
+
+namespace gpl::dev {
+namespace {
+
+// StrictModes would reject any directory below /tmp. This one has mode 0700.
+constexpr const char* sshd_settings = R"(AuthenticationMethods publickey
+PasswordAuthentication no
+StrictModes no
+PidFile none
+PrintMotd no
+PermitUserRC no
+GatewayPorts no
+MaxSessions 100
+ClientAliveInterval 60
+ClientAliveCountMax 10
+AcceptEnv COLORTERM
+)";
+
+/// Returns an absolute path, or "".
+std::string find_executable(const std::string& name, const std::string& directories) {
+  for (const std::string_view directory : split(directories, ':'))
+    if (std::string path = std::string(directory) + "/" + name;
+        path.starts_with('/') && ::access(path.c_str(), X_OK) == 0)
+      return path;
+  return "";
+}
+
+std::string format_sshd_config(const std::string& directory, const std::string& sshd) {
+  const std::string prefix = sshd.substr(0, sshd.rfind('/')) + "/../";
+  std::string places;
+  for (const char* place :
+       {"lib/openssh:", "libexec/openssh:", "libexec/ssh:", "lib/ssh:", "libexec:"})
+    places += prefix + place;
+  // A forced command cannot start internal-sftp.
+  const std::string sftp = find_executable("sftp-server", places);
+  return joined(
+      {sshd_settings, "ListenAddress 127.0.0.1:" + variable("GPL_PORT"),
+       "HostKey " + quote_for_ssh(directory + "/host_key"),
+       "AuthorizedKeysFile " + quote_for_ssh(escape_ssh_tokens(directory) + "/authorized_keys"),
+       "ForceCommand exec " +
+           shell_words({posix::own_program_for_others(), "__dev", "login", directory}),
+       sftp.empty() ? "" : "Subsystem sftp " + sftp, ""},
+      "\n");
+}
+
+/// sshd ends a login unless the terminal belongs to the group tty, or can be given to it. A job's
+/// user namespace lacks that group, so sshd gets a group file with the number that it will see.
+Status adapt_terminal_group(const std::string& directory) {
+  const posix::Fd terminal(::posix_openpt(O_RDWR | O_NOCTTY));
+  const char* device = terminal.valid() ? ::ptsname(terminal.get()) : nullptr;
+  const group* tty = ::getgrnam("tty");
+  struct stat status {};
+  if (::geteuid() == 0 || device == nullptr || tty == nullptr || ::stat(device, &status) != 0 ||
+      status.st_gid == tty->gr_gid)
+    return success();
+  const std::string groups =
+      "tty:x:" + std::to_string(status.st_gid) + ":\n" + read_file("/etc/group").value_or("");
+  if (Status put = put_file(directory + "/group", groups); !put.ok()) return put;
+  if (posix::enter_mount_namespace() && posix::bind_mount(directory + "/group", "/etc/group"))
+    return success();
+  return posix::io_error("cannot mount a private /etc/group");
+}
+
+Status activate_python_layer(const std::string& directory) {
+  if (find_executable("python3", variable("PATH")).empty()) return success();
+  const std::string layer = directory + "/python";
+  const std::string script = directory + "/make_layer.py";
+  if (Status put = put_file(script, python::package_file("_session_layer.py")); !put.ok())
+    return put;
+  if (Status made = run_program({"python3", script, layer}); !made.ok()) return made;
+  if (::access((layer + "/bin/pip").c_str(), X_OK) != 0)
+    return posix::io_error("cannot run programs in " + layer);
+  ::setenv("PATH", (layer + "/bin:" + variable("PATH")).c_str(), 1);
+  ::setenv("VIRTUAL_ENV", layer.c_str(), 1);
+  return success();
+}
+
+/// The file `ready` comes last. `gpl dev` reads its fields.
+Status prepare_session(const std::string& name, const std::string& directory,
+                       const std::string& sshd) {
+  if (Status put = put_file(directory + "/sshd_config", format_sshd_config(directory, sshd));
+      !put.ok())
+    return put;
+  const Result<std::string> host_key = ensure_ssh_key(directory + "/host_key");
+  if (!host_key.ok()) return host_key.error();
+  posix::ToolRun id(posix::command_here({"/usr/bin/id", "-un"}));  // it also knows directory users
+  const std::string user = id.failure() == 0 && id.wait_for_status() == 0
+                               ? std::string(trimmed(id.out()))
+                               : variable("USER");
+  std::vector<std::string> warnings;
+  if (const Status adapted = adapt_terminal_group(directory); !adapted.ok())
+    warnings.push_back("logins with a terminal may fail: " + adapted.error().message);
+  if (const Status layer = activate_python_layer(directory); !layer.ok())
+    warnings.push_back("pip has no private layer in this session: " + layer.error().message);
+
+  std::error_code failure;
+  const std::string work = std::filesystem::current_path(failure);
+  if (failure) return posix::io_error("cannot find the job's directory", failure.value());
+  ::setenv("GPL_SESSION_HOST", (name + ".gpl").c_str(), 1);
+  ::setenv("GPL_SESSION_WORK", work.c_str(), 1);
+  ::setenv("TMUX_TMPDIR", directory.c_str(), 1);  // the user's usual server runs outside the job
+  for (const char* port : {"PORT", "GPL_PORT"}) ::unsetenv(port);  // sshd has it
+  const Result<std::string> shell = install_shell(directory);
+  if (!shell.ok()) return shell.error();
+  ::setenv("SHELL", shell.value().c_str(), 1);
+  const std::string nul(1, '\0');
+  if (Status put = put_file(directory + "/variables", joined(probe::own_environment(), nul));
+      !put.ok())
+    return put;
+  return put_file(directory + "/ready",
+                  joined({user, host_key.value(), work, joined(warnings, ". ")}, nul));
+}
+
+Status restore_job_variables(const std::string& directory) {
+  const Result<std::string> variables = read_file(directory + "/variables");
+  if (!variables.ok()) return variables.error();
+  const std::string own_path = variable("PATH");
+  // The account's shell has run this process, possibly after reading its start-up files.
+  for (const std::string& entry : probe::own_environment())
+    if (const std::string name = entry.substr(0, entry.find('='));
+        name.ends_with("_VISIBLE_DEVICES"))
+      ::unsetenv(name.c_str());
+  for (const std::string_view entry : split(variables.value(), '\0')) {
+    const std::string name(entry.substr(0, entry.find('=')));
+    if (name != entry && name != "TERM" && !name.starts_with("SSH_"))
+      ::setenv(name.c_str(), std::string(entry.substr(name.size() + 1)).c_str(), 1);
+  }
+  std::string path = variable("PATH");
+  for (const std::string_view each : split(own_path, ':'))
+    if (!each.empty() && std::ranges::count(split(path, ':'), each) == 0)
+      path.append(":").append(each);
+  ::setenv("PATH", path.c_str(), 1);
+  return success();
+}
+
+}  // namespace
+
+Error host_session(const std::string& name) {
+  const std::string directory = variable("GPL_SESSION");
+  if (directory.empty()) return {Code::invalid, "this is not a job of 'gpl dev'"};
+  const std::string sshd = find_executable("sshd", "/usr/sbin:/usr/local/sbin:" + variable("PATH"));
+  if (sshd.empty())
+    return {Code::not_found, "sshd is not installed on " + variable("GPL_PEER") +
+                                 ". Install openssh-server there, whose service need not run, or "
+                                 "choose another machine with --on"};
+  if (Status prepared = prepare_session(name, directory, sshd); !prepared.ok())
+    return prepared.error();
+  const posix::Fd protection = attempt::protect_from_cleaning(directory);
+  if (::geteuid() == 0) ::mkdir("/run/sshd", 0755);  // root's sshd confines its children there
+  posix::SpawnFailure failure;
+  const pid_t pid =
+      posix::spawn(sshd, posix::command_here({sshd, "-D", "-e", "-f", directory + "/sshd_config"}),
+                   {0, 1, 2}, failure, posix::signals_not_by_default());
+  if (pid < 0) return posix::io_error("cannot run " + sshd, failure.errno_value);
+  // Logins run this process's binary, so they keep working when gpl is upgraded.
+  while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
+  }
+  return {Code::io, "the session's sshd has exited"};
+}
+
+Result<int> log_in(const std::string& directory) {
+  if (Status restored = restore_job_variables(directory); !restored.ok()) return restored.error();
+  const std::string work = variable("GPL_SESSION_WORK");
+  if (::chdir(work.c_str()) != 0) return posix::io_error("cannot enter " + work);
+  ::setenv("PWD", work.c_str(), 1);
+  const std::string command = variable("SSH_ORIGINAL_COMMAND");
+  ::unsetenv("SSH_ORIGINAL_COMMAND");
+  if (command == sync_command) {
+    struct stat ready {};
+    if (::stat((directory + "/ready").c_str(), &ready) != 0)
+      return posix::io_error("cannot read " + directory);
+    return receive_edits(posix::mtime_ns(ready));
+  }
+  const std::string shell = variable("SHELL");
+  ::execl(shell.c_str(), shell.c_str(), command.empty() ? nullptr : "-c", command.c_str(), nullptr);
+  return posix::io_error("cannot run " + shell);
+}
+
+}  // namespace gpl::dev

@@ -1,0 +1,164 @@
+#include "gpl/dev/session_request.h"
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "gpl/jobspec/job_request.h"
+
+namespace gpl::dev {
+namespace {
+
+constexpr std::string_view client_options = "name sync from edit-ssh-config json quiet peers";
+constexpr std::string_view gpu_options =
+    "gpus gpu gpu-memory gpu-share gpu-model compute-capability";
+constexpr std::string_view other_origin_options =
+    "cpus memory on exclude env env-file secret time-limit gpu-idle-limit priority allow-pending";
+
+bool is_among(std::string_view names, std::string_view name) {
+  return std::ranges::count(split(names, ' '), name) > 0;
+}
+
+void make_session(JobSpec& spec, const std::string& name) {
+  spec.name = name;
+  spec.is_session = true;
+  spec.port = std::optional(JobPort{});
+}
+
+/// `job` has what the options alone describe. Retries, limits and the like are not inherited.
+void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
+  const JobDescription& old = *origin.job.description;
+  JobSpec& spec = job.spec;
+  spec.env.insert(spec.env.begin(), old.spec.env.begin(), old.spec.env.end());
+  spec.staging = old.spec.staging;
+  spec.folder = old.spec.folder;
+  spec.umask = old.spec.umask;
+  spec.worker_data = old.spec.worker_data;
+  spec.python_path = old.spec.python_path;
+  // Another user's job must not choose local paths.
+  if (origin.job.is_own) {
+    spec.stage = old.spec.stage;
+    spec.data = old.spec.data;
+  }
+  for (const JobInput& input : *old.spec.inputs) {
+    if (is_value_input(old.spec, input)) continue;
+    spec.inputs->push_back(input);
+    if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
+      job.after.push_back({input.job, After::any});
+  }
+  job.tree = old.tree;
+  job.has_lines = old.has_lines && !old.spec.calls;
+  // The task keeps its number, and with it its line and its checkpoint.
+  if (origin.tasks) job.shape = Array{*origin.tasks, std::nullopt};
+  if (const auto* array = std::get_if<Array>(&old.shape))
+    for (const EnvironmentVariable& whole : slurm_variables_of(*array))
+      spec.env.insert(spec.env.begin(), whole);
+  job.checkpoint = old.checkpoint;
+  if (!job.checkpoint) return;
+  job.checkpoint->rerun_of = origin.job.id;
+  job.checkpoint->resumes = status_of(origin.job).checkpoint == CheckpointState::saved;
+}
+
+Requirement merge_requirements(Requirement old, const Requirement& given,
+                               const cli::ParsedOptions& options) {
+  if (std::ranges::any_of(options.values,
+                          [](const auto& each) { return is_among(gpu_options, each.first); })) {
+    old.gpus = options.has("gpus") ? given.gpus : std::max(old.gpus, given.gpus);
+    old.kind = given.kind;
+    old.gpu_memory_bytes = given.gpu_memory_bytes;
+    old.gpu_share = given.gpu_share;
+    old.gpu_model = given.gpu_model;
+    old.compute_capability = given.compute_capability;
+    old.checks_builds = given.checks_builds;
+  }
+  if (given.cpus) old.cpus = given.cpus;
+  if (given.memory_bytes) old.memory_bytes = given.memory_bytes;
+  if (options.has("on") || options.has("exclude")) {
+    old.on = given.on;
+    old.exclude = given.exclude;
+  }
+  std::erase_if(old.data, [](const DataSet& set) { return set.kind == DataSet::Kind::arguments; });
+  return old;
+}
+
+}  // namespace
+
+bool has_job_options(const cli::ParsedOptions& options) {
+  return !std::ranges::all_of(
+      options.values, [](const auto& each) { return is_among(client_options, each.first); });
+}
+
+Result<JobId> submit_session(const cli::ParsedOptions& options, const std::string& name,
+                             const client::Voice& voice) {
+  cli::ParsedOptions given = options;
+  given.rest = {"--", "sshd"};
+  Result<jobspec::JobRequest> request =
+      jobspec::read_job_request("dev", jobspec::dev_options, given);
+  if (!request.ok()) return request.error();
+  request.value().invocation.clear();
+  JobSpec& spec = request.value().job.spec;
+  spec.command = {"gpl", "dev"};
+  make_session(spec, name);
+  const Result<jobspec::SubmittedJob> submitted = jobspec::submit_request(request.value(), voice);
+  if (!submitted.ok()) return submitted.error();
+  return submitted.value().id;
+}
+
+Result<client::ChosenJob> choose_origin(client::Session& peer, const std::string& selector) {
+  Result<client::ChosenJob> origin = client::choose_job(peer, selector, {.details = true});
+  if (!origin.ok()) return origin;
+  auto& [job, tasks] = origin.value();
+  if (!job.description)
+    return Error{Code::denied,
+                 "permission denied: " + name_of_job(job.id) + " belongs to another user"};
+  const JobShape& shape = job.description->shape;
+  if (tasks && (tasks->count() != 1 || tasks_among(shape, *tasks).empty()))
+    return Error{Code::invalid,
+                 "--from: " + in_quotes(selector) + " is not one task of " + name_of_job(job.id)};
+  if (!tasks && std::holds_alternative<Array>(shape)) {
+    const TaskId task =
+        job.failed_tasks.empty() ? tasks_of(shape).first : job.failed_tasks.front().first;
+    tasks = TaskRange{task, task};
+  }
+  if (std::holds_alternative<Single>(shape)) tasks.reset();
+  return origin;
+}
+
+Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob& origin,
+                                  const cli::ParsedOptions& options, const std::string& name,
+                                  const client::Voice& voice) {
+  for (const auto& [option, values] : options.values)
+    if (!is_among(client_options, option) && !is_among(gpu_options, option) &&
+        !is_among(other_origin_options, option))
+      return Error{Code::invalid,
+                   "--" + option + " cannot be combined with --from, which takes it from the job"};
+  cli::ParsedOptions given = options;
+  given.rest = {"gpl", "dev", "--from", client::selector_of({origin})};
+  const Result<jobspec::JobRequest> read = jobspec::read_job(given);
+  auto submission = read.ok() ? jobspec::submission_of(read.value(), {}, "/") : read.error();
+  const Result<RequestId> id = submission.ok() ? client::draw_request_id() : submission.error();
+  if (!id.ok()) return id.error();
+
+  const JobDescription& old = *origin.job.description;
+  JobDescription& job = submission.value().job;
+  inherit_job(job, origin);
+  job.requirement = merge_requirements(old.requirement, job.requirement, options);
+  make_session(job.spec, name);
+  wire::RerunJob request{id.value(), origin.job.id};
+  request.description = Boxed(job);
+  request.secrets = submission.value().secrets;
+  const client::NotTaken progress(peer, nullptr, voice);
+  const Result<wire::Submitted> submitted = peer.ask_for<wire::Submitted>(request);
+  if (!submitted.ok()) return submitted.error();
+
+  voice.say("job " + given.rest.back() + " ran: " + shell_words(shortened(old.spec.command)) +
+            (job.has_lines ? " \"$GPL_TASK_LINE\"" : ""));
+  if (job.checkpoint && !*job.checkpoint->resumes)
+    voice.complain("warning: " + name_of_job(origin.job.id) + " has no saved checkpoint");
+  for (const std::string& secret : old.spec.secrets)
+    if (std::ranges::count(job.spec.secrets, secret) == 0)
+      voice.complain("warning: secrets are not stored, so the session lacks that job's --secret " +
+                     secret);
+  return submitted.value().job;
+}
+
+}  // namespace gpl::dev

@@ -1,0 +1,110 @@
+#include "gpl/dev/sync_record.h"
+
+#include <fcntl.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "dev/sync_protocol.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::dev {
+
+// The time of submission distinguishes the jobs of different clusters.
+SyncRecord::SyncRecord(const std::string& state_directory, const wire::JobSummary& job)
+    : directory_(state_directory + "/sessions/" + std::to_string(job.id.value) + "-" +
+                 std::to_string(job.submitted_at.since_epoch_ms)) {}
+
+bool SyncRecord::load() {
+  const posix::Fd stored(::open((directory_ + "/sent").c_str(), O_RDONLY | O_CLOEXEC));
+  FieldReader input(stored.get());
+  if (!stored.valid() || input.field() != sync_command) return false;
+  root = input.field();
+  while (input.ok()) {
+    std::string path = input.field();
+    File file{input.field(), input.field(), input.field(), input.field(), input.field() == "1"};
+    if (input.ok() && lies_in_a_folder(path))
+      files.emplace_hint(files.end(), std::move(path), std::move(file));
+  }
+  return true;
+}
+
+Status SyncRecord::save() const {
+  std::string text;
+  append_fields(text, {sync_command, root});
+  for (const auto& [path, file] : files)
+    append_fields(text, {path, file.stamp, file.content, file.offered, file.written_ns,
+                         file.is_from_here ? "1" : "0"});
+  const Result<posix::Fd> directory = posix::open_folder(directory_);
+  return directory.ok() ? posix::replace_file_at(directory.value().get(), "sent", text)
+                        : directory.error();
+}
+
+Result<posix::Fd> SyncRecord::lock() const {
+  if (Status made = posix::make_folders(directory_, 0700); !made.ok()) return made.error();
+  posix::Fd file(::open((directory_ + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!file.valid()) return posix::io_error("cannot write to " + directory_);
+  if (!posix::try_write_lock(file.get()))
+    return Error{Code::busy, "another 'gpl dev --sync' is already running for this session"};
+  return file;
+}
+
+void SyncRecord::remove_old_records() const {
+  constexpr Duration max_age = seconds(std::int64_t{90} * 86400);
+  const posix::Fd all = posix::open_folder(directory_ + "/..").value_or({});
+  for (const std::string& name : posix::names_in(all.get()).value_or({}))
+    if (struct stat status{};
+        ::fstatat(all.get(), name.c_str(), &status, 0) == 0 &&
+        Instant{posix::mtime_ns(status) / 1'000'000} + max_age < posix::wall_clock())
+      (void)posix::remove_tree_at(all.get(), name);
+}
+
+bool SyncRecord::is_root(const std::string& directory) const {
+  std::error_code ignored;
+  return !root.empty() && std::filesystem::equivalent(directory, root, ignored);
+}
+
+bool SyncRecord::is_synced_copy(const artifact::Entry& output) const {
+  const auto file = files.find(output.path);
+  return file != files.end() && file->second.written_ns == std::to_string(output.mtime_ns);
+}
+
+std::vector<std::string> SyncRecord::unchanged_in(
+    const std::string& directory, const std::vector<artifact::Entry>& outputs) const {
+  std::vector<std::string> paths;
+  if (!is_root(directory)) return paths;
+  for (const artifact::Entry& output : outputs)
+    if (const auto file = files.find(output.path);
+        file != files.end() && !file->second.content.empty() &&
+        content_at(AT_FDCWD, root + "/" + output.path).value_or("") == file->second.content)
+      paths.push_back(output.path);
+  std::ranges::sort(paths);
+  return paths;
+}
+
+Status SyncRecord::add_fetched(const std::string& directory,
+                               const std::vector<artifact::Entry>& outputs) const {
+  constexpr std::uint64_t max_editable_bytes = std::uint64_t{16} << 20U;
+  if (!is_root(directory)) return success();
+  std::map<std::string, std::string> fetched = read_fetched();
+  for (const artifact::Entry& output : outputs)
+    if (output.size_bytes <= max_editable_bytes)
+      fetched[output.path] = content_at(AT_FDCWD, root + "/" + output.path).value_or("");
+  std::string text;
+  for (const auto& [path, content] : fetched) append_fields(text, {path, content});
+  const Result<posix::Fd> own = posix::open_folder(directory_);
+  return own.ok() ? posix::replace_file_at(own.value().get(), "fetched", text) : own.error();
+}
+
+std::map<std::string, std::string> SyncRecord::read_fetched() const {
+  std::map<std::string, std::string> fetched;
+  const posix::Fd stored(::open((directory_ + "/fetched").c_str(), O_RDONLY | O_CLOEXEC));
+  for (FieldReader input(stored.get()); stored.valid() && input.ok();) {
+    const std::string path = input.field();
+    if (std::string content = input.field(); !content.empty()) fetched[path] = std::move(content);
+  }
+  return fetched;
+}
+
+}  // namespace gpl::dev
