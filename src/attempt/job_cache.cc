@@ -18,12 +18,20 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t cache_name_digits = 16;
+constexpr const char* local_cache_name = "local";
+
+/// A local run needs no hash, whose library would add to its start-up time.
+std::string cache_name_of(const std::string& owner_key) {
+  if (owner_key == local_cache_name) return owner_key;
+  return artifact::digest_of(owner_key).hex().substr(0, cache_name_digits);
+}
 
 /// A job that submits another with its whole environment passes on its own machine's paths.
 bool is_job_cache_path(std::string_view path) {
   const std::vector<std::string_view> parts = split(path, '/');
   for (std::size_t i = 0; i + 2 < parts.size(); ++i)
-    if (parts[i] == caches_directory && parts[i + 1].size() == cache_name_digits &&
+    if (parts[i] == caches_directory &&
+        (parts[i + 1].size() == cache_name_digits || parts[i + 1] == local_cache_name) &&
         parts[i + 2] == cache_files_directory)
       return true;
   return false;
@@ -54,6 +62,7 @@ bool allows_executables(int directory) {
 }  // namespace
 
 std::string cache_owner_key(const Submitter& owner) {
+  if (owner == Submitter{}) return local_cache_name;
   if (!owner.person->empty()) return "member:" + *owner.person;
   if (!owner.client.empty()) return "client:" + owner.client;
   return (owner.account->empty() ? "user:" + hex(owner.peer.value) : "account:" + *owner.account) +
@@ -67,8 +76,8 @@ Result<std::shared_ptr<JobCache>> JobCache::open(const std::string& state_direct
   if (auto cache = known.lock();
       cache && ::faccessat(cache->descriptor(), cache_files_directory, F_OK, 0) == 0)
     return cache;
-  const std::string parent = state_directory + "/" + caches_directory + "/" +
-                             artifact::digest_of(owner_key).hex().substr(0, cache_name_digits);
+  const std::string parent =
+      state_directory + "/" + caches_directory + "/" + cache_name_of(owner_key);
   auto cache = std::make_shared<JobCache>();
   cache->path_ = parent + "/" + cache_files_directory;
   if (::access(cache->path_.c_str(), F_OK) != 0)

@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/attempt/cache_eviction.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/error.h"
@@ -326,6 +327,8 @@ Status Peer::clean_up(const std::string& state_folder) {
   for (const char* name :
        {"left", "attempts", "mirrors", "copies", "forget", "store", "unpacked", "secrets"})
     if (Status removed = posix::remove_tree_at(at, name); !removed.ok()) return removed;
+  // A local run may be using its cache. What stays is evicted by a later run or worker.
+  (void)attempt::trim_caches(state_folder, attempt::CacheLimits::keep_nothing());
   return success();
 }
 

@@ -30,7 +30,8 @@ Usage: gpl data [OPTIONS] [ls|prune]
        gpl data [OPTIONS] rm|pin|unpin NAME...
 
   ls     list the cached inputs, and each machine's disk usage (default)
-  prune  delete all inputs that are not pinned and that no unfinished job needs
+  prune  delete all inputs that are not pinned and that no unfinished job needs,
+         and the compile caches and built environments that are not in use
   rm     delete NAME from every machine's cache
   pin    keep NAME cached even if no job uses it
   unpin  allow NAME to be evicted again
@@ -71,26 +72,28 @@ Json disk_usage_json(const wire::DiskUsage& usage) {
           {"inputs_bytes", usage.inputs_bytes},
           {"jobs_bytes", usage.jobs_bytes},
           {"copies_bytes", usage.copies_bytes},
+          {"caches_bytes", usage.caches_bytes},
           {"other_bytes", usage.other_bytes},
           {"free_bytes", usage.free_bytes},
           {"complete", usage.is_complete}};
 }
 
 std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
-  client::TextTable table{{"MACHINE", "INPUTS", "JOBS", "COPIES", "OTHER", "TOTAL", "FREE"}, {}};
+  client::TextTable table{
+      {"MACHINE", "INPUTS", "JOBS", "COPIES", "CACHES", "OTHER", "TOTAL", "FREE"}, {}};
   for (const wire::DiskUsage& usage : machines) {
     auto& row = table.rows.emplace_back();
     row = {{printable(usage.peer), format_file_size(usage.inputs_bytes),
             format_file_size(usage.jobs_bytes), format_file_size(usage.copies_bytes),
-            format_file_size(usage.other_bytes),
+            format_file_size(usage.caches_bytes), format_file_size(usage.other_bytes),
             format_file_size(usage.inputs_bytes + usage.jobs_bytes + usage.copies_bytes +
-                             usage.other_bytes),
+                             usage.caches_bytes + usage.other_bytes),
             format_file_size(usage.free_bytes)},
            usage.is_complete ? "" : "at least; measuring took too long"};
   }
   return client::to_text(table, terminal_width()) +
-         "INPUTS includes earlier versions and checkpoints.\n'gpl data prune' deletes unused "
-         "inputs. "
+         "INPUTS includes earlier versions and checkpoints. CACHES is the jobs' GPL_CACHE_DIR.\n"
+         "'gpl data prune' deletes unused inputs and caches.\n"
          "'gpl forget JOB' deletes a job's checkpoint and output files.";
 }
 
@@ -136,7 +139,9 @@ int prune_data(Call& call) {
   if (!done.ok()) return complain_of_answer(done.error(), *call.session);
   for (const std::string& problem : done.value().problems) call.voice.complain(problem);
   if (!done.value().problems.empty()) return 1;
-  call.voice.say("no unpinned inputs of ended jobs are left. 'gpl data ls' shows the free space");
+  call.voice.say(
+      "deleted the unpinned inputs of ended jobs, and the caches that are not in use. 'gpl data "
+      "ls' shows the free space");
   return 0;
 }
 

@@ -70,7 +70,7 @@ posix::Command StepTasks::with_rank(std::uint32_t rank, const TaskPlace& place) 
 
 std::string StepTasks::remote_line(const posix::Command& task, const TaskPlace& place) const {
   std::vector<EnvironmentVariable> references;
-  for (const char* name : {"PATH", "SLURM_SUBMIT_DIR", "SLURM_TMPDIR"})
+  for (const char* name : {"PATH", "SLURM_SUBMIT_DIR", "SLURM_TMPDIR", "GPL_CACHE_DIR"})
     references.push_back({name, variable_of(job_, name)});
   const auto quoted = [&](std::string_view text) {
     return quoted_with_references(text, references);

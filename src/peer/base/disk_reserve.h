@@ -23,6 +23,7 @@ class DiskReserve {
   void set_advice(std::string advice);
   /// Of the whole disk; 0 when it does not say.
   std::uint64_t total_bytes() const { return total_bytes_; }
+  std::uint64_t reserve_bytes() const { return reserve_bytes_; }
 
  private:
   std::optional<Error> look() const;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
@@ -30,7 +31,8 @@ bool has_same_name(const DataSet& one, const DataSet& other) {
 
 }  // namespace
 
-DataSets::DataSets(const Dependencies& deps) : deps_(deps), strand_(deps.pool) {
+DataSets::DataSets(const Dependencies& deps)
+    : deps_(deps), strand_(deps.pool), cache_strand_(deps.pool) {
   const Result<std::string> bytes = posix::read_file_at(
       AT_FDCWD, deps.local.state_folder + "/store/data", wire::frame_limit_bytes);
   if (!bytes.ok()) return;
@@ -127,8 +129,26 @@ void DataSets::remove_unused(std::function<void(wire::DataSets)> told) {
   deps_.replicated.walk_jobs(ticket_, unpin, [this, told = std::move(told)](bool saw_all) {
     if (!saw_all || !deps_.trees.is_restored() || !deps_.attempts.complete())
       return told({{}, {deps_.local.identity.name + " is still starting. Try again in a moment"}});
-    collect(Need::room, [told] { told({}); });
+    trim_caches(attempt::CacheLimits::keep_nothing(), [this, told](const Status& trimmed) {
+      wire::DataSets response;
+      if (!trimmed.ok())
+        response.problems = {deps_.local.identity.name + ": " + printable(trimmed.error().message)};
+      collect(Need::room, [told, response] { told(response); });
+    });
   });
+}
+
+void DataSets::trim_caches(const attempt::CacheLimits& limits,
+                           std::function<void(const Status&)> done) {
+  cache_strand_.ask(
+      [directory = deps_.local.state_folder, limits, interrupted = interrupted_] {
+        return attempt::trim_caches(directory, limits, [&] { return interrupted->load(); });
+      },
+      [this, done = std::move(done)](const Status& trimmed) {
+        if (done) return done(trimmed);
+        if (!trimmed.ok()) deps_.local.note(printable(trimmed.error().message));
+      },
+      Pool::Length::lengthy);
 }
 
 /// With its earlier versions, and the folders of the ended jobs that had it in them.

@@ -9,6 +9,7 @@
 
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/artifact/unpacked_trees.h"
+#include "gpl/attempt/cache_eviction.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/wire/client_message.h"
 #include "peer/base/event.h"
@@ -66,6 +67,10 @@ class DataSets {
   /// Removes what nobody needs; `done` may be empty.
   void collect(Need need, std::function<void()> done = {}, std::vector<ContentId> unwanted = {});
 
+  /// Evicts from the cache directories of jobs. Without `done`, an error is logged.
+  void trim_caches(const attempt::CacheLimits& limits,
+                   std::function<void(const Status&)> done = {});
+
   /// The unpacked trees that jobs on this peer may be using. Nothing if that is not known.
   std::optional<artifact::UnpackedTrees::Usage> usage() const;
 
@@ -80,6 +85,7 @@ class DataSets {
   Dependencies deps_;
   std::vector<wire::HeldData> held_;  ///< the one used last comes last
   Strand strand_;
+  Strand cache_strand_;
   std::shared_ptr<std::atomic<bool>> interrupted_ = std::make_shared<std::atomic<bool>>(false);
   Ticket ticket_;
 };

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gpl/artifact/folder.h"
+#include "gpl/attempt/job_cache.h"
 
 namespace gpl::peer {
 namespace {
@@ -17,6 +18,7 @@ namespace {
 std::uint64_t& category_of(const std::string& name, wire::DiskUsage& usage) {
   if (name == "store" || name == "unpacked") return usage.inputs_bytes;
   if (name == "attempts" || name == "jobs") return usage.jobs_bytes;
+  if (name == attempt::caches_directory) return usage.caches_bytes;
   return name == "copies" || name == "mirrors" ? usage.copies_bytes : usage.other_bytes;
 }
 

@@ -18,10 +18,12 @@ constexpr Duration rest_after_failure = seconds(3);
 
 }  // namespace
 
-bool InputEviction::has_room() const {
+std::uint64_t InputEviction::needed_bytes() const {
   const std::uint64_t headroom = std::min(upload_headroom_bytes, deps_.disk.total_bytes() / 4);
-  return !deps_.disk.lacks_room(std::max(headroom, wanted_bytes_));
+  return std::max(headroom, wanted_bytes_);
 }
+
+bool InputEviction::has_room() const { return !deps_.disk.lacks_room(needed_bytes()); }
 
 bool InputEviction::is_due() const { return is_running() || (!rest_.pending() && !has_room()); }
 
@@ -31,7 +33,14 @@ void InputEviction::make_room(std::uint64_t bytes, std::function<void()> done) {
   if (waiters_.size() > 1) return;
   has_kept_inputs_ = false;
   deps_.data.collect(DataSets::Need::room,
-                     ticket_.guard([this] { has_room() ? finish() : find_candidates(); }));
+                     ticket_.guard([this] { has_room() ? finish() : evict_caches(); }));
+}
+
+/// The hourly pass logs a cache that cannot be evicted.
+void InputEviction::evict_caches() {
+  deps_.data.trim_caches(
+      {.min_free_bytes = deps_.disk.reserve_bytes() + needed_bytes()},
+      ticket_.guard([this](const Status&) { has_room() ? finish() : find_candidates(); }));
 }
 
 void InputEviction::find_candidates() {

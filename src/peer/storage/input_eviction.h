@@ -46,6 +46,8 @@ class InputEviction {
 
  private:
   bool has_room() const;
+  std::uint64_t needed_bytes() const;
+  void evict_caches();
   void find_candidates();
   void examine_batch();
   void evict_batch();
