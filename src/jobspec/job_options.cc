@@ -290,6 +290,16 @@ constexpr JobOption declared_options[] = {
      in_run | in_submit | in_functions | in_dev | in_file,
      Requires::nothing,
      [](Text text, JobRequest& to) { return store(parse_duration(text), to.job.spec.time_limit); }},
+    {{"gpu-idle-limit", Kind::value, "DUR", "Job:",
+      "warn and then stop the job if its GPUs have been idle for this long and another job waits "
+      "for them (exit code 124)"},
+     Type::duration,
+     in_run | in_submit | in_dev | in_functions | in_file,
+     Requires::nothing,
+     [](Text text, JobRequest& to) {
+       const Status parsed = store(parse_duration(text), *to.job.gpu_idle_limit);
+       return parsed.ok() ? validate_gpu_idle_limit(**to.job.gpu_idle_limit) : parsed;
+     }},
     {{"grace", Kind::value, "DUR", "Job:",
       "time between SIGTERM and SIGKILL when the job reaches its time limit, is preempted or loses "
       "its pool worker (default: 10s, at most 1h)"},

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/wire/status_fields.h"
@@ -117,6 +118,7 @@ void add_description(const JobDescription& job, Json& json) {
   json["signal_lead_ms"] = stop.signal == 0 ? Json() : Json(stop.lead.count_ms);
   json["checkpoint"] = or_null(job.checkpoint ? job.checkpoint->folder : std::string());
   json["retries"] = job.retries;
+  json["gpu_idle_limit_ms"] = or_null(*job.gpu_idle_limit);
   json["preemptible"] = *job.preemptible;
   json["on_loss"] = enumerator_name(job.on_loss);
   if (is_service(job) && !service_of(job)->has_loss_policy) json["on_loss"] = "replace";
@@ -267,6 +269,11 @@ Json outcome_json(const Outcome& outcome) {
   if (const auto* signalled = std::get_if<Signalled>(&outcome)) json["signal"] = signalled->signal;
   if (const auto* failed = std::get_if<FailedToStart>(&outcome)) json["message"] = failed->message;
   if (const auto* lost = std::get_if<Lost>(&outcome)) json["message"] = lost->why;
+  if (const auto* ended = std::get_if<TimedOut>(&outcome);
+      ended != nullptr && !ended->gpu_idle_limit.is_default()) {
+    json["reason"] = "GPU idle limit";
+    json["message"] = format_timeout(*ended);
+  }
   if (const auto* killed = std::get_if<Signalled>(&outcome);
       killed != nullptr && *killed->exceeded) {
     const LimitExceeded& exceeded = **killed->exceeded;

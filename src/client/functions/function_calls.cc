@@ -10,6 +10,7 @@
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/peer_run.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
@@ -35,7 +36,10 @@ std::string loss_words(const Outcome& outcome) {
                           std::to_string(by.signal) + " (" +
                           ::strsignal(posix::to_local_signal(by.signal)) + ")";
                  },
-                 [](const TimedOut&) -> std::string { return "the time limit was reached"; },
+                 [](const TimedOut& ended) {
+                   return ended.gpu_idle_limit.is_default() ? "the time limit was reached"
+                                                            : format_timeout(ended);
+                 },
                  [](const Cancelled&) -> std::string { return "the call was cancelled"; },
                  [](const FailedToStart& failed) { return failed.message; },
                  [](const Lost& lost) { return "the call was lost: " + lost.why; }},

@@ -18,6 +18,7 @@
 #include "gpl/client/local_terminal.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/attempt.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -33,7 +34,9 @@ constexpr int most_connections = 5;
 void say_outcome(const RunReport& report, const JobSpec& spec, const Voice& voice) {
   const std::string job = name_of_job(report.job);
   std::visit(Overloaded{[](const Exited&) {}, [](const Signalled&) {},
-                        [&](const TimedOut&) {
+                        [&](const TimedOut& ended) {
+                          if (!ended.gpu_idle_limit.is_default())
+                            return voice.say(job + " was stopped: " + format_timeout(ended));
                           voice.say("the time limit" +
                                     (spec.time_limit ? " of " + format_duration(*spec.time_limit)
                                                      : std::string()) +

@@ -15,6 +15,7 @@
 #include "gpl/client/status_table.h"
 #include "gpl/client/text_table.h"
 #include "gpl/client/voice.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
@@ -153,6 +154,7 @@ void add_description(const JobDescription& job, Lines& lines) {
                               " before SIGTERM");
   }
   if (job.retries > 0) lines.add("retries", std::to_string(job.retries));
+  if (*job.gpu_idle_limit) lines.add("idle limit", format_duration(**job.gpu_idle_limit));
   if (*job.preemptible) lines.add("kind", "preemptible");
   lines.add("notify", printable(*job.notify));
   lines.add("on loss", loss_words(job));
@@ -192,7 +194,7 @@ std::string outcome_words(const Outcome& outcome) {
             return "killed by " + signal_words(ended.signal) +
                    (ended.core_dumped ? ", core dumped" : "");
           },
-          [](const TimedOut& ended) { return "time limit reached" + ended_by(ended.signal); },
+          [](const TimedOut& ended) { return format_timeout(ended) + ended_by(ended.signal); },
           [](const Cancelled& ended) { return "cancelled" + ended_by(ended.signal); },
           [](const FailedToStart& failed) {
             return "failed to start: " + printable(failed.message);

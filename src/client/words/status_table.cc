@@ -210,6 +210,8 @@ std::string reason_of_end(const wire::JobSummary& job) {
   if (!job.outcome) return "";
   if (const auto* failed = std::get_if<FailedToStart>(&*job.outcome))
     return printable(failed->message);
+  if (const auto* timed_out = std::get_if<TimedOut>(&*job.outcome))
+    return timed_out->gpu_idle_limit.is_default() ? "" : "GPU idle limit";
   const auto* lost = std::get_if<Lost>(&*job.outcome);
   return lost != nullptr ? printable(lost->why) : "";
 }

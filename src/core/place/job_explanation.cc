@@ -10,6 +10,7 @@
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/links.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/scheduler.h"
@@ -24,7 +25,7 @@ std::string outcome_words(const Outcome& outcome) {
   return std::visit(
       Overloaded{[](const Exited& o) { return "exit code " + std::to_string(o.code); },
                  [](const Signalled& o) { return "signal " + std::to_string(o.signal); },
-                 [](const TimedOut&) { return std::string("time limit reached"); },
+                 [](const TimedOut& o) { return format_timeout(o); },
                  [](const Cancelled&) { return std::string("cancelled"); },
                  [](const FailedToStart& o) { return "failed to start: " + o.message; },
                  [](const Lost& o) { return "lost: " + o.why; }},
@@ -59,6 +60,8 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
                                            format_short(now - placed.begun->at);
     if (!placed.cancelled.empty())
       text += ", being cancelled";
+    else if (const std::string idleness = format_idleness(state, placed); !idleness.empty())
+      text += ", " + idleness;
     else if (*placed.is_preempted)
       text += ", being preempted";
     return text + doubt_about(peer, now);

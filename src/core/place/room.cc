@@ -6,6 +6,7 @@
 #include "core/state/state_change.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -88,6 +89,18 @@ bool Room::uses_port(std::uint16_t port) const {
            return fixed_port_of(*state_->find_job(state_->find_placed(id)->job)->description) ==
                   port;
          });
+}
+
+bool Room::refuses(const JobRecord& job, Instant now, bool counts_permanent) const {
+  const PeerOffer& offer = state_->find_peer(peer_)->offer;
+  if (!keeper_supports(offer, *job.description)) return true;
+  if (*offer.ephemeral && !job.may_run_on_ephemeral()) return true;
+  if (!has_time_for(offer, job.description->spec.time_limit, now)) return true;
+  if (const std::uint16_t port = fixed_port_of(*job.description); port != 0 && uses_port(port))
+    return true;
+  return std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
+    return each.peer == peer_ && (each.until ? !is_due(*each.until, now) : counts_permanent);
+  });
 }
 
 std::vector<Room> open_rooms(const ClusterState& state, const std::set<PeerId>& away) {

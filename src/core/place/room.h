@@ -30,6 +30,9 @@ class Room {
   void take(JobId job, const Allocation& allocation);
   /// Whether a job with this fixed port is assigned there.
   bool uses_port(std::uint16_t port) const;
+  /// Whether the job cannot go there even if it fits. `counts_permanent`: also if the peer has
+  /// reported that it can never start the job.
+  bool refuses(const JobRecord& job, Instant now, bool counts_permanent) const;
 
  private:
   const ClusterState* state_;

@@ -237,18 +237,7 @@ void PassAtWork::keep_connected(std::vector<std::size_t>& rooms, std::size_t wan
 }
 
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
-  const PeerId peer = search_.rooms()[room].peer();
-  if (running_build(*state_, job, peer) != nullptr) return true;
-  if (!keeper_supports(state_->find_peer(peer)->offer, *job.description)) return true;
-  if (*state_->find_peer(peer)->offer.ephemeral && !job.may_run_on_ephemeral()) return true;
-  if (!has_time_for(state_->find_peer(peer)->offer, job.description->spec.time_limit, now_))
-    return true;
-  if (const std::uint16_t port = fixed_port_of(*job.description);
-      port != 0 && search_.rooms()[room].uses_port(port))
-    return true;
-  return std::any_of(job.refused_by.begin(), job.refused_by.end(), [&](const RefusedBy& each) {
-    return each.peer == peer && (each.until ? !is_due(*each.until, now_) : for_good);
-  });
+  return search_.rooms()[room].refuses(job, now_, for_good);
 }
 
 /// Of those that have not refused it: now, or once they are free.

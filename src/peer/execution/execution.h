@@ -24,6 +24,7 @@
 #include "peer/execution/keeper_news.h"
 #include "peer/execution/lender.h"
 #include "peer/execution/measurement/gpu_monitor.h"
+#include "peer/execution/measurement/idle_limits.h"
 #include "peer/execution/measurement/job_monitor.h"
 #include "peer/execution/neighbours.h"
 #include "peer/execution/output/output_feed.h"
@@ -111,6 +112,7 @@ class Execution {
   Lender lender_;
   GpuMonitor gpu_monitor_;
   JobMonitor job_monitor_;
+  IdleLimits idle_limits_;
   JobPythons pythons_;
   JobInputs inputs_;
   FetchFaults fetch_faults_;

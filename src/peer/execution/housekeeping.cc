@@ -56,6 +56,8 @@ void Housekeeping::each_hour() {
   if (state != nullptr) drop_old_secrets();
   deps_.trees.let_go_of_old();
   deps_.data.collect(DataSets::Need::limits);
+  deps_.data.trim_caches(
+      attempt::CacheLimits::routine(deps_.local.state_folder, deps_.max_cache_bytes));
   deps_.pool.ask(
       ticket_,
       [ages = JobAges(deps_.local.state_folder), kept = deps_.results.jobs(),

@@ -41,6 +41,7 @@ class Housekeeping {
     JobTrees& trees;
     DataSets& data;
     InputEviction& input_eviction;
+    std::optional<std::uint64_t> max_cache_bytes;
   };
 
   Housekeeping(const Dependencies& deps, ClusterEvents& events);

@@ -43,7 +43,7 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
         if value is None or isinstance(value, bool):
             words += [name] if value else []
             continue
-        if key in ("timeout", "time_limit", "grace") and not isinstance(value, str):
+        if key in ("timeout", "time_limit", "grace", "gpu_idle_limit") and not isinstance(value, str):
             value = f"{-int(-value // 1)}s"
         if isinstance(value, Mapping):
             value = [f"{k}{v or ''}" if key == "frameworks" else f"{k}={v}" for k, v in value.items()]

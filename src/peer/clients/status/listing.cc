@@ -16,6 +16,7 @@
 
 #include "gpl/core/copies.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/text.h"
 #include "gpl/peer/offer.h"
 #include "gpl/wire/status_fields.h"
@@ -111,6 +112,10 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     const PlacedTasks& placed = *state.find_placed(id);
     places.insert(place_words(state, placed));
     const PeerRecord& peer = *state.find_peer(placed.peer);
+    if (summary.why.empty()) {
+      summary.why = format_idleness(state, placed);
+      if (!summary.why.empty()) summary.status->reason = JobReason::gpu_idle;
+    }
     if (*placed.is_preempted && summary.why.empty()) {
       summary.status->reason = JobReason::preempted;
       summary.why = "being preempted";

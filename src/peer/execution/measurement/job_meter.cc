@@ -3,13 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/gpu_idle.h"
 #include "peer/execution/measurement/gpu_history.h"
 
 namespace gpl::peer {
 namespace {
 
-/// A desktop keeps a card at 1 or 2 %.
-constexpr std::uint32_t max_idle_percent = 2;
 /// A reading says nothing about a longer gap, such as a suspend or a change of the date.
 constexpr Duration max_measured_interval = seconds(10);
 /// The kernel counts CPU time in steps of 10 ms.
