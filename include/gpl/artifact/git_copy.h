@@ -11,8 +11,9 @@ namespace gpl::artifact {
 
 /// A small repository for a job's copy of a work tree, in which git tells commit, branch, tags,
 /// changes and remotes as it does here. It has the names of all files, but no content other than
-/// what is needed to show changes; of the history the commits back to the nearest tag and the
-/// upstream branch, without their files; of the configuration no hook, helper or password.
+/// what is needed to show changes, including the job's own; of the history the commits back to the
+/// nearest tag and the upstream branch, without their files; of the configuration no hook, helper
+/// or password.
 ///
 /// Git makes it, once for each state of the work tree: it is kept for a day.
 class GitCopy {

@@ -8,9 +8,12 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
+#include <map>
 #include <set>
 #include <vector>
 
+#include "artifact/select/git_index.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/git_listing.h"
 #include "gpl/core/job.h"
@@ -23,6 +26,11 @@ namespace gpl::artifact {
 namespace {
 
 constexpr std::size_t most_blob_bytes = std::size_t{16} << 20U;
+// Limits on the committed content of unmodified files, which every job carries.
+constexpr std::size_t max_original_bytes = std::size_t{1} << 20U;
+constexpr std::size_t max_all_originals_bytes = std::size_t{8} << 20U;
+constexpr std::size_t min_original_charge_bytes = 1024;
+constexpr std::size_t max_index_listing_bytes = std::size_t{1} << 30U;
 constexpr const char* most_commits = "--max-count=20000";
 constexpr std::int64_t git_copy_kept_ms = std::int64_t{24} * 3600 * 1000;
 
@@ -94,7 +102,9 @@ struct WorkTree {
 
   std::string commit;
   bool is_dirty = false;
+  bool is_submodule = false;
   std::vector<Change> changes;
+  std::vector<IndexEntry> index;
 };
 
 /// Makes one in a new folder. After the first error nothing more is done.
@@ -104,23 +114,29 @@ class GitCopyMaker {
   GitCopyMaker(std::string top, const WorkTree& tree, std::string to, bool is_below)
       : top_(std::move(top)), tree_(tree), to_(std::move(to)), is_below_(is_below) {}
 
-  Status make() {
+  Status make(std::string_view index) {
     write(GitCopy::sign, "Made by gpl for a job: gpl-run(1), GIT.\n");
     for (const char* folder : {"/.git/refs", "/.git/objects/pack"})
       if (status_.ok()) status_ = posix::make_folders(to_ + folder, 0755);
     const std::string branch = maybe({"symbolic-ref", "-q", "HEAD"});
     const std::string upstream = maybe({"rev-parse", "--symbolic-full-name", "@{upstream}"});
     write(".git/HEAD", (branch.empty() ? tree_.commit : "ref: " + branch) + "\n");
-    write(".git/config",
-          std::string("[core]\nrepositoryformatversion = ") +
-              (tree_.commit.size() == 64 ? "1\n[extensions]\nobjectformat = sha256\n" : "0\n"));
-    take_commits(upstream);
-    take_refs(branch, upstream);
+    // A copy of a file keeps only its size and modification time.
+    write(
+        ".git/config",
+        std::string("[core]\ncheckStat = minimal\ntrustctime = false\nrepositoryformatversion = ") +
+            (tree_.commit.size() == 64 ? "1\n[extensions]\nobjectformat = sha256\n" : "0\n"));
+    Words tips = pieces_of(upstream);
+    if (tree_.is_submodule) tips = with(tips, refs_that_describe_head());
+    take_commits(tips);
+    take_refs(with(tips, {branch}));
     const bool can_find_renames = take_files();
-    there({"-c", "pack.writeReverseIndex=false", "index-pack", "--stdin"},
-          here({"pack-objects", "-q", "--stdout"},
-               joined({objects_.begin(), objects_.end()}, "\n") + "\n"));
-    write_index();
+    write_pack(objects_);
+    take_originals();
+    write(".git/index", index);
+    there({"-c", "core.splitIndex=false", "update-index", "--force-write-index"});
+    write(".git/info/exclude", "/.gpl/\n");
+    if (is_below_) write_stand_ins();
     configure(branch, can_find_renames);
     return status_;
   }
@@ -150,10 +166,25 @@ class GitCopyMaker {
                            : posix::io_error("cannot create " + path);
   }
 
+  /// The same objects give the same bytes, so a peer that has the pack does not receive it again.
+  void write_pack(const std::set<std::string>& objects) {
+    there({"-c", "pack.writeReverseIndex=false", "index-pack", "--stdin"},
+          here({"pack-objects", "-q", "--window=0", "--stdout"},
+               joined({objects.begin(), objects.end()}, "\n") + "\n"));
+  }
+
+  /// Without an earlier tag, `git submodule status` names a commit by a later tag or by any ref.
+  Words refs_that_describe_head() const {
+    if (!maybe({"describe", "--tags"}).empty()) return {};
+    if (const std::string tag = maybe({"describe", "--contains"}); !tag.empty())
+      return {"refs/tags/" + tag.substr(0, tag.find_first_of("~^"))};
+    const std::string ref = maybe({"describe", "--all", "--abbrev=0"});
+    return ref.empty() ? Words() : Words{"refs/" + ref};
+  }
+
   /// `describe` and `status` count the commits between two: these, down to where all their ways
   /// have met.
-  void take_commits(const std::string& upstream) {
-    Words tips = pieces_of(upstream);
+  void take_commits(Words tips) {
     for (const Words& which : {Words{}, Words{"--tags"}, Words{"--tags", "--match=*[0-9]*"}})
       if (const std::string tag = maybe(with({"describe", "--abbrev=0"}, which)); !tag.empty())
         tips.push_back("refs/tags/" + tag);
@@ -182,13 +213,13 @@ class GitCopyMaker {
     if (!shallow.empty()) write(".git/shallow", shallow);
   }
 
-  void take_refs(const std::string& branch, const std::string& upstream) {
+  void take_refs(const Words& wanted) {
     std::string refs;
     for (const std::string& row :
          pieces_of(here({"for-each-ref", "--format=%(refname) %(objectname) %(*objectname)"}))) {
       const Words ref = pieces_of(row, ' ');
       const bool is_wanted =
-          ref[0] == branch || ref[0] == upstream || ref[0].starts_with("refs/tags/");
+          std::ranges::count(wanted, ref[0]) > 0 || ref[0].starts_with("refs/tags/");
       if (!is_wanted || !objects_.contains(ref.back())) continue;
       objects_.insert(ref[1]);
       refs += ref[1] + " " + ref[0] + "\n";
@@ -222,25 +253,52 @@ class GitCopyMaker {
     return has_all || !has_source;
   }
 
-  /// What is unchanged here git is told not to look at: it may have stayed here, and would be read
-  /// whole, since a copy's inodes are others.
-  void write_index() {
-    std::set<std::string> changed;
-    for (const WorkTree::Change& change : tree_.changes) {
-      if (change.how[1] == '.') continue;
-      changed.insert(change.path);
-      if (is_below_ && change.how[1] != 'D')
+  /// Returns the blobs of the staged files that fit the limits, preferring small ones.
+  std::set<std::string> choose_originals() {
+    std::string blobs;
+    for (const IndexEntry& entry : tree_.index)
+      if (entry.is_staged_file) blobs.append(entry.object).append("\n");
+    std::set<std::pair<std::size_t, std::string>> by_size;
+    for (const std::string& row : pieces_of(here({"cat-file", "--batch-check", "--buffer"}, blobs)))
+      if (const Words fields = pieces_of(row, ' '); fields.size() == 3)
+        by_size.emplace(number_in<std::size_t>(fields[2]).value_or(0), fields[0]);
+    std::set<std::string> chosen;
+    std::size_t total_bytes = 0;
+    for (const auto& [size_bytes, blob] : by_size) {
+      total_bytes += std::max(size_bytes, min_original_charge_bytes);
+      if (size_bytes > max_original_bytes || total_bytes > max_all_originals_bytes) break;
+      chosen.insert(blob);
+    }
+    return chosen;
+  }
+
+  /// Adds the content that `git diff` needs for files that the job edits. The remaining files are
+  /// marked as binary, which git compares by hash alone.
+  void take_originals() {
+    if (is_below_) return;
+    // If a modified file is withheld from the job, `git diff` fails there in any case.
+    const std::set<std::string> originals =
+        std::ranges::all_of(tree_.changes, &WorkTree::Change::travels) ? choose_originals()
+                                                                       : std::set<std::string>();
+    if (!originals.empty()) write_pack(originals);
+    objects_.insert(originals.begin(), originals.end());
+    std::string attributes;
+    for (const IndexEntry& entry : tree_.index) {
+      if (!entry.is_staged_file || objects_.contains(std::string(entry.object))) continue;
+      attributes += '/';
+      for (const char c : entry.path)
+        attributes += std::string_view(" \t\r\n*[\\").find(c) == std::string_view::npos ? c : '?';
+      attributes += " -diff\n";
+    }
+    has_all_originals_ = !originals.empty() && attributes.empty();
+    if (!attributes.empty()) write(".git/info/attributes", attributes);
+  }
+
+  void write_stand_ins() {
+    for (const WorkTree::Change& change : tree_.changes)
+      if (change.how[1] != '.' && change.how[1] != 'D')
         write(".git/top/" + change.path + (change.path.ends_with('/') ? "file" : ""),
               "This stands in for a file of the submitter's.\n");
-    }
-    const std::string index = here({"ls-files", "-sz"});
-    std::string unchanged;
-    for (const std::string& row : pieces_of(index, '\0'))
-      if (const std::string path = row.substr(row.find('\t') + 1);
-          !changed.contains(path) && (is_below_ || !row.starts_with("160000")))
-        unchanged += path + '\0';
-    there({"update-index", "-z", "--index-info"}, index);
-    there({"update-index", "--assume-unchanged", "-z", "--stdin"}, unchanged);
   }
 
   void configure(const std::string& branch, bool can_find_renames) {
@@ -249,20 +307,21 @@ class GitCopyMaker {
     };
     const std::string of_branch =
         "branch." + (branch.starts_with("refs/heads/") ? branch.substr(11) : "") + ".";
-    for (const std::string& row :
-         pieces_of(here({"config", "-z", "--get-regexp",
-                         R"(^(remote\..*\.(url|fetch)|branch\..*\.(remote|merge))$)"}),
-                   '\0')) {
+    for (const std::string& row : pieces_of(
+             here({"config", "-z", "--get-regexp",
+                   R"(^(remote\..*\.(url|fetch)|branch\..*\.(remote|merge)|)"
+                   R"(submodule\.(.*\.)?(url|active)|core\.(filemode|symlinks|autocrlf|eol))$)"}),
+             '\0')) {
       const std::string key = row.substr(0, row.find('\n'));
       if (key.starts_with("branch.") && !key.starts_with(of_branch)) continue;
-      const std::string value = row.substr(row.find('\n') + 1);
+      const std::string value = key == row ? "true" : row.substr(row.find('\n') + 1);
       if (key.find("://") == key.npos)
         set(key,
             without_secrets(key.ends_with(".url") ? maybe({"ls-remote", "--get-url", "--", value})
                                                   : value));
     }
     set("core.abbrev", std::to_string(maybe({"rev-parse", "--short", tree_.commit}).size()));
-    set("diff.autoRefreshIndex", "false");
+    if (!has_all_originals_) set("diff.autoRefreshIndex", "false");
     if (!can_find_renames) set("diff.renames", "false");
     if (!is_below_) return;
     if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
@@ -273,6 +332,7 @@ class GitCopyMaker {
   const WorkTree& tree_;
   std::string to_;
   bool is_below_;
+  bool has_all_originals_ = false;
   std::set<std::string> objects_;
   Status status_ = success();
 };
@@ -290,6 +350,35 @@ void sweep_git_copies(const std::string& cache) {
   for (const std::string& name : names.value())
     if (posix::wall_clock().since_epoch_ms - modified_ns(in + name) / 1'000'000 > git_copy_kept_ms)
       (void)posix::remove_tree_at(folder.value().get(), name);
+}
+
+/// Returns the cache's directory for `key`. If it is missing, `fill` creates its content.
+Result<std::string> cached_git_directory(const std::string& cache, const std::string& key,
+                                         const std::function<Status(const std::string&)>& fill) {
+  std::string kept = cache + "/" + digest_of(key).hex();
+  if (::utimensat(AT_FDCWD, kept.c_str(), nullptr, 0) == 0) return kept;
+  sweep_git_copies(cache);
+  if (Status made = posix::make_folders(cache, 0700); !made.ok()) return made.error();
+  std::string fresh = kept + ".XXXXXX";
+  if (::mkdtemp(fresh.data()) == nullptr) return posix::io_error("cannot create " + fresh);
+  const Status made = fill(fresh);
+  // Another process may have been quicker.
+  if (!made.ok() || ::rename(fresh.c_str(), kept.c_str()) != 0)
+    (void)posix::remove_tree_at(AT_FDCWD, fresh);
+  if (!made.ok()) return made.error();
+  return kept;
+}
+
+Result<std::string> cached_index_listing(const std::string& top, const std::string& cache,
+                                         const std::string& key) {
+  const Result<std::string> directory =
+      cached_git_directory(cache, "listing" + key, [&](const std::string& fresh) -> Status {
+        const Result<std::string> listing = run_git(top, {"ls-files", "-svz"});
+        if (!listing.ok()) return listing.error();
+        return posix::replace_file_at(AT_FDCWD, fresh + "/listing", listing.value());
+      });
+  if (!directory.ok()) return directory.error();
+  return posix::read_file_at(AT_FDCWD, directory.value() + "/listing", max_index_listing_bytes);
 }
 
 /// Whether a .gplignore lies in some folder above this path.
@@ -322,6 +411,31 @@ auto place_in(Selection& selection, const std::string& path) {
 bool is_selected(Selection& selection, const std::string& path) {
   const auto at = place_in(selection, path);
   return at != selection.entries.end() && at->path == path;
+}
+
+/// Decides how git checks each tracked file in the job. It must skip those that the job does not
+/// get, and symbolic links, whose times are not preserved.
+void match_index(WorkTree& tree, Selection& selection, const std::string& at, bool is_below) {
+  constexpr unsigned submodule_mode = 0160000;
+  std::map<std::string_view, char> changes;
+  for (const WorkTree::Change& change : tree.changes)
+    if (change.how[1] != '.') changes[change.path] = change.how[1];
+  std::string path;
+  auto file = selection.entries.begin();
+  for (IndexEntry& entry : tree.index) {
+    path.assign(at).append(entry.path);
+    while (file != selection.entries.end() && file->path < path) ++file;
+    const bool is_checked = !is_below && !entry.is_assumed_unchanged &&
+                            file != selection.entries.end() && file->path == path;
+    entry.is_staged_file =
+        is_checked && (entry.mode & S_IFMT) == S_IFREG && file->type == EntryType::file;
+    if (const auto change = changes.find(entry.path); change != changes.end())
+      entry.is_intent_to_add = change->second == 'A' && entry.stage == 0;
+    else if (entry.is_staged_file)
+      entry.clean_file = &*file;
+    else
+      entry.is_assumed_unchanged = !is_checked || entry.mode != submodule_mode;
+  }
 }
 
 Status list_below(const std::string& root, const std::string& path, std::vector<Entry>& entries) {
@@ -420,20 +534,21 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
                               : !has_own_rules(top_ + change.path);
     key_ += change.travels ? '+' : '-';
   }
-  const std::string kept = cache_folder + "/" + digest_of(key_ + status).hex();
-  if (::utimensat(AT_FDCWD, kept.c_str(), nullptr, 0) != 0) {
-    sweep_git_copies(cache_folder);
-    if (Status made = posix::make_folders(cache_folder, 0700); !made.ok()) return made.error();
-    std::string fresh = kept + ".XXXXXX";
-    if (::mkdtemp(fresh.data()) == nullptr) return posix::io_error("cannot create " + fresh);
-    const Status made = GitCopyMaker(top_, tree, fresh, !prefix_.empty()).make();
-    // Another process may have been quicker.
-    if (!made.ok() || ::rename(fresh.c_str(), kept.c_str()) != 0)
-      (void)posix::remove_tree_at(AT_FDCWD, fresh);
-    if (!made.ok()) return made.error();
-  }
+  key_ += at + status;
+  const Result<std::string> listing = cached_index_listing(top_, cache_folder, key_);
+  if (!listing.ok()) return listing.error();
+  tree.is_submodule = !at.empty();
+  tree.index = parse_index_listing(listing.value());
+  match_index(tree, selection, at, !prefix_.empty());
+  const std::string index = encode_index(tree.index, tree.commit.size() / 2);
+  const Result<std::string> kept =
+      cached_git_directory(cache_folder, key_ + index, [&](const std::string& fresh) {
+        return GitCopyMaker(top_, tree, fresh, !prefix_.empty()).make(index);
+      });
+  if (!kept.ok()) return kept.error();
   std::vector<Entry> entries;
-  if (Status listed = list_below(kept + "/", ".git", entries); !listed.ok()) return listed.error();
+  if (Status listed = list_below(kept.value() + "/", ".git", entries); !listed.ok())
+    return listed.error();
   std::sort(entries.begin(), entries.end(),
             [](const Entry& a, const Entry& b) { return a.path < b.path; });
   if (!prefix_.empty()) replace_stand_ins(tree, top_, entries);
