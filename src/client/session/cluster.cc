@@ -252,8 +252,14 @@ class Search {
     }
     if (!direct.empty() && has_key_)
       if (Found found = noted(ask_named(joined(direct, ","))); found_or_wrong(found)) return found;
-    for (const SshAddress& address : addresses)
-      if (Found found = noted(ask_through_ssh(address)); found.ok()) return found;
+    for (const SshAddress& address : addresses) {
+      Found found = noted(ask_through_ssh(address));
+      if (!found.ok()) continue;
+      if (address != addresses.front())
+        voice_.say(urls.front() + " is unavailable, so this command uses " + address.url() +
+                   ". Job names and 'last' may refer to other jobs there");
+      return found;
+    }
     return Error{Code::not_found, tried_};
   }
 

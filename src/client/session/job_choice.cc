@@ -9,6 +9,7 @@
 
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
+#include "gpl/probe/machine.h"
 
 namespace gpl::client {
 namespace {
@@ -25,6 +26,29 @@ Error none_of(const std::string& word, const JobSelector& selector, const JobSco
                scope.everyone
                    ? "there are no matching jobs"
                    : "you have no matching jobs. Pass --everyone to include other users' jobs"};
+}
+
+/// One person is a different owner with a key than through each ssh host. Returns a line about the
+/// newest job that may be the caller's by another route, or "". Such a job is never selected,
+/// because equal login names prove nothing.
+std::string other_route_hint(Session& session, const std::string& name) {
+  constexpr FeatureLevel filter_level = 3;
+  if ((!session.ssh() && !session.proof()) || session.level() < filter_level) return "";
+  wire::JobFilter filter;
+  filter.text = name;
+  filter.limit = 100;
+  if (name.empty()) filter.user = probe::current_user().name;
+  wire::ListJobs request{{{Which::all, {}, {}, true}}};
+  *request.filter = filter;
+  const Result<wire::JobList> list = session.ask_for<wire::JobList>(request);
+  if (!list.ok()) return "";
+  const wire::JobSummary* newest = nullptr;
+  for (const wire::JobSummary& job : list.value().jobs)
+    if (!job.is_own && (name.empty() || job.name == name)) newest = &job;
+  if (newest == nullptr) return "";
+  return "\n" + name_of_job(newest->id) + " was submitted as " +
+         printable(newest->user->empty() ? newest->submitter_name : *newest->user) +
+         ". If that is you, use its number: a key and each ssh:// host count as separate users";
 }
 
 bool has(const std::vector<wire::JobSummary>& jobs, JobId wanted) {
@@ -98,7 +122,8 @@ Result<JobSelector> selector_by_name(Session& session, const std::string& name,
         Code::invalid,
         "no job is named " + in_quotes(name) +
             ". Give a job number (5), a list (1-3,8), a task (5.17), a "
-            "job's name, 'last' or 'all'. Another user's job needs its number or --everyone"};
+            "job's name, 'last' or 'all'. Another user's job needs its number or --everyone" +
+            other_route_hint(session, name)};
   const auto has_ended = [](const ChosenJob& each) { return each.job.ended_at.has_value(); };
   if (!is_pattern && !std::ranges::all_of(named, has_ended)) std::erase_if(named, has_ended);
   if (named.size() > 1 && !is_pattern)
@@ -289,8 +314,11 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
       if (range.first == range.last && !has(jobs.value(), range.first))
         missing.push_back(none_of(std::to_string(range.first.value), selector.value(), scope));
     const bool is_all = selector.value().kind == JobSelector::Kind::all;
-    if (jobs.value().empty() && missing.size() == missed && !(is_all && scope.active))
+    if (jobs.value().empty() && missing.size() == missed && !(is_all && scope.active)) {
       missing.push_back(none_of(word, selector.value(), scope));
+      if (selector.value().kind != JobSelector::Kind::numbers)
+        missing.back().message += other_route_hint(session, "");
+    }
     if (scope.missing == nullptr && !missing.empty()) return missing.front();
     for (wire::JobSummary& job : jobs.value()) {
       const auto ranges = tasks_chosen(selector.value(), job.id);
