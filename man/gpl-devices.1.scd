@@ -88,6 +88,16 @@ variables are handled, and none of them has run. CUDA C has only been compiled.
 
 # OPTIONS
 
+*--on* _PEER_
+	Show the resources and environments that a machine of the cluster offers, as of its
+	latest report. _PEER_ is a name or an ID. *gpl run --environment* accepts the listed
+	names. *--environment*, *--probe* and *--timeout* cannot be used with it.
+
+*--peers* _HOST_[:_PORT_],...
+	Query the cluster of these peers, or of *ssh://*_HOST_. Without *--on*, show all its
+	machines; *--json* and *--quiet* need a single one. Without either option, this
+	machine is shown, even if *GPL_PEERS* is set.
+
 *--environment* _DIR_
 	Also inspect the environment in _DIR_, which need not contain an interpreter. May be
 	repeated.
@@ -156,7 +166,10 @@ Unknown values are null.
 	The report was printed, even if it lists problems.
 
 *2*
-	Usage error.
+	Usage error, or an unknown _PEER_.
+
+*125*
+	The cluster is unreachable.
 
 *141*
 	The output pipe was closed.

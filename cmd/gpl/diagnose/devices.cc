@@ -22,6 +22,7 @@ namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow devices_rows[] = {
+    {"on", Kind::value, "PEER", "Options:", "show what this machine of the cluster offers"},
     {"environment", Kind::list, "DIR",
      "Options:", "also inspect the Python environment in DIR (repeatable)"},
     {"probe", Kind::list, "NAME", "Options:",
@@ -31,12 +32,16 @@ constexpr OptionRow devices_rows[] = {
      "Options:", "time limit for each run of a vendor tool such as nvidia-smi (default: 10s)"},
     {"json", Kind::flag, "", "Options:", "print the report as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only the IDs of usable devices"},
+    {"peers", Kind::value, "HOST[:PORT],...", "Connection:",
+     "query the cluster of these peers, or of ssh://[USER@]HOST. Without --on, show all its "
+     "machines"},
 };
 
 constexpr const char* devices_help_head =
     R"(Show this machine's CPUs, memory, GPUs and Python environments.
 
   gpl devices
+  gpl devices --on lab1             show another machine of the cluster
   gpl devices --probe torch         check which GPUs PyTorch can use
   gpl devices --json | jq '.accelerators[] | select(.usable) | .name'
 
@@ -417,8 +422,49 @@ Status ask_frameworks(const std::vector<std::string>& names, Inventory& inventor
   return success();
 }
 
+Inventory inventory_of(const PeerView& peer) {
+  Inventory inventory{{}, peer.environments, peer.holds, {}, posix::wall_clock()};
+  inventory.report.host = peer.host;
+  inventory.report.host.name = peer.name;
+  inventory.report.accelerators = peer.accelerators;
+  inventory.report.problems = peer.problems;
+  if (peer.unreachable_since)
+    inventory.report.problems.push_back(
+        {peer.name, std::nullopt, "unreachable; this is its last report"});
+  return inventory;
+}
+
+int show_cluster_devices(const Call& call) {
+  const ParsedOptions& options = call.options;
+  for (const std::string name : {"environment", "probe", "timeout"})
+    if (options.has(name))
+      return usage_error("devices",
+                         "--" + name + " applies only to this machine, not with --on or --peers");
+  const auto session = open_session(options, call.voice);
+  if (!session.ok()) return complain_of(session.error(), exit_failed);
+  const auto status = session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!status.ok()) return complain_of_answer(status.error(), *session.value());
+  std::vector<Inventory> machines;
+  for (const wire::PeerSummary& peer : status.value().peers)
+    if (!options.has("on") || is_meant(options.last("on"), peer.view))
+      machines.push_back(inventory_of(peer.view));
+  if (machines.empty())
+    return usage_error("devices", "the cluster has no machine " + in_quotes(options.last("on")) +
+                                      ". 'gpl peers' lists them");
+  if (machines.size() > 1 && (options.has("json") || options.has("quiet")))
+    return usage_error("devices",
+                       "--json and --quiet describe one machine. Pass its name or ID to --on");
+  if (options.has("quiet")) return print(device_ids(machines.front().report));
+  if (options.has("json")) return print(devices_json(machines.front()));
+  std::string text;
+  for (const Inventory& machine : machines)
+    text.append(text.empty() ? "" : "\n").append(devices_table(machine));
+  return print(text);
+}
+
 int show_devices(Call& call) {
   const ParsedOptions& options = call.options;
+  if (options.has("on") || options.has("peers")) return show_cluster_devices(call);
   Result<Duration> timeout = seconds(10);
   if (options.has("timeout")) timeout = parse_duration(options.last("timeout"));
   if (!timeout.ok()) return usage_error("devices", "--timeout: " + timeout.error().message);
