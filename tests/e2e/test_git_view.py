@@ -1,0 +1,56 @@
+"""Git gives the same results in a job as at home, also after the job has edited files."""
+import pytest
+from conftest import make_git
+from members import ok
+
+VIEW = """git diff-index --name-only HEAD; git diff --name-only; git describe --always --dirty; git status -s; git diff
+git submodule status --recursive"""
+
+
+@pytest.fixture
+def project(run):
+    git = make_git(run.work)
+    run.bash("mkdir d; for f in a b 'd/ü x' d.txt; do echo text > \"$f\"; done; touch empty; ln -s a link\n"
+             "touch -d 2020-01-01 a b", check=True)
+    git("add", ".")
+    git("commit", "-m", "first")
+    return git
+
+
+def compare(run, edit):
+    script = f"{edit}\n{VIEW}"
+    in_job = ok(run, "run", "--", "sh", "-ec", script)
+    assert in_job == run.bash(script, check=True, text=True).stdout.strip()
+    return in_job
+
+
+def test_a_job_sees_its_own_edits(either, project):
+    assert "dirty" not in compare(either, "")
+    assert "dirty" not in compare(either, "touch b")
+    assert "+same" in compare(either, "echo same > a; echo same > 'd/ü x'; rm b; chmod +x d.txt; echo x > empty")
+    either.bash("echo new > new; git add -N new", check=True)
+    compare(either, "git checkout -q a b")
+
+
+def test_files_that_were_not_staged_or_are_converted_stay_clean(run, project):
+    project("config", "core.autocrlf", "true")
+    run.bash("echo b > .gplignore; rm a; git checkout a", check=True)
+    assert "dirty" not in compare(run, "")
+
+
+def test_a_large_file_is_compared_by_hash(run, project):
+    (run.work / "large [1]").write_text("line\n" * 300_000)
+    project("add", ".")
+    project("commit", "-m", "large")
+    diff = ok(run, "run", "--", "sh", "-c", "echo more | tee -a a large* > /dev/null; git diff")
+    assert "+more" in diff and "Binary files a/large [1]" in diff
+
+
+@pytest.mark.parametrize("state", ["true", "git checkout -q --detach", "git tag v1; git checkout -q HEAD~1"])
+def test_submodules_are_initialized_and_described(run, project, state):
+    project("commit", "--allow-empty", "-m", "second")
+    project("submodule", "add", str(run.work), "lib")
+    project("commit", "-m", "lib")
+    run.bash(f"cd lib; {state}", check=True)
+    compare(run, "")
+    assert "-dirty" in compare(run, "echo more >> lib/a")
