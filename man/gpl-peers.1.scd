@@ -43,7 +43,8 @@ _PEER_ has no default.
 
 	_HOST_ needs a *gpl* on its PATH or in _~/.local/bin_. It must be 0.2.0 or newer, and
 	support the cluster's feature level. If there is none, this binary is
-	copied to _~/.local/bin/gpl_. That requires the same operating system and architecture.
+	copied to _~/.local/bin/gpl_. That requires the same operating system and architecture,
+	or *--binary*.
 	The copy is checked with *sha256sum*(1) and then renamed. An existing file is not
 	replaced.
 
@@ -121,6 +122,9 @@ Three admin machines avoid this.
 	With *add*, the machine's role. An admin machine is fully trusted: it may vote and store
 	second copies. To change a worker to admin, first run *gpl leave* on it, and *gpl revoke*
 	with its name. Default: worker.
+
+*--binary* _FILE_
+	With *add*, a build of gpl for the platform of _HOST_, as in *gpl-init*(1).
 
 *--no-wait*
 	With *drain*, return without waiting for running jobs.

@@ -461,6 +461,7 @@ in these ways:
 - Output files that were not downloaded stay in the cluster, and *gpl get* fetches them
   from any machine.
 - PATH and LANG come from the peer that runs the job, except as described under PYTHON.
+  A worker that is started or installed through ssh appends _~/.local/bin_ to its PATH.
 - Only files that the job's machine lacks are transferred. The peer stores the files
   before the job starts. If a second machine is reachable, it receives a copy before the
   job is acknowledged. A *gpl run* with 1 MiB or more of files that can start immediately
@@ -824,8 +825,9 @@ this. An overlay has two visible effects:
 
 # GIT
 
-In the copy of a work tree, *git rev-parse*, *describe*, *status*, *log -1*, *diff* and
-*remote* give the results that they gave at submission. GPL_GIT_COMMIT is the commit at
+In the copy of a work tree, *git rev-parse*, *describe*, *status*, *log -1*, *diff*,
+*submodule status* and *remote* give the results that they gave at submission. They also
+show the job's own edits. GPL_GIT_COMMIT is the commit at
 HEAD. GPL_GIT_DIRTY is 1 if a tracked file was modified, and 0 otherwise.
 
 For this the job gets a minimal _.git_ directory, which never counts as output. It
@@ -834,16 +836,23 @@ contains:
 - the names of all tracked files;
 - the commits back to the nearest tag and to the upstream branch, without their files;
 - the committed content of modified files, up to 16 MiB;
+- the committed content of other staged files of up to 1 MiB, smallest first, up to 8 MiB in
+  all, where each file counts as at least 1 KiB;
 - the remotes, without passwords or tokens.
 
-Commands that need more, such as *log -p* and *checkout*, fail. Git also does not notice
-when the job modifies a file that was clean. Use *--stage .git* to stage the whole
-repository.
+Commands that need more, such as *log -p* and *checkout*, fail. Use *--stage .git* to
+stage the whole repository.
+
+If the job edits a file whose committed content is absent, *diff* reports it as a binary file;
+if it deletes one, *diff* fails. The content of unmodified files is left out while a
+_.gplignore_ withholds a modified one. Git does not notice changes to symbolic links, or to
+tracked files that were not staged.
 
 If the job is submitted from a subdirectory of the work tree, git sees a substitute work
 tree. It contains only the modified tracked files, including those outside the
 subdirectory, and *status* prints paths from the top level. Below a _.gplignore_, the
-content of those files and of deleted files is not uploaded, and *diff* fails.
+content of those files and of deleted files is not uploaded, and *diff* fails. Git does not
+see the job's own edits there.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.

@@ -122,6 +122,9 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 
 ## Manage the cluster
 
+*init*
+	Set up a cluster on your servers through ssh. See *gpl-init*(1).
+
 *worker*
 	Start, stop or restart this machine's worker. See *gpl-worker*(1).
 

@@ -31,6 +31,7 @@ enum class Takes {
   key_word,     ///< show, new, set, derive and a role
   pool_word,    ///< an action, then an engine or a pool
   member,
+  ssh_hosts,
   refused_word,  ///< none, and the command reports one without repeating it
   shell,
   log_folder
@@ -79,6 +80,7 @@ struct Command {
 std::span<const Command* const> commands();
 
 extern const Command invite_command, join_command, members_command, revoke_command, pool_command;
+extern const Command init_command, service_step_command;
 extern const Command docker_command, container_init_command;
 extern const Command dev_command, session_process_command;
 extern const Command ssh_relay_command, web_command, metrics_command;

@@ -16,13 +16,13 @@ constexpr Duration addition_timeout = seconds(30);
 /// The steps that follow the installation of gpl on the host.
 struct PeerAddition {
   client::Session& session;
-  const client::SshHost& host;
   const RemoteInstallation& remote;
   const client::Voice& voice;
   MemberRole role;
+  bool as_service;
 
   Status run() const {
-    const Result<std::string> id = run_gpl("ssh-relay --peer-id");
+    const Result<std::string> id = remote.run("ssh-relay --peer-id");
     if (!id.ok()) return id.error();
     const Result<Presence> before = presence_of(id.value());
     if (!before.ok()) return before.error();
@@ -33,7 +33,7 @@ struct PeerAddition {
                                       to_member_name(remote.host_name) +
                                       "' here, and then this command again"};
     // The cluster lists a stopped worker as up for a while, so the host is asked too.
-    if (before.value() != Presence::absent && run_gpl("ssh-relay").ok()) {
+    if (before.value() != Presence::absent && remote.run("ssh-relay").ok()) {
       if (before.value() == Presence::down) return wait_until_up();
       voice.say(remote.host_name + " is already a peer of this cluster");
       return success();
@@ -41,33 +41,17 @@ struct PeerAddition {
     // A ticket would change the role of a machine that only needs to be started.
     if (before.value() == Presence::absent)
       if (Status enrolled = enrol(); !enrolled.ok()) return enrolled;
+    if (as_service && remote.start_service()) return wait_until_up();
     const Result<std::string> started =
-        run_gpl(role == MemberRole::admin ? "worker --join --detach" : "worker --detach");
+        remote.run(role == MemberRole::admin ? "worker --join --detach" : "worker --detach");
     if (!started.ok()) return started.error();
-    const std::string messages = attributed(started.value());
+    const std::string messages = remote.attributed(started.value());
     for (const std::string_view line : split(messages, '\n')) voice.say(line);
     return wait_until_up();
   }
 
  private:
   enum class Presence { absent, down, up };
-
-  /// Replaces the prefix of the remote gpl's messages with the machine's name.
-  std::string attributed(const std::string& output) const {
-    std::vector<std::string> lines;
-    for (const std::string_view line : split(output, '\n')) {
-      TextCursor cursor(line);
-      cursor.take("gpl: ");
-      lines.push_back(remote.host_name + ": " + std::string(cursor.rest()));
-    }
-    return joined(lines, "\n");
-  }
-
-  Result<std::string> run_gpl(const std::string& arguments, std::string_view input = {}) const {
-    Result<std::string> output =
-        host.run("unset GPL_PEERS; " + shell_words({remote.program}) + " " + arguments, input);
-    return output.ok() ? output : Error{Code::io, attributed(output.error().message)};
-  }
 
   Result<Presence> presence_of(const std::string& id) const {
     const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
@@ -105,12 +89,12 @@ struct PeerAddition {
     const Result<auth::JoinTicket> ticket = request_ticket(
         session, {"", to_member_name(remote.host_name), role, addition_ticket_validity, {}}, voice);
     if (!ticket.ok()) return ticket.error();
-    const Result<std::string> output = run_gpl("join --quiet", ticket.value().text() + "\n");
+    const Result<std::string> output = remote.run("join --quiet", ticket.value().text() + "\n");
     return output.ok() ? success() : Status(output.error());
   }
 
   Status wait_until_up() const {
-    const Result<std::string> id = run_gpl("ssh-relay --peer-id");
+    const Result<std::string> id = remote.run("ssh-relay --peer-id");
     if (!id.ok()) return id.error();
     const posix::Timer deadline = session.loop().after(addition_timeout, [] {});
     while (deadline.pending()) {
@@ -131,8 +115,8 @@ struct PeerAddition {
 
 }  // namespace
 
-Status add_peer(client::Session& session, const client::SshAddress& address, MemberRole role,
-                const client::Voice& voice) {
+Status add_peer(client::Session& session, const client::SshAddress& address,
+                const AdditionOptions& options, const client::Voice& voice) {
   if (session.level() < wire::InviteMember::added_in)
     return Error{Code::unsupported, "the peer runs gpl " + session.peer_version() +
                                         ", which cannot issue tickets. Upgrade gpl there and run "
@@ -144,9 +128,9 @@ Status add_peer(client::Session& session, const client::SshAddress& address, Mem
   const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!cluster.ok()) return cluster.error();
   const Result<RemoteInstallation> remote =
-      ensure_installed(host.value(), *cluster.value().feature_level, voice);
+      ensure_installed(host.value(), *cluster.value().feature_level, options.binaries, voice);
   if (!remote.ok()) return remote.error();
-  return PeerAddition{session, host.value(), remote.value(), voice, role}.run();
+  return PeerAddition{session, remote.value(), voice, options.role, options.as_service}.run();
 }
 
 }  // namespace gpl::startup

@@ -11,6 +11,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -19,6 +20,7 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/machine.h"
+#include "gpl/startup/worker_start.h"
 #include "startup/daemon.h"
 #include "startup/service_files.h"
 #include "startup/service_manager.h"
@@ -168,9 +170,13 @@ Status replace_worker(const Registration& registration, const std::string& state
                              ". Running jobs are not affected"};
 }
 
+bool is_lingering() {
+  return ::access(("/var/lib/systemd/linger/" + probe::current_user().name).c_str(), F_OK) == 0;
+}
+
 Status enable_lingering() {
   const std::string user = probe::current_user().name;
-  if (::access(("/var/lib/systemd/linger/" + user).c_str(), F_OK) == 0) return success();
+  if (is_lingering()) return success();
   Status enabled = run_manager({"loginctl", "--no-ask-password", "enable-linger"});
   if (enabled.ok()) return enabled;
   return Error{Code::denied,
@@ -185,6 +191,7 @@ Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows)
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
   const std::string& state = folders.value().state;
+  complete_ssh_path();
   std::string directory = probe::working_folder();
   if (const pid_t pid = options.values.empty() ? listening_peer(state) : 0; pid > 0) {
     Result<cli::ParsedOptions> running = running_options(pid, rows, directory);
@@ -246,6 +253,75 @@ Status uninstall() {
   return success();
 }
 
+bool is_unit(const Registration& registration, const std::string& state) {
+  return ask_manager({"systemctl", "--user", "is-" + state, registration.start.back()}).out ==
+         state;
+}
+
+Status start_lasting_service() {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const Result<Registration> found = find_registration(folders.value());
+  if (!found.ok()) return found.error();
+  const Registration& registration = found.value();
+  if (Status reached = check_manager(registration); !reached.ok()) return reached;
+  Status lingers = registration.is_systemd ? enable_lingering() : success();
+  // Installing again would discard the options that the user has chosen.
+  if (::access(registration.path.c_str(), F_OK) == 0 ||
+      (registration.is_systemd && is_unit(registration, "enabled")))
+    return replace_worker(registration, folders.value().state);
+  // Without lingering, a service ends with the ssh connection. A detached worker usually does not.
+  return lingers.ok() ? install({}, {}) : lingers;
+}
+
+/// For a peer that gpl's service does not run.
+std::string describe_logout(const std::vector<std::string>& arguments) {
+  if (std::ranges::count(arguments, "--detach") == 0)
+    return "may end with the terminal or program that started it";
+  if (::access("/run/systemd/system", F_OK) != 0) return "survives logout";
+  const std::string kills =
+      ask_manager({"busctl", "get-property", "org.freedesktop.login1", "/org/freedesktop/login1",
+                   "org.freedesktop.login1.Manager", "KillUserProcesses"})
+          .out;
+  if (kills == "b true") return "and its jobs end at logout (KillUserProcesses=yes)";
+  return kills == "b false" ? "survives logout" : "may end at logout";
+}
+
+std::string describe_persistence(const config::Folders& folders) {
+  if (config::uses_system_worker(folders))
+    return ask_manager({"systemctl", "is-enabled", "gpl-worker"}).out == "enabled"
+               ? "the system worker survives logout and reboot"
+               : "the system worker survives logout, but is not enabled at boot. An administrator "
+                 "can run: sudo systemctl enable gpl-worker";
+  const std::vector<std::string> arguments =
+      posix::process_arguments(listening_peer(folders.state)).value_or({});
+  if (arguments.size() > 1 && arguments[1] == "coordinator")
+    return "the coordinator " + describe_logout(arguments) +
+           ". After a reboot, run 'gpl coordinator --detach' there";
+  const Result<Registration> found = find_registration(folders);
+  if (!found.ok() || !check_manager(found.value()).ok())
+    return "the worker " + describe_logout(arguments) +
+           ". It does not start at boot, because your account has no service manager\n"
+           "after a reboot, repeat 'gpl init'. Or add this to your crontab there: @reboot " +
+           shell_words({posix::started_as(), "worker", "--detach"});
+  const Registration& registration = found.value();
+  if (!registration.is_systemd && ::access(registration.path.c_str(), F_OK) == 0)
+    return "the worker runs only while you are logged in at that Mac's screen";
+  const bool is_active = registration.is_systemd && is_unit(registration, "active");
+  const bool lingers = !registration.is_systemd || is_lingering();
+  const bool boots = registration.is_systemd && lingers && is_unit(registration, "enabled");
+  if (is_active && boots) return "the worker survives logout and reboot";
+  const std::string logout = !is_active ? describe_logout(arguments)
+                             : lingers  ? "survives logout"
+                                        : "and its jobs end at logout";
+  if (boots) return "the worker " + logout + ". It starts at boot";
+  return "the worker " + logout + ". It does not start at boot\nto change that, run there: " +
+         (lingers ? ""
+                  : shell_words({"sudo", "loginctl", "enable-linger", probe::current_user().name}) +
+                        "; ") +
+         shell_words({posix::started_as(), "worker", "install"});
+}
+
 int exit_code_of(const Status& status) {
   if (status.ok()) return 0;
   cli::complain(status.error().message);
@@ -256,6 +332,14 @@ int exit_code_of(const Status& status) {
 
 int install_worker(cli::ParsedOptions options, std::span<const cli::OptionRow> rows) {
   return exit_code_of(install(std::move(options), rows));
+}
+
+int start_worker_service() { return exit_code_of(start_lasting_service()); }
+
+int report_worker_persistence() {
+  const Result<config::Folders> folders = cli::own_folders();
+  return folders.ok() ? cli::print(describe_persistence(folders.value()) + "\n")
+                      : exit_code_of(folders.error());
 }
 
 int uninstall_worker() { return exit_code_of(uninstall()); }

@@ -64,6 +64,16 @@ bool has_unit_capabilities() { return ::geteuid() != 0 && posix::has_privileges(
 
 }  // namespace
 
+void complete_ssh_path() {
+  const char* home = std::getenv("HOME");
+  const char* path = std::getenv("PATH");
+  if (std::getenv("SSH_CONNECTION") == nullptr || home == nullptr || path == nullptr) return;
+  const std::string directory = std::string(home) + "/.local/bin";
+  if (directory.starts_with('/') && directory.find(':') == std::string::npos &&
+      std::ranges::count(split(path, ':'), directory) == 0)
+    ::setenv("PATH", (path + (":" + directory)).c_str(), 1);
+}
+
 int start_ephemeral(const cli::ParsedOptions& options) {
   const auto failed = [](const Error& error) { return cli::complain_of(error, exit_no_service); };
   if (has_unit_capabilities()) posix::drop_privileges();
@@ -109,6 +119,7 @@ int start_worker(const cli::ParsedOptions& options, bool lends) {
       cli::complain(forked.error().message);
     posix::drop_privileges();
   }
+  complete_ssh_path();
   Result<Service> service = make_service_with_key(options, lends);
   if (!service.ok()) {
     cli::complain(service.error().message);

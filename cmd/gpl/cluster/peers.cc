@@ -12,6 +12,7 @@ namespace {
 constexpr OptionRow peers_rows[] = {
     {"role", Kind::value, "ROLE", "Options:",
      "with add: worker (the default) only runs jobs; admin may also vote and keep second copies"},
+    {"binary", Kind::list, "FILE", "Options:", "with add: a build of gpl for another platform"},
     {"no-wait", Kind::flag, "", "Options:", "with drain: do not wait for the peer's jobs to end"},
     {"json", Kind::flag, "", "Options:", "print the list as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only peer names and errors"},
@@ -73,6 +74,8 @@ std::string named_gpu(const std::vector<std::string>& words) {
 /// "" when the words make sense.
 std::string peers_fault(const ParsedOptions& options) {
   const std::vector<std::string>& words = options.rest;
+  if (options.has("binary") && (words.empty() || words.front() != "add"))
+    return "--binary applies only to 'gpl peers add'";
   if (options.has("role")) {
     if (words.empty() || words.front() != "add") return "--role applies only to 'gpl peers add'";
     if (options.last("role") != "worker" && options.last("role") != "admin")
@@ -116,9 +119,11 @@ int do_peers(Call& call) {
   const std::string gpu = named_gpu(options.rest);
   const std::string peer = options.rest.size() > (gpu.empty() ? 1U : 2U) ? options.rest[1] : "";
   if (options.rest.front() == "add") {
-    const Status added = startup::add_peer(
-        *call.session, client::SshAddress::parse(peer).value(),
-        options.last("role") == "admin" ? MemberRole::admin : MemberRole::worker, call.voice);
+    const Status added =
+        startup::add_peer(*call.session, client::SshAddress::parse(peer).value(),
+                          {options.last("role") == "admin" ? MemberRole::admin : MemberRole::worker,
+                           options.all("binary")},
+                          call.voice);
     return added.ok() ? 0 : complain_of_answer(added.error(), *call.session);
   }
   if (call.session->ssh() && peer.empty() && options.rest.front() != "recover")

@@ -293,6 +293,7 @@ void add_words(Candidates& to, Takes takes, Words before) {
     case Takes::nothing:
     case Takes::refused_word:
     case Takes::specifier:
+    case Takes::ssh_hosts:
       return;
     case Takes::job_file_or_command:
       return to.ask_shell("files");

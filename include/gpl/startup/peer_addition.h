@@ -7,10 +7,15 @@
 
 namespace gpl::startup {
 
-/// Makes the machine a peer of the session's cluster with the role worker or admin,
-/// and waits until it is up. Steps that an
+struct AdditionOptions {
+  MemberRole role = MemberRole::worker;    ///< or admin
+  std::vector<std::string> binaries = {};  ///< paths of builds of gpl for other platforms
+  bool as_service = false;                 ///< install the worker, where the host allows it
+};
+
+/// Makes the machine a peer of the session's cluster, and waits until it is up. Steps that an
 /// earlier call has completed are skipped.
-Status add_peer(client::Session& session, const client::SshAddress& address, MemberRole role,
-                const client::Voice& voice);
+Status add_peer(client::Session& session, const client::SshAddress& address,
+                const AdditionOptions& options, const client::Voice& voice);
 
 }  // namespace gpl::startup

@@ -13,4 +13,11 @@ int install_worker(cli::ParsedOptions options, std::span<const cli::OptionRow> r
 /// `gpl worker uninstall`. Returns the exit code.
 int uninstall_worker();
 
+/// Starts the installed worker. If there is none, installs one, provided that it would outlive an
+/// ssh connection. Returns the exit code.
+int start_worker_service();
+
+/// Prints whether the running peer survives logout and reboot. Returns the exit code.
+int report_worker_persistence();
+
 }  // namespace gpl::startup

@@ -12,4 +12,7 @@ int start_ephemeral(const cli::ParsedOptions& options);
 /// Fails if a worker could not start again with these options. Returns whether it would detach.
 Result<bool> check_restart(const cli::ParsedOptions& options, bool lends);
 
+/// In an ssh session, appends ~/.local/bin to PATH. Usually only a login shell adds it.
+void complete_ssh_path();
+
 }  // namespace gpl::startup
