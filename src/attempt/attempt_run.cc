@@ -550,6 +550,8 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   Launch launch = common_launch();
   launch.lease = lease_ = lease_end();
   launch.checks_folder = order_.description.spec.staging == StagingMode::none;
+  for (const WorkerData& data : worker_data_of(order_.description.spec))
+    launch.required_paths.push_back(data.path);
   launch.outputs = literal_outputs(order_.description.spec);
   if (mounts_) {
     launch.mounts = mounts_->mounts();
@@ -629,6 +631,18 @@ Outcome AttemptRun::start_failure(const posix::SpawnFailure& failure) const {
     return FailedToStart{EBUSY, 125,
                          "its lease ended while it waited for a mount on " + site_.offer.name};
   if (failure.exit_status == ended_before_start) return decided_.value_or(Cancelled{});
+  static_assert(first_missing_path + WorkerData::max_count <= ended_before_start);
+  const std::span<const WorkerData> data = worker_data_of(order_.description.spec);
+  if (const auto index = static_cast<std::size_t>(failure.exit_status - first_missing_path);
+      index < data.size()) {
+    std::string message =
+        "--worker-data: cannot read " + data[index].path + " on " + site_.offer.name;
+    if (isolation_) message += " as " + isolation_->account.name;
+    message += ": " + posix::errno_text(failure.errno_value);
+    if (*order_.allocation.is_last_resort)
+      message += ". No other machine that could run the job has its data";
+    return FailedToStart{0, 125, std::move(message)};
+  }
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =
       isolation_ && failure.errno_value == EACCES

@@ -117,6 +117,8 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   });
 
   std::set<std::string> directories = {command.working_folder};
+  for (const WorkerData& data : worker_data_of(order.description.spec))
+    directories.insert(data.path);
   const auto add_if_present = [&](const std::string& path) {
     if (path.size() > 1 && path.starts_with('/') && site.can_access({path, F_OK}))
       directories.insert(path);

@@ -23,6 +23,8 @@ constexpr int could_not_mark = 125;
 constexpr int unusable_folder = 124;
 constexpr int no_temp_folder = 123;
 constexpr int ended_before_start = 122;
+/// Likewise, plus the index of the entry of Launch::required_paths that is not readable.
+constexpr int first_missing_path = 64;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {

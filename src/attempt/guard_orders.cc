@@ -19,7 +19,8 @@ std::string pack_launch(const Launch& launch) {
   const posix::Command& command = launch.command;
   std::string packed = launch.mark;
   const auto add = [&](std::string_view word) { packed.append(word).push_back('\0'); };
-  for (const auto* list : {&command.argv, &command.environment, &launch.outputs}) {
+  for (const auto* list :
+       {&command.argv, &command.environment, &launch.outputs, &launch.required_paths}) {
     add(std::to_string(list->size()));
     for (const std::string& word : *list) add(word);
   }
@@ -37,7 +38,8 @@ void unpack_launch(std::string_view packed, Launch& launch) {
     return word;
   };
   posix::Command& command = launch.command;
-  for (auto* list : {&command.argv, &command.environment, &launch.outputs}) {
+  for (auto* list :
+       {&command.argv, &command.environment, &launch.outputs, &launch.required_paths}) {
     list->resize(number_in<std::size_t>(next()).value_or(0));
     for (std::string& word : *list) word = next();
   }

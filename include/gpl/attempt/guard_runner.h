@@ -44,6 +44,7 @@ struct Launch {
   // The guard does the following, because a job's paths may be on a mount that hangs.
   bool checks_folder = false;             ///< that the command's working folder is a directory
   std::vector<std::string> outputs = {};  ///< for remove_dangling_output_links
+  std::vector<std::string> required_paths = {};  ///< which must be readable
   // For a command with an account:
   std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
   std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first

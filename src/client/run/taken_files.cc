@@ -195,6 +195,24 @@ Status reserve_for_input(artifact::Selection& selection, const std::string& name
   return done;
 }
 
+/// The links of --worker-data replace what was selected at their names.
+static Status add_worker_links(artifact::Selection& selection, const JobSpec& spec) {
+  for (const WorkerData& data : worker_data_of(spec)) {
+    if (data.name.empty()) continue;
+    if (!reserve_for_input(selection, data.name).ok())
+      return Error{Code::invalid, "--worker-data: cannot create the link " + data.name +
+                                      ", because a path above it is not a directory"};
+    Entry link;
+    link.path = data.name;
+    link.type = EntryType::symlink;
+    link.mode = 0777;
+    link.link_target = data.path;
+    selection.entries.insert(
+        std::ranges::lower_bound(selection.entries, data.name, {}, &Entry::path), std::move(link));
+  }
+  return success();
+}
+
 Status add_attachments(artifact::Selection& selection, const attempt::Attachments& attachments,
                        std::optional<attempt::TempFolder>& temp) {
   if (!temp && !attachments.empty()) {
@@ -231,6 +249,8 @@ Result<artifact::Selection> select_files(const JobSpec& spec, const std::string&
   artifact::SelectionOptions options;
   options.always = spec.stage;
   options.never = std::move(never);
+  for (const WorkerData& data : worker_data_of(spec))
+    if (!data.name.empty()) options.never.push_back(data.name);
   options.listing = std::move(listing);
   options.only_always = is_home_or_root(source);
   if (options.only_always && spec.stage.empty()) {
@@ -238,7 +258,10 @@ Result<artifact::Selection> select_files(const JobSpec& spec, const std::string&
         "the job runs in an empty directory, because gpl does not copy a home or root directory (" +
         source + "). Add files with --stage PATH, or run from a project directory");
   }
-  return artifact::select(source, options);
+  Result<artifact::Selection> selection = artifact::select(source, options);
+  if (selection.ok())
+    if (Status added = add_worker_links(selection.value(), spec); !added.ok()) return added.error();
+  return selection;
 }
 
 bool is_home_or_root(const std::string& folder) {

@@ -145,6 +145,8 @@ void add_description(const JobDescription& job, Lines& lines) {
   lines.add("directory",
             printable(job.spec.folder) +
                 (job.spec.staging == StagingMode::none ? " (in place, not copied)" : ""));
+  for (const WorkerData& data : worker_data_of(job.spec))
+    lines.add("worker data", printable(data.path));
   lines.add("out", printable(joined(job.spec.outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {

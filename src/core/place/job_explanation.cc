@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
 #include "core/place/steering.h"
 #include "gpl/core/environment_builds.h"
@@ -160,6 +161,23 @@ std::string refusal_headline(const ClusterState& state, const JobRecord& job, In
          format_short(milliseconds(soonest.count_ms + 999));
 }
 
+/// Names the peers that lack the job's --worker-data; "" if there are none.
+std::string data_headline(const ClusterState& state, const JobRecord& job, Instant now) {
+  std::vector<std::string> lacking;
+  for (const RefusedBy& each : job.refused_by)
+    if (const PeerRecord* peer = state.find_peer(each.peer);
+        peer != nullptr && lacks_worker_data(job, each.peer))
+      lacking.push_back(peer->offer.name);
+  if (lacking.empty()) return "";
+  std::vector<std::string> others;
+  for (const PeerId id : possible_data_holders(state, job, now)) {
+    const PeerRecord& peer = *state.find_peer(id);
+    others.push_back(peer.offer.name + (peer.down_at ? " (unreachable)" : ""));
+  }
+  return "waiting: its --worker-data is not on " + in_words(lacking) +
+         (others.empty() ? "" : ", which leaves " + in_words(others));
+}
+
 void explain_waiting(const ClusterState& state, const JobRecord& job,
                      const std::vector<PeerView>& views, Instant now, JobExplanation& result) {
   Explanation& explanation = result.explanation;
@@ -179,6 +197,9 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   } else if (std::string refused = refusal_headline(state, job, now); !refused.empty()) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = std::move(refused);
+  } else if (std::string data = data_headline(state, job, now); !data.empty()) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = std::move(data);
   } else if (const std::string keeper = format_keeper_wait(state, *job.description);
              !keeper.empty() && explanation.verdict == Verdict::fits) {
     explanation.verdict = Verdict::waiting;

@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/place/data_search.h"
 #include "core/place/steering.h"
 #include "core/state/state_change.h"
 #include "gpl/core/environment_builds.h"
@@ -151,7 +152,8 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
     return job.refused_by.empty() && running_build(*state_, job) == nullptr ? Look::stuck
                                                                             : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
-  const Allocation& allocation = *wish.seen[*room].allocation;
+  Allocation allocation = *wish.seen[*room].allocation;
+  allocation.is_last_resort = lacks_worker_data(job, search_.rooms()[*room].peer());
   places_.push_back(
       {job.id, {remaining.take_batch(), take(job.id, *room, allocation), allocation}, now_});
   return Look::placed;
@@ -191,7 +193,8 @@ bool PassAtWork::place_on_trial(const JobRecord& job, const Steering& steering,
     --tasks->last.value;
   --remaining.assignments;
   remaining.has_trial = true;
-  const Allocation& allocation = *wish.seen[*room].allocation;
+  Allocation allocation = *wish.seen[*room].allocation;
+  allocation.is_last_resort = lacks_worker_data(job, search_.rooms()[*room].peer());
   places_.push_back({job.id, {task, take(job.id, *room, allocation), allocation}, now_});
   return true;
 }
@@ -247,7 +250,7 @@ bool PassAtWork::has_enough_others(const JobRecord& job, const Wish& wish) {
     const Fit fit = search_.judge_in(wish.asked, search_.rooms()[room]);
     if (!refuses(job, room, true) && (fit.fits() || fit.will_fit())) --missing;
   }
-  return missing == 0;
+  return missing == 0 || may_find_data_elsewhere(*state_, job, now_);
 }
 
 void PassAtWork::await_refusers(const JobRecord& job) {

@@ -420,7 +420,9 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
                         is_notification(*state_.jobs.find(id)->description);
   const std::vector<std::string>& excluded =
       *state_.jobs.find(id)->description->requirement.exclude;
-  bool another = is_for_now;
+  // Only the scheduler knows whether another peer could run a job that is looking for its data.
+  if (*placed.allocation.is_last_resort && !is_for_now) return false;
+  bool another = is_for_now || !worker_data_of(state_.jobs.find(id)->description->spec).empty();
   for (const PeerRecord* peer = state_.peers.first(); peer != nullptr && !is_bound && !another;
        peer = state_.peers.after(peer->id))
     another = peer->id != refuses && !peer->down_at && peer->offer.closed.empty() &&
@@ -500,6 +502,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const Outcome cancelled = std::holds_alternative<Exited>(end.outcome)
                                 ? end.outcome
                                 : Outcome{cancelled_by(end.outcome)};
+  const bool lacks_data =
+      *placed.allocation.is_last_resort && end.refusal == TasksEnd::Refusal::cannot;
   std::vector<TaskRange> others{part.tasks};
   for (const TaskRange& range : common_tasks(placed.cancelled, part.tasks)) {
     this->end({part.placing, range}, cancelled);
@@ -516,9 +520,13 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     else if (awaits_build || end.refusal == TasksEnd::Refusal::given_back ||
              may_begin_elsewhere(other, end))
       queue_again(other, {});
+    else if (lacks_data)
+      this->end(other, end.outcome);
     else
       end_or_try_again(other, end.outcome);
   }
+  if (lacks_data && state_.jobs.find(placed.job)->waiting_count > 0)
+    end_waiting(placed.job, {TaskId{0}, TaskId{last_task}}, end.outcome);
 }
 
 void StateChange::fence_off(const FencedAttempt& attempt) {

@@ -1,0 +1,45 @@
+#include "core/place/data_search.h"
+
+#include <algorithm>
+
+#include "gpl/core/fit.h"
+#include "gpl/core/scheduler.h"
+
+namespace gpl {
+
+bool lacks_worker_data(const JobRecord& job, PeerId peer) {
+  return !worker_data_of(job.description->spec).empty() &&
+         std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
+           return each.peer == peer && !each.until;
+         });
+}
+
+std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRecord& job,
+                                          Instant now) {
+  const Requirement requirement = asked_in_cluster(job.description->requirement);
+  std::vector<PeerId> peers = state.peers();
+  std::erase_if(peers, [&](PeerId id) {
+    const PeerOffer& offer = state.find_peer(id)->offer;
+    if (lacks_worker_data(job, id) || state.find_peer(id)->is_given_up ||
+        (*offer.ephemeral && !job.may_run_on_ephemeral()) ||
+        !has_time_for(offer, job.description->spec.time_limit, now))
+      return true;
+    const Fit fit = judge(requirement, state.view_of(id), now);
+    return !fit.fits() && !fit.will_fit();
+  });
+  return peers;
+}
+
+bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now) {
+  const JobDescription& description = *job.description;
+  if (worker_data_of(description.spec).empty()) return false;
+  // The next worker of a pool would lack the data too.
+  const bool has_tried_pool = std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
+    const PeerRecord* peer = state.find_peer(each.peer);
+    return !each.until && peer != nullptr && *peer->offer.ephemeral;
+  });
+  return (description.allow_pending && description.requirement.on.empty() && !has_tried_pool) ||
+         possible_data_holders(state, job, now).size() >= least_peers(description.shape);
+}
+
+}  // namespace gpl
