@@ -170,6 +170,21 @@ std::vector<EnvironmentVariable> variables_of_travelled(const std::string& root,
   return variables;
 }
 
+/// Adds the job's copies of the directories in the submitter's PYTHONPATH.
+std::string with_staged_copies(std::string_view search_path, std::string_view copies,
+                               const std::filesystem::path& directory) {
+  const std::vector<std::string_view> originals = split(search_path, ':');
+  const std::vector<std::string_view> places = split(copies, ':');
+  std::vector<std::string> entries;
+  for (std::size_t i = 0; i < originals.size(); ++i) {
+    entries.emplace_back(originals[i]);
+    if (i < places.size() && !places[i].empty())
+      entries.insert(entries.end() - (places[i].starts_with("./") ? 1 : 0),
+                     (directory / places[i]).lexically_normal());
+  }
+  return joined(entries, ":");
+}
+
 void add_function_variables(const std::string& calls, bool is_isolated,
                             std::vector<EnvironmentVariable>& variables) {
   variables.push_back({"GPL_CALLS", hex_of_bytes(calls)});
@@ -373,6 +388,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (found.has_travelled)
     source.asked = variables_of_travelled(order.allocation.environment, folder);
   source.asked.insert(source.asked.end(), spec.env.begin(), spec.env.end());
+  for (auto& [name, value] : source.asked)
+    if (*spec.python_path && name == "PYTHONPATH")
+      value = with_staged_copies(value, **spec.python_path, folder);
   if (const Boxed<JobPython>& own = order.description.requirement.python;
       own && *own->has_import_hook && !found.has_travelled)
     source.import_hook = folder + "/" + std::string(import_hook_directory);

@@ -41,6 +41,8 @@ std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::St
   AttemptOrder same;
   same.allocation = order.allocation;
   same.description.spec.folder = order.description.spec.folder;
+  same.description.spec.worker_data = order.description.spec.worker_data;
+  same.description.spec.python_path = order.description.spec.python_path;
   same.description.spec.umask = order.description.spec.umask;
   same.description.requirement.cpus = order.description.requirement.cpus;
   same.description.requirement.python = order.description.requirement.python;
@@ -115,14 +117,15 @@ struct Interpreters::Interpreter {
     socket.reset(ends[0]);
     const posix::Fd its(ends[1]);
     launch.command.argv.emplace_back("--warm");
-    const std::string first_path =
-        "PYTHONPATH=" + std::exchange(launch.command.working_folder, folder.work_path());
+    const std::string first_path = std::exchange(launch.command.working_folder, folder.work_path());
     std::erase_if(launch.command.environment, is_of_task);
     for (std::string& variable : launch.command.environment) {
       if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
       if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + folder.work_path();
-      if (variable.starts_with(first_path + "/"))
-        variable.replace(0, first_path.size(), "PYTHONPATH=" + folder.work_path());
+      if (!variable.starts_with("PYTHONPATH=")) continue;
+      for (std::size_t at = 0; (at = variable.find(first_path + "/", at)) != variable.npos;
+           at += folder.work_path().size())
+        variable.replace(at, first_path.size(), folder.work_path());
     }
     launch.stdio = {its.get(), launch.stdio.err, launch.stdio.err};
     launch.locks.erase(launch.locks.begin());

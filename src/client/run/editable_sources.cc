@@ -84,7 +84,74 @@ bool is_installed(const std::string& path, const std::string& environment) {
          !path_inside(environment, path).value_or("").empty();
 }
 
+bool may_be_imported(const std::filesystem::path& path) {
+  std::error_code missing;
+  return path.filename() != "__pycache__" && path.extension() != ".pyc" &&
+         (path.extension() == ".py" ||
+          std::filesystem::exists(path.parent_path() / "__init__.py", missing));
+}
+
+void merge_into(artifact::Selection& selection, AddedEntries added) {
+  std::vector<artifact::Entry>& all = selection.entries;
+  std::erase_if(all, [&](const artifact::Entry& entry) { return added.contains(entry.path); });
+  const auto own = std::ssize(all);
+  for (auto& [path, entry] : added) all.push_back(std::move(entry));
+  std::ranges::inplace_merge(all, all.begin() + own, {}, &artifact::Entry::path);
+}
+
+/// Returns the entry of JobSpec::python_path for the selected directory `source + below`.
+std::string place_in_project(artifact::Selection& selection, const std::string& source,
+                             const std::string& below) {
+  const auto is_below = [&](const std::string& path) {
+    return ("/" + path).starts_with(below + "/");
+  };
+  for (const std::string& path : built_in_place(selection))
+    if (is_below(path))
+      (void)add_data(selection, std::filesystem::path(source) / path,
+                     path);  // else it stays ignored
+  // An incomplete copy of a package must not hide the original, where that exists.
+  const bool is_incomplete = std::ranges::any_of(selection.ignored, [&](const auto& each) {
+    return is_below(each.path) && !each.path.ends_with(".DS_Store") &&
+           may_be_imported(source + "/" + each.path);
+  });
+  return (is_incomplete ? "" : "./") + (below.empty() ? "." : below.substr(1));
+}
+
 }  // namespace
+
+void add_python_path(artifact::Selection& selection, JobSpec& spec, const std::string& source,
+                     const Voice& voice) {
+  *spec.python_path = Boxed<std::string>();
+  const auto variable = std::ranges::find(spec.env.rbegin(), spec.env.rend(), "PYTHONPATH",
+                                          &EnvironmentVariable::name);
+  if (variable == spec.env.rend() || spec.staging == StagingMode::none) return;
+  std::vector<std::string> places;
+  AddedEntries added;
+  for (const std::string_view entry : split(variable->value, ':')) {
+    std::string& place = places.emplace_back();
+    std::error_code missing;
+    const std::string real =
+        std::filesystem::canonical(std::filesystem::path(source) / entry, missing);
+    const std::optional<std::string> below = path_inside(source, real);
+    // A relative entry inside the project already refers to the job's copy.
+    if (missing || (below && !entry.starts_with('/') && !entry.starts_with(".."))) continue;
+    const bool is_ignored = is_ignored_source(real, source, selection.ignored);
+    if (below && !is_ignored && !is_home_or_root(source) && below->find(':') == std::string::npos) {
+      place = place_in_project(selection, source, *below);
+    } else if (!is_installed(real, "/usr/local/lib")) {
+      const std::string copy = ".gpl/path/" + std::to_string(places.size());
+      const Status taken = add_outside_source(real, "", is_ignored, copy, added);
+      if (taken.ok())
+        place = copy;
+      else
+        voice.say("warning: " + printable(entry) +
+                  " of PYTHONPATH is not copied to the job: " + taken.error().message);
+    }
+  }
+  if (std::ranges::all_of(places, &std::string::empty)) return;
+  merge_into(selection, std::move(added));
+  spec.python_path->emplace() = joined(places, ":");
+}
 
 bool can_copy_editable_sources(const probe::LocalPython& python) {
   return std::ranges::all_of(python.sources, [&](const std::string& source) {
@@ -94,10 +161,7 @@ bool can_copy_editable_sources(const probe::LocalPython& python) {
     const Result<artifact::Selection> files = select_source(real, python.environment.root, false);
     return files.ok() &&
            std::ranges::none_of(files.value().ignored, [&](const artifact::Ignored& each) {
-             const std::filesystem::path path = real / each.path;
-             return path.filename() != "__pycache__" && path.extension() != ".pyc" &&
-                    (path.extension() == ".py" ||
-                     std::filesystem::exists(path.parent_path() / "__init__.py", missing));
+             return may_be_imported(real / each.path);
            });
   });
 }
@@ -132,11 +196,7 @@ Result<bool> add_editable_sources(artifact::Selection& selection, const probe::L
     written = add_hook_file("sitecustomize.py", python::package_file("_import_hook.py"),
                             temp_directory, added);
   if (!written.ok()) return written.error();
-  std::vector<artifact::Entry>& all = selection.entries;
-  std::erase_if(all, [&](const artifact::Entry& entry) { return added.contains(entry.path); });
-  const auto own = std::ssize(all);
-  for (auto& [path, entry] : added) all.push_back(std::move(entry));
-  std::ranges::inplace_merge(all, all.begin() + own, {}, &artifact::Entry::path);
+  merge_into(selection, std::move(added));
   return true;
 }
 

@@ -185,6 +185,8 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
   if (Status taken = submission.take_editable_sources(voice); !taken.ok())
     return std::move(taken).error();
+  add_python_path(submission.selection_, submission.request_.job.spec, submission.request_.source,
+                  voice);
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
   if (Status fitted = allow_for_older_peers(session, submission.request_.job.spec, voice);
