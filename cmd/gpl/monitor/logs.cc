@@ -64,6 +64,7 @@ client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
   wish.names_job = call.jobs.size() > 1;
   if (job.description) {
     wish.may_repeat = client::may_repeat_itself(*job.description);
+    wish.targets.source_directory = job.description->spec.folder;
     wish.targets.of_gang = is_gang(*job.description);
     if (job.description->spec.calls) wish.only = wire::OutputStream::err;
   }

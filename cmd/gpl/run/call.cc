@@ -11,6 +11,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
+#include "gpl/client/python_hints.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/job_request.h"
@@ -142,6 +143,16 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   const auto list_for = [&](const client::SubmissionRequest& job) {
     bridge::add_python_origins(header, job);
     return client::CallList{to_text(header), "", std::move(arguments)};
+  };
+  JobSpec spec = request.value().job.spec;
+  spec.calls.emplace();
+  std::string hint;
+  told.answer = [&, answer = told.answer](std::size_t number, FunctionCalls::Answer kind,
+                                          std::string_view data) {
+    answer(number, kind, data);
+    if (kind != FunctionCalls::Answer::raised || !hint.empty()) return;
+    hint = client::python_failure_hint(data, spec);
+    if (!hint.empty()) call.voice.say(hint);
   };
   told.of_waiting = [] { return true; };
   if (session.value() == nullptr) {

@@ -93,6 +93,7 @@ void EmbeddedAttempt::open(std::optional<Channel>& channel, wire::OutputStream s
   const auto failed = [this, &channel](int error) { target_failed(*channel, error); };
   channel.emplace(site().loop, stream, std::move(source), is_out ? targets_.out : targets_.err,
                   is_out && targets_.out_closed, OutputQueue::Told{handed_on, failed});
+  channel->queue.show_sources_in(targets_.source_directory);
   channel->readable = site().watch(channel->source.get(), posix::Ready::read, [] {});
 }
 

@@ -21,6 +21,7 @@
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/left_behind.h"
+#include "gpl/client/python_hints.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/config/job_environment.h"
@@ -474,7 +475,11 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     report.usage = attempt.usage();
     run.folder = attempt.take_folder();
     run.folder.close_order();
-    if (report.exit_status != 0 && request.job.spec.staging == StagingMode::copy)
+    const std::string hint = report.exit_status != 0 && !request.job.spec.calls
+                                 ? python_failure_hint(attempt.last_words(), request.job.spec)
+                                 : "";
+    if (!hint.empty()) voice.say(hint);
+    if (report.exit_status != 0 && hint.empty() && request.job.spec.staging == StagingMode::copy)
       if (const std::string line =
               left_behind(attempt.last_words(), request.source, place.staged(), request.data);
           !line.empty())

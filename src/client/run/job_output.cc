@@ -50,7 +50,10 @@ JobOutput::JobOutput(posix::Loop& loop, const OutputTargets& targets,
       only_(only),
       told_(std::move(told)),
       out_(loop, targets.out, targets.out_closed, queue_told(wire::OutputStream::out)),
-      err_(loop, targets.err, false, queue_told(wire::OutputStream::err)) {}
+      err_(loop, targets.err, false, queue_told(wire::OutputStream::err)) {
+  out_.show_sources_in(targets.source_directory);
+  err_.show_sources_in(targets.source_directory);
+}
 
 OutputQueue::Told JobOutput::queue_told(wire::OutputStream stream) {
   return {[this](const wire::Position& end, std::size_t bytes) { handed_on(end, bytes); },

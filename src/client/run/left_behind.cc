@@ -6,6 +6,7 @@
 #include "client/run/python_files.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_log.h"
+#include "gpl/client/python_hints.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/core/text.h"
 
@@ -152,15 +153,16 @@ void say_left_behind(Session& session, JobId id, const Voice& voice) {
   if (job.failed == 0 || !job.description || job.description->spec.folder != fs::current_path(none))
     return;
   const JobSpec& spec = job.description->spec;
-  if (spec.staging == StagingMode::none ||
-      (job.outcome && std::holds_alternative<Lost>(*job.outcome)))
-    return;
+  if (job.outcome && std::holds_alternative<Lost>(*job.outcome)) return;
   std::optional<TaskRange> task;
   if (!job.failed_tasks.empty())
     task = {job.failed_tasks.front().first, job.failed_tasks.front().first};
   const auto* not_begun = job.outcome ? std::get_if<FailedToStart>(&*job.outcome) : nullptr;
   const std::string words =
       not_begun != nullptr ? not_begun->message : last_output(session, id, task, last_words_bytes);
+  if (const std::string hint = python_failure_hint(words, spec); !hint.empty())
+    return voice.say(hint);
+  if (spec.staging == StagingMode::none) return;
   if (paths_named(words, spec.folder).empty() && missing_absolute_paths(words).empty()) return;
   Result<artifact::Selection> selection = select_files(spec, spec.folder, nullptr, Voice(true));
   if (!selection.ok()) return;

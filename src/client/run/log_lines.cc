@@ -1,9 +1,11 @@
 #include "client/run/log_lines.h"
 
+#include <unistd.h>
 #include <algorithm>
 #include <cerrno>
 
 #include "gpl/client/job_words.h"
+#include "gpl/client/python_hints.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
@@ -101,10 +103,10 @@ void LogLines::release() {
     for (; !lines_.empty() && lines_.begin()->second.first == which; lines_.erase(lines_.begin()))
       text += lines_.begin()->second.second;
     bar_.clear();
-    if (!posix::write_all(which == wire::OutputStream::out ? wish_.targets.out : wish_.targets.err,
-                          text)
-             .ok())
-      error_ = errno;
+    const int target = which == wire::OutputStream::out ? wish_.targets.out : wish_.targets.err;
+    if (!wish_.targets.source_directory.empty() && ::isatty(target) != 0)
+      localize_tracebacks(text, wish_.targets.source_directory);
+    if (!posix::write_all(target, text).ok()) error_ = errno;
   }
 }
 

@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "gpl/client/python_hints.h"
 #include "gpl/posix/error.h"
 
 namespace gpl::client {
@@ -37,6 +38,8 @@ Sink::Sink(int fd, bool closed_at_start) : fd_(fd) {
   own_ = posix::reopen(fd, O_WRONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
   kind_ = own_.valid() ? Kind::reopened : Kind::shared;
 }
+
+bool Sink::is_terminal() const { return ::isatty(fd_) != 0; }
 
 ssize_t Sink::write_once(std::string_view bytes) const {
   pollfd ready{fd_, POLLOUT, 0};
@@ -75,14 +78,23 @@ OutputQueue::OutputQueue(posix::Loop& loop, int target, bool closed_at_start, To
 void OutputQueue::add(const wire::Position& at, std::string data, bool known) {
   if (data.empty()) return;
   const bool was_empty = pieces_.empty();
-  pieces_.push_back({at, std::move(data), known});
+  const std::size_t size = data.size();
+  if (!known && !source_directory_.empty() && localize_tracebacks(data, source_directory_))
+    pieces_.push_back({at, std::move(data), false, size, 0, true});
+  else
+    pieces_.push_back({at, std::move(data), known});
   if (was_empty) write();
 }
 
 void OutputQueue::add_words(const wire::Position& at, std::string words, std::size_t stand_for) {
   const bool was_empty = pieces_.empty();
+  if (!source_directory_.empty()) localize_tracebacks(words, source_directory_);
   pieces_.push_back({at, std::move(words), false, stand_for});
   if (was_empty) write();
+}
+
+void OutputQueue::show_sources_in(const std::string& directory) {
+  if (!directory.empty() && sink_.is_terminal()) source_directory_ = directory;
 }
 
 void OutputQueue::drop() {
@@ -97,7 +109,8 @@ void OutputQueue::write() {
     const std::size_t put = piece.known || left.empty() ? left.size() : sink_.write_some(left);
     if (put == 0 && !left.empty()) break;
     piece.done += put;
-    const Piece now{piece.at, {}, false, piece.stands_for, piece.data.size() - piece.done};
+    const Piece now{piece.at,          {}, false, piece.stands_for, piece.data.size() - piece.done,
+                    piece.is_rewritten};
     if (!piece.stands_for) piece.at.offset += put;
     if (piece.done == piece.data.size()) pieces_.pop_front();
     tell(now, put);
@@ -111,6 +124,7 @@ void OutputQueue::redirect(int target) {
   writable_.cancel();
   watched_ = false;
   sink_ = Sink(target);
+  source_directory_.clear();
   failed_ = false;
   write();
 }
@@ -118,7 +132,8 @@ void OutputQueue::redirect(int target) {
 /// As if it were written: the job is not to wait for it.
 void OutputQueue::pass_over() {
   for (const Piece& piece : std::exchange(pieces_, {}))
-    tell({piece.at, {}, false, piece.stands_for, 0}, piece.data.size() - piece.done);
+    tell({piece.at, {}, false, piece.stands_for, 0, piece.is_rewritten},
+         piece.data.size() - piece.done);
 }
 
 /// `piece.done`: what is left of it.
@@ -126,7 +141,8 @@ void OutputQueue::tell(const Piece& piece, std::size_t put) {
   if (piece.stands_for && piece.done > 0) return;
   wire::Position end = piece.at;
   end.offset += piece.stands_for.value_or(put);
-  told_.handed_on(end, piece.stands_for ? 0 : put);
+  told_.handed_on(end,
+                  piece.stands_for && !piece.is_rewritten ? 0 : piece.stands_for.value_or(put));
 }
 
 void OutputQueue::wait() {

@@ -29,6 +29,7 @@ class Sink {
 
   /// 0 while it works; EPIPE when the reader is gone; else the errno value of the failed write.
   int error() const { return error_; }
+  bool is_terminal() const;
 
   /// To poll for writing before the next write_some; -1: always ready.
   int poll_descriptor() const {
@@ -67,6 +68,8 @@ class OutputQueue {
   /// Words that stand for so many bytes of the stream: these are told as handed on, as 0 bytes,
   /// once all of the words have been.
   void add_words(const wire::Position& at, std::string words, std::size_t stand_for);
+  /// On a terminal, Python tracebacks then name the files of this local directory.
+  void show_sources_in(const std::string& directory);
   /// Goes on into another descriptor, with what was not handed on first.
   void redirect(int target);
   /// What was not handed on is forgotten.
@@ -80,6 +83,7 @@ class OutputQueue {
     bool known = false;
     std::optional<std::size_t> stands_for = {};
     std::size_t done = 0;
+    bool is_rewritten = false;  ///< `stands_for` is reported as the number of bytes
   };
   void tell(const Piece& piece, std::size_t put);
 
@@ -90,6 +94,7 @@ class OutputQueue {
   posix::Loop& loop_;
   Sink sink_;
   Told told_;
+  std::string source_directory_;
   std::deque<Piece> pieces_;
   posix::Watch writable_;
   bool watched_ = false;
@@ -110,6 +115,7 @@ struct OutputTargets {
   std::string task_folder = {};  ///< what each task writes goes to a file there: "17.out"; "": not
   bool of_gang = false;          ///< lines have their tags already, and files go by those
   std::string only_rank = {};    ///< its lines alone, without the tag
+  std::string source_directory = {};  ///< see OutputQueue::show_sources_in
 };
 
 }  // namespace gpl::client

@@ -154,6 +154,9 @@ def _traceback_of(error, here, header):
     told = traceback.TracebackException.from_exception(error)
     told.stack[:] = [frame for frame in told.stack if not frame.filename.startswith((OWN, "<frozen importlib"))]
     text = _with_callers_paths("".join(told.format()), here, header).replace("__mp_main__.", "")
+    if type(error).__name__ == "BdbQuit" or any(frame.filename.endswith("/pdb.py") for frame in told.stack):
+        text += ("A remote function has no terminal for breakpoint(). Call the function directly in a script, "
+                 "and run that with 'gpl run -t'.\n")
     return text.replace("\0", "").encode(errors="replace")
 
 

@@ -1,0 +1,73 @@
+#include "gpl/client/python_hints.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "gpl/core/text.h"
+
+namespace gpl::client {
+namespace {
+
+std::string python_path_hint(std::string_view output, const JobSpec& spec) {
+  constexpr std::string_view sign = "No module named ";
+  const std::size_t at = output.rfind(sign);
+  const char* search_path = std::getenv("PYTHONPATH");
+  if (at == output.npos || search_path == nullptr ||
+      std::ranges::count(spec.env, "PYTHONPATH", &EnvironmentVariable::name) > 0)
+    return "";
+  std::string_view name = output.substr(at + sign.size());
+  if (name.starts_with('\'')) name.remove_prefix(1);  // python -m prints no quotes
+  name = name.substr(0, name.find_first_of("'; \r\n"));
+  std::string file(name);
+  std::ranges::replace(file, '.', '/');
+  for (const std::string_view directory : split(search_path, ':'))
+    for (const char* suffix : {"", ".py"})
+      if (!name.empty() && !directory.empty() &&
+          ::access(joined({std::string(directory), file + suffix}, "/").c_str(), F_OK) == 0)
+        return "the module " + in_quotes(name) +
+               " is on your PYTHONPATH, which a job does not inherit. Pass --env PYTHONPATH";
+  return "";
+}
+
+/// Returns the part of `path` after STATE/attempts/ID/work or STATE/jobs/ID/work, or "".
+std::string_view path_in_job_directory(std::string_view path) {
+  constexpr std::string_view work = "/work/";
+  for (std::size_t at = path.find(work, 1); at != path.npos; at = path.find(work, at + 1)) {
+    const std::string_view parent = path.substr(0, path.rfind('/', at - 1));
+    if (parent.find("/gpl") != path.npos &&
+        (parent.ends_with("/attempts") || parent.ends_with("/jobs")))
+      return path.substr(at + work.size() - 1);
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string python_failure_hint(std::string_view output, const JobSpec& spec) {
+  if (!spec.pass_stdin && !spec.calls &&
+      (output.find("bdb.BdbQuit") != output.npos || output.find("(Pdb) ") != output.npos))
+    return "the debugger quit because the job has no terminal. To stop at breakpoint(), use "
+           "'gpl run -t'";
+  return python_path_hint(output, spec);
+}
+
+bool localize_tracebacks(std::string& text, const std::string& directory) {
+  constexpr std::string_view frame = "File \"";
+  bool has_changed = false;
+  for (std::size_t at = text.find(frame); at != text.npos; at = text.find(frame, at)) {
+    at += frame.size();
+    const std::size_t end = text.find_first_of("\"\n", at);
+    if (end == text.npos || !std::string_view(text).substr(end).starts_with("\", line ")) continue;
+    const std::string_view inside =
+        path_in_job_directory(std::string_view(text).substr(at, end - at));
+    const std::string local = directory + std::string(inside);
+    if (inside.empty() || ::access(local.c_str(), F_OK) != 0) continue;
+    text.replace(at, end - at, printable(local));
+    has_changed = true;
+  }
+  return has_changed;
+}
+
+}  // namespace gpl::client
