@@ -12,6 +12,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/client/submission.h"
 #include "gpl/config/folders.h"
+#include "gpl/config/project_file.h"
 #include "gpl/core/text.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/posix/clock.h"
@@ -44,6 +45,9 @@ client::ClusterChoice cluster_choice(const ParsedOptions& options) {
   client::ClusterChoice choice{options.has("local"), options.last("peers")};
   const char* from_environment = std::getenv("GPL_PEERS");
   if (choice.peers.empty() && from_environment != nullptr) choice.peers = from_environment;
+  choice.uses_project = std::ranges::none_of(
+      config::disabled_defaults(options.all("no-default")),
+      [](const std::string& name) { return name == "peers" || name == "all"; });
   return choice;
 }
 

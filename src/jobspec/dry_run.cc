@@ -7,6 +7,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/text_table.h"
 #include "gpl/views/json.h"
+#include "jobspec/job_options.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -87,8 +88,34 @@ std::string inputs_text(const std::vector<JobInput>& inputs) {
   return inputs.empty() ? "" : "\n" + client::to_text(table, std::nullopt);
 }
 
+std::string origins_text(const std::vector<OptionOrigin>& origins) {
+  client::TextTable table{{"OPTION", "VALUE", "FROM"}, {}};
+  for (const OptionOrigin& each : origins)
+    table.rows.push_back({{each.option, printable(each.value), printable(each.origin)}});
+  const auto is_flag = [](const OptionOrigin& each) { return each.origin == "command line"; };
+  return std::ranges::all_of(origins, is_flag) ? "" : "\n" + client::to_text(table, std::nullopt);
+}
+
+Json origin_json(const OptionOrigin& each) {
+  return {{"key", each.option}, {"value", each.value}, {"origin", each.origin}};
+}
+
+void prepare_for_display(std::vector<OptionOrigin>& origins) {
+  for (OptionOrigin& each : origins) {
+    // The value may be from --env-file.
+    if (each.option == "env" && !each.is_default)
+      each.value = each.value.substr(0, each.value.find('='));
+    for (const JobOption& option : job_options)
+      if (option.row.name == each.option && option.type == JobOption::Type::flag)
+        each.value = "true";
+    each.option = key_of(each.option);
+  }
+  std::ranges::stable_sort(origins, {}, &OptionOrigin::option);
+}
+
 std::string travel_text(const JobDescription& job, artifact::Selection selection,
-                        const std::vector<artifact::Entry>& python, bool as_json) {
+                        const std::vector<artifact::Entry>& python,
+                        const std::vector<OptionOrigin>& origins, bool as_json) {
   const Boxed<JobPython>& own = job.requirement.python;
   const SizeTree packages = sizes_of(python);
   if (as_json) {
@@ -98,6 +125,7 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
     return to_text(
         {{"schema", 1},
          {"files", list_of(selection.entries, views::file_json)},
+         {"options", list_of(origins, origin_json)},
          {"inputs",
           list_of(*job.spec.inputs,
                   [](const JobInput& input) {
@@ -121,20 +149,36 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),
                   packages.bytes, table);
   return client::to_text(table, std::nullopt) + inputs_text(*job.spec.inputs) +
-         ignored_text(selection.ignored);
+         ignored_text(selection.ignored) + origins_text(origins);
 }
 
 }  // namespace
 
+std::vector<OptionOrigin> origins_in_cluster(const JobRequest& request,
+                                             const config::Configuration& configuration) {
+  std::vector<OptionOrigin> origins;
+  JobSpec forwarded;
+  forward_variables(forwarded, configuration);
+  for (const EnvironmentVariable& variable : forwarded.env)
+    if (std::ranges::count(request.job.spec.env, variable.name, &EnvironmentVariable::name) == 0)
+      origins.push_back({"env", variable.name, "gpl.toml"});
+  if (!request.options.has("notify") && !configuration.notify.empty())
+    origins.push_back({"notify", configuration.notify, "gpl.toml"});
+  origins.insert(origins.end(), request.origins.begin(), request.origins.end());
+  return origins;
+}
+
 Result<std::string> dry_run_text(client::Session* session, client::SubmissionRequest request,
-                                 bool as_json, const client::Voice& voice) {
+                                 std::vector<OptionOrigin> origins, bool as_json,
+                                 const client::Voice& voice) {
+  prepare_for_display(origins);
   if (session != nullptr) {
     const Result<client::Submission> made =
         client::Submission::begin(*session, std::move(request), voice);
     if (!made.ok()) return made.error();
     client::say_notes(made.value().selection().notes, voice);
     return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
-                       as_json);
+                       origins, as_json);
   }
   Result<artifact::Selection> selection = client::select_for_job(request, voice);
   if (!selection.ok()) return selection.error();
@@ -142,7 +186,7 @@ Result<std::string> dry_run_text(client::Session* session, client::SubmissionReq
     if (Status added = client::add_data(selection.value(), wish.path, wish.name); !added.ok())
       return added.error();
   client::say_notes(selection.value().notes, voice);
-  return travel_text(request.job, std::move(selection).value(), {}, as_json);
+  return travel_text(request.job, std::move(selection).value(), {}, origins, as_json);
 }
 
 }  // namespace gpl::jobspec

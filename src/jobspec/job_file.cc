@@ -11,12 +11,6 @@
 namespace gpl::jobspec {
 namespace {
 
-std::string key_of(std::string_view option) {
-  std::string key(option);
-  std::replace(key.begin(), key.end(), '-', '_');
-  return key;
-}
-
 /// --env may also be a table.
 std::vector<std::string> read_env(probe::TomlTable& table) {
   std::vector<std::string> given;
@@ -66,13 +60,22 @@ std::string_view hint_for(JobOption::Type type) {
   return "";
 }
 
+}  // namespace
+
+std::string key_of(std::string_view option) {
+  std::string key(option);
+  std::replace(key.begin(), key.end(), '-', '_');
+  return key;
+}
+
 void read_key(probe::TomlTable& table, const JobOption& option, cli::ParsedOptions& options) {
   using Type = JobOption::Type;
   const std::string key = key_of(option.row.name);
   std::vector<std::string> values;
   if (option.type == Type::flag) {
-    if (table.boolean(key).value_or(false))
-      options.values.try_emplace(std::string(option.row.name));
+    const std::optional<bool> is_on = table.boolean(key);
+    if (is_on == true) options.values.try_emplace(std::string(option.row.name));
+    if (is_on == false) options.values["no-default"].push_back(key);
     return;
   }
   if (option.type == Type::variables) {
@@ -89,10 +92,9 @@ void read_key(probe::TomlTable& table, const JobOption& option, cli::ParsedOptio
   if (!values.empty()) options.values.emplace(option.row.name, std::move(values));
 }
 
-}  // namespace
-
 Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::string& file_name,
-                                          bool is_service) {
+                                          bool is_service,
+                                          const std::vector<std::string>& arguments) {
   Result<probe::TomlTable> parsed = probe::TomlTable::parse(text, file_name);
   if (!parsed.ok()) return parsed.error();
   probe::TomlTable& table = parsed.value();
@@ -103,6 +105,7 @@ Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::stri
                           "[\"sh\", \"-c\", \"...\"]")
                  .value_or(std::vector<std::string>());
   if (!job.rest.empty()) job.rest.front() = expand_home(job.rest.front());
+  job.rest.insert(job.rest.end(), arguments.begin(), arguments.end());
   if (is_service) mark_as_service(job);
   const int scope = JobOption::in_file | (is_service ? JobOption::in_serve : JobOption::in_run);
   for (const JobOption& option : job_options)

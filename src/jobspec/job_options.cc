@@ -474,6 +474,16 @@ constexpr JobOption declared_options[] = {
      everywhere,
      Requires::nothing,
      [](Text text, JobRequest& to) { return append(client::parse_data(text), to.data); }},
+    {{"worker-data", Kind::list, "PATH[=NAME]", files_group,
+      "run on a machine that already has the absolute PATH, which is not uploaded (repeatable). "
+      "NAME becomes a symbolic link to it in the job's directory"},
+     Type::text,
+     everywhere,
+     Requires::nothing,
+     [](Text text, JobRequest& to) {
+       Boxed<std::vector<WorkerData>>& data = *to.job.spec.worker_data;
+       return append<WorkerData>(parse_worker_data(text), data ? *data : data.emplace());
+     }},
     {{"checkpoint", Kind::value, "DIR", files_group,
       "back up the job's subdirectory DIR to a second machine, and restore it when the job is "
       "retried or restarted"},
@@ -511,6 +521,17 @@ constexpr JobOption declared_options[] = {
      Type::text,
      all_commands,
      Requires::nothing},
+    {{"no-default", Kind::list, "KEY", "General:",
+      "ignore this key of the project's .gpl.toml or [tool.gpl], or 'all' of them (repeatable)"},
+     Type::text,
+     all_commands,
+     Requires::nothing},
+    {{"trust-project", Kind::flag, "", "General:",
+      "allow the project's current defaults to choose peers, copy your variables and name paths "
+      "outside the project. COMMAND is optional"},
+     Type::flag,
+     in_run,
+     Requires::nothing},
     {{"follow-links", Kind::flag, "", "General:", cli::follow_links_row.help},
      Type::flag,
      in_run,
@@ -519,7 +540,8 @@ constexpr JobOption declared_options[] = {
      Type::flag,
      in_run,
      Requires::nothing},
-    {{"dry-run", Kind::flag, "", "General:", "show which files would be uploaded, and exit"},
+    {{"dry-run", Kind::flag, "",
+      "General:", "show which files would be uploaded and where options come from, and exit"},
      Type::flag,
      in_run,
      Requires::nothing},

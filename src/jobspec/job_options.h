@@ -6,6 +6,7 @@
 
 #include "gpl/cli/option_table.h"
 #include "gpl/jobspec/job_request.h"
+#include "gpl/probe/toml_table.h"
 
 namespace gpl::jobspec {
 
@@ -55,5 +56,10 @@ struct JobOption {
 
 /// In the order of --help. An option whose help depends on the command has one entry for each text.
 extern const std::span<const JobOption> job_options;
+
+/// Returns the TOML key of an option.
+std::string key_of(std::string_view option);
+/// Reads an option's key into `options`. A flag that is false becomes a value of --no-default.
+void read_key(probe::TomlTable& table, const JobOption& option, cli::ParsedOptions& options);
 
 }  // namespace gpl::jobspec

@@ -19,6 +19,7 @@
 #include "gpl/jobspec/batch_request.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/input_warnings.h"
+#include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/service_request.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/posix/spawn.h"
@@ -171,6 +172,9 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
     if (!names.insert(wish.name).second)
       return Error{Code::invalid, "--data: two paths have the name '" + wish.name +
                                       "'. Rename one with PATH=NAME"};
+  for (const WorkerData& data : worker_data_of(job.spec))
+    if (!data.name.empty() && !names.insert(data.name).second)
+      return Error{Code::invalid, "--worker-data: two paths have the name " + in_quotes(data.name)};
   if (Status tasks = read_tasks(options, asked, faulty); !tasks.ok()) return tasks.error();
   if (Status served = read_service_options(options, asked, faulty); !served.ok())
     return served.error();
@@ -219,21 +223,24 @@ Result<JobRequest> read_job_request(const std::string& command,
   const auto dashes = std::find(given.rest.begin(), given.rest.end(), "--");
   const std::vector<std::string> words(given.rest.begin(), dashes);
   cli::ParsedOptions options;
+  cli::ParsedOptions flags = given;
   if (!words.empty() && to_lower(words.front()).ends_with(".toml")) {
     Result<cli::ParsedOptions> more = cli::parse_options(table, words);
     if (!more.ok()) return Error{more.error().code, command + ": " + more.error().message};
     if (more.value().has("help")) return usage("--help must come before the job file");
     const std::vector<std::string>& files = more.value().rest;
-    if (files.size() > 1) return usage("expected one job file, but got " + shell_words(files));
+    if (files.size() > 1)
+      return usage("expected one job file, but got " + shell_words(files) +
+                   ". Put extra arguments after --");
+    if (more.value().has("trust-project"))
+      return usage("--trust-project must come before the job file");
     Result<std::string> text = probe::read_toml_file(files.front());
     if (!text.ok()) return std::move(text).error();
     Result<cli::ParsedOptions> job =
-        parse_job_file(text.value(), files.front(), is_marked_as_service(given));
+        parse_job_file(text.value(), files.front(), is_marked_as_service(given),
+                       {dashes == given.rest.end() ? dashes : dashes + 1, given.rest.end()});
     if (!job.ok()) return job.error();
-    if (dashes != given.rest.end())
-      return usage("a job file cannot be combined with a command after --");
     options = std::move(job).value();
-    cli::ParsedOptions flags = given;
     flags.add(more.value());
     if (Status read = inline_env_files(flags); !read.ok()) return usage(read.error().message);
     options.add(flags);
@@ -255,7 +262,10 @@ Result<JobRequest> read_job_request(const std::string& command,
     options = given;
     options.rest.erase(options.rest.begin());
   }
-  Result<JobRequest> asked = read_job(options);
+  const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
+  if (!defaults.ok()) return defaults.error();
+  Result<JobRequest> asked = defaults.value().read_job_with(options);
+  if (asked.ok()) record_origins(asked.value(), options, flags, words.empty() ? "" : words.front());
   if (asked.ok() && !options.has("quiet")) warn_of_script(options.rest, command);
   // With a job file, the options include values from --env-file, which must not be printed.
   if (asked.ok() && words.empty())
@@ -364,8 +374,11 @@ Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& opt
                                                    const Surroundings& around, bool has_cluster) {
   cli::ParsedOptions own = options;
   if (own.has("no-stage")) own.values.erase("stage");
-  const Result<JobRequest> asked = read_job(own);
+  const Result<ProjectDefaults> defaults = ProjectDefaults::select(call_options, own);
+  if (!defaults.ok()) return defaults.error();
+  Result<JobRequest> asked = defaults.value().read_job_with(std::move(own));
   if (!asked.ok()) return asked.error();
+  if (!has_cluster) drop_queue_defaults(asked.value());
   if (const std::string option = needing_cluster(asked.value()); !has_cluster && !option.empty())
     return Error{Code::invalid, option + cli::needs_cluster_message};
   Result<client::SubmissionRequest> request =

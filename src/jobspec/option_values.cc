@@ -76,6 +76,11 @@ Result<std::string> parse_secret(std::string_view text) {
   return std::string(text);
 }
 
+WorkerData parse_worker_data(const std::string& text) {
+  const std::size_t equals = text.rfind('=');
+  return {text.substr(0, equals), equals == text.npos ? "" : plain_path(text.substr(equals + 1))};
+}
+
 std::string plain_path(const std::string& text) {
   std::string path = std::filesystem::path(text).lexically_normal();
   if (path.size() > 1 && path.ends_with('/')) path.pop_back();

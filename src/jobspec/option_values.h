@@ -19,6 +19,8 @@ Result<OnLoss> parse_on_loss(std::string_view text);
 Result<std::int32_t> parse_priority(std::string_view text);
 Result<Dependency> parse_after(std::string_view text);
 Result<std::string> parse_secret(std::string_view text);
+/// Splits PATH[=NAME] at its last `=`. The parts are validated with the job.
+WorkerData parse_worker_data(const std::string& text);
 /// "ckpt" of "./ckpt/".
 std::string plain_path(const std::string& text);
 /// Parses SIG@DUR. Without DUR, the signal comes a minute ahead, as in Slurm.

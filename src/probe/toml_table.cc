@@ -254,8 +254,9 @@ std::optional<std::vector<std::string>> TomlTable::strings(std::string_view key,
   for (const toml::node& element : *array) {
     const auto* held = element.as_string();
     if (held == nullptr) {
-      parsed_->refuse_type(element.source().begin.line, "an element of " + in_quotes(key),
-                           "a string", element, hint);
+      // In a subtable, only keys have a position.
+      parsed_->refuse_type(std::max<std::size_t>(element.source().begin.line, entry->line()),
+                           "an element of " + in_quotes(key), "a string", element, hint);
       return std::nullopt;
     }
     strings.push_back(held->get());
@@ -309,8 +310,16 @@ bool TomlTable::holds_integer(std::string_view key) const {
 }
 
 void TomlTable::refuse(std::string_view key, Code code, std::string_view message) {
+  parsed_->refuse(line_of(key), code, message);
+}
+
+std::size_t TomlTable::line_of(std::string_view key) const {
   const auto entry = parsed_->find(key);
-  parsed_->refuse(entry ? entry->line() : 1, code, message);
+  return entry ? entry->line() : 1;
+}
+
+Status TomlTable::status() const {
+  return parsed_->first_error ? Status(*parsed_->first_error) : success();
 }
 
 Status TomlTable::finish() const {

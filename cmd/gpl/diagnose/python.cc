@@ -20,6 +20,8 @@ constexpr OptionRow python_rows[] = {
      "Used internally by the package:", "run the calls received on standard input"},
     {"local", Kind::flag, "",
      "Used internally by the package:", "with --serve: run them here, bypassing any cluster"},
+    {"no-default", Kind::list, "KEY",
+     "Used internally by the package:", "with --serve: as in 'gpl run'"},
     peers_row,
 };
 

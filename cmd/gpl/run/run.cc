@@ -18,6 +18,7 @@
 #include "gpl/core/attempt.h"
 #include "gpl/jobspec/dry_run.h"
 #include "gpl/jobspec/job_request.h"
+#include "gpl/jobspec/project_defaults.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/views/json.h"
@@ -33,7 +34,7 @@ constexpr const char* run_help_head =
   gpl run -- make test
 
 Usage: gpl run [OPTIONS] -- COMMAND [ARG...]
-       gpl run [OPTIONS] FILE.toml
+       gpl run [OPTIONS] FILE.toml [-- ARG...]
        gpl run [OPTIONS] SCRIPT [ARG...]
 
 In a cluster, the job is queued and runs on a machine that meets its needs.
@@ -43,6 +44,7 @@ multi-node jobs, --checkpoint, --retries, --on-loss, --priority, --after,
 interrupts the job. In a cluster, Ctrl-\ detaches and leaves it running.
 FILE.toml is a job file, which holds a command and its options; see gpl-job(5).
 SCRIPT is a Slurm batch script with #SBATCH lines; see gpl-sbatch(7).
+Options default to the project's .gpl.toml, or [tool.gpl] in its pyproject.toml.
 )";
 constexpr const char* run_help_tail =
     R"(
@@ -59,7 +61,7 @@ constexpr const char* submit_help_head =
   job=$(gpl submit --array 0-999 -- ./score.sh) && gpl wait "$job"
 
 Usage: gpl submit [OPTIONS] -- COMMAND [ARG...]
-       gpl submit [OPTIONS] FILE.toml
+       gpl submit [OPTIONS] FILE.toml [-- ARG...]
        gpl submit [OPTIONS] SCRIPT [ARG...]
 
 This command needs a cluster ('gpl worker --detach' starts one). It returns once
@@ -138,6 +140,8 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.spec = job.spec;
   attachment.taken_at = posix::wall_clock();
   attachment.hide_repetitions = client::may_repeat_itself(job);
+  if (!job.spec.terminal)
+    attachment.targets.source_directory = job.spec.folder.empty() ? here : job.spec.folder;
   attachment.target_folder = std::move(here);
   attachment.targets.out = to_err ? STDERR_FILENO : STDOUT_FILENO;
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
@@ -259,11 +263,16 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
 }
 
 int run(Call& call) {
+  if (call.options.has("trust-project")) {
+    if (Status saved = jobspec::trust_project(call.voice); !saved.ok())
+      return complain_of(saved.error(), exit_failed);
+    if (call.options.rest.empty()) return 0;
+  }
   std::shared_ptr<artifact::GitListing> listing;
   if (!call.options.has("no-stage") && !call.options.has("explain"))
     if (const Result<std::string> here = current_folder(); here.ok())
       listing = client::begin_listing(here.value());
-  const Result<jobspec::JobRequest> read =
+  Result<jobspec::JobRequest> read =
       jobspec::read_job_request("run", jobspec::run_options, call.options);
   if (!read.ok()) return complain_of(read.error(), exit_failed);
   const jobspec::JobRequest& asked = read.value();
@@ -275,6 +284,7 @@ int run(Call& call) {
       client::find_cluster(cluster_choice(asked.options), folders, voice);
   if (!found.ok()) return complain_of(found.error(), exit_failed);
   client::Session* session = found.value().get();
+  if (session == nullptr) jobspec::drop_queue_defaults(read.value());
   if (const std::string option = jobspec::needing_cluster(asked);
       session == nullptr && !option.empty())
     return usage_error("run", option + needs_cluster_message);
@@ -287,8 +297,10 @@ int run(Call& call) {
   if (asked.options.has("explain"))
     return show_explanation(explain(session, std::move(request).value(), configuration), asked);
   if (asked.options.has("dry-run")) {
-    const Result<std::string> text = jobspec::dry_run_text(session, std::move(request).value(),
-                                                           asked.options.has("json"), voice);
+    const Result<std::string> text = jobspec::dry_run_text(
+        session, std::move(request).value(),
+        session != nullptr ? jobspec::origins_in_cluster(asked, configuration) : asked.origins,
+        asked.options.has("json"), voice);
     return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
   }
   if (wants_terminal(asked.job.spec))

@@ -20,6 +20,8 @@ struct ClusterChoice {
   bool prefers_here = false;
   /// If false, ssh:// works only over a shared connection that is already open.
   bool may_log_in = true;
+  /// If no peers are named, those of the current directory's project apply.
+  bool uses_project = false;
 };
 
 /// A session with a peer; null: there is no cluster, and the embedded peer is to do it. In order:

@@ -32,6 +32,14 @@ struct Surroundings {
 };
 Result<Surroundings> look_around();
 
+/// Where one value of an option came from.
+struct OptionOrigin {
+  std::string option;
+  std::string value;        ///< "" for a flag
+  std::string origin;       ///< "command line", FILE or FILE:LINE
+  bool is_default = false;  ///< it is from the project file
+};
+
 /// What the words of `gpl run` or `gpl submit` ask for.
 struct JobRequest {
   cli::ParsedOptions options;
@@ -41,6 +49,7 @@ struct JobRequest {
   std::vector<std::string> warnings;  ///< about the files that the options name
   std::optional<net::PeerAddress> forward;
   std::vector<std::string> invocation;  ///< see SubmissionRequest
+  std::vector<OptionOrigin> origins = {};
 };
 
 /// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`
@@ -55,9 +64,10 @@ Result<JobRequest> read_job(const cli::ParsedOptions& options);
 /// keys with `_` for `-`, and the command as `rest`. `read_job` takes what it gives. Errors begin
 /// with `file_name` and the line: Code::invalid for what is wrong, Code::unsupported for an option
 /// that a later version has, Code::too_large over 1 MiB. The file of a service has the keys of `gpl
-/// serve`.
+/// serve`. `arguments` are appended to the command.
 Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::string& file_name,
-                                          bool is_service = false);
+                                          bool is_service = false,
+                                          const std::vector<std::string>& arguments = {});
 
 /// Makes a request of the options and words given to `gpl COMMAND`, with those of the job file
 /// or batch script among them in front. Errors begin with the command's name, or the file's.

@@ -50,6 +50,8 @@ class TomlTable {
   /// A copy of the table at this path of keys, for reading other programs' files.
   std::optional<TomlTable> subtable(const std::vector<std::string>& path) const;
   std::vector<std::string> keys() const;
+  /// Returns 1 for a key that is absent.
+  std::size_t line_of(std::string_view key) const;
 
   /// Says that the key's value is wrong in meaning: `message` is told with file and line.
   void refuse(std::string_view key, Code code, std::string_view message);
@@ -57,6 +59,8 @@ class TomlTable {
   /// The first thing that was wrong, else the first key of the file that nobody asked for, with the
   /// nearest one that was.
   Status finish() const;
+  /// Like `finish`, but accepts unknown keys.
+  Status status() const;
 
  private:
   struct Parsed;

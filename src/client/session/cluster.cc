@@ -16,6 +16,7 @@
 #include "gpl/config/folders.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
+#include "gpl/config/project_file.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/user_text.h"
 #include "gpl/net/address.h"
@@ -414,7 +415,13 @@ class Search {
 Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
                                               const config::Folders& folders, const Voice& voice) {
   if (choice.local) return std::unique_ptr<Session>();
-  return Search(choice, folders, voice).find();
+  ClusterChoice chosen = choice;
+  if (choice.uses_project && choice.peers.empty() && !choice.only_here) {
+    Result<std::string> peers = config::project_peers(folders);
+    if (!peers.ok()) return peers.error();
+    chosen.peers = std::move(peers).value();
+  }
+  return Search(chosen, folders, voice).find();
 }
 
 Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,

@@ -8,6 +8,7 @@
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/env_file.h"
+#include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/slurm/batch_directives.h"
 
@@ -71,8 +72,13 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
     notes.push_back(given.rest[1] + " is read as an option of gpl. " + advice);
   options.rest = {file};
   options.rest.insert(options.rest.end(), arguments.begin(), arguments.end());
-  Result<JobRequest> asked = read_job(options);
+  // The translation depends on these, so only the script and the flags can set them.
+  options.values["no-default"].emplace_back("array,each-line,nodes,no-stage,tty");
+  const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
+  if (!defaults.ok()) return defaults.error();
+  Result<JobRequest> asked = defaults.value().read_job_with(options);
   if (!asked.ok()) return Error{Code::invalid, file + ": " + asked.error().message};
+  record_origins(asked.value(), options, flags, file);
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
   if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
   asked.value().attachments[std::string(attempt::script_path)] = std::move(text).value();

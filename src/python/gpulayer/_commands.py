@@ -29,7 +29,7 @@ def _own_python() -> str:
 
 def variables() -> dict[str, str]:
     """For gpl. A job's Python is this one, whatever the shell had activated."""
-    found = dict(os.environ, VIRTUAL_ENV=_own_python())
+    found = dict(os.environ, VIRTUAL_ENV=_own_python(), GPL_FALLBACK_ENVIRONMENT="" if _own_python() else "none")
     # In a job: the folders of its worker.
     found.update({name[4:]: value for name, value in os.environ.items() if name.startswith("GPL_XDG_")})
     return found
@@ -37,11 +37,13 @@ def variables() -> dict[str, str]:
 
 def words_of(options: Mapping[str, Any]) -> list[str]:
     """The options of gpl run, which judges them."""
-    words = [] if _own_python() else ["--environment=none"]
+    words: list[str] = []
     for key, value in options.items():
         name = "--" + _OPTIONS.get(key, key.replace("_", "-"))
         if value is None or isinstance(value, bool):
             words += [name] if value else []
+            if value is False:
+                words.append("--no-default=" + ("gpus" if key == "gpu" else name[2:]))
             continue
         if key in ("timeout", "time_limit", "grace", "gpu_idle_limit") and not isinstance(value, str):
             value = f"{-int(-value // 1)}s"

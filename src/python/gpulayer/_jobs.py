@@ -72,7 +72,9 @@ class _Submission:
         self.request = {
             "name": f"{program.header['main'] or 'python'}:{name}{' (actor)' if is_actor else ''}",
             "words": [*(["--priority=1"] if self.may_run_here else []), f"--env=GPL_CALLER={program.identity}", *words,
-                      *(f"--stage={path}" for path in program.staged)],
+                      *(f"--stage={path}" for path in program.staged),
+                      # This package must know whether the job is staged, and actors have `restarts`.
+                      "--no-default=no_stage" + (",retries" if is_actor else "")],
             "folder": program.folder, "modules": program.modules, "batch": 0, "only_now": self.may_run_here,
             "header": self.header, **extra}
         if options.get("stream") and self.link.streams and len(arguments) == 1 and not is_actor and not records:

@@ -189,6 +189,8 @@ def has_links():
 
 def _key_for(options):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
+    if "no_default" in options:
+        words += _commands.words_of({"no_default": options["no_default"]})
     # gpl takes the values of secrets from its own environment.
     return os.getpid(), tuple(words), str(os.environ) if "secrets" in options or "env" in options else ""
 

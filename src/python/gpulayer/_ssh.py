@@ -15,6 +15,11 @@ def _may_use_ssh(peers: str | None) -> bool:
     named = peers or environment.get("GPL_PEERS")
     if named:
         return "ssh://" in named
+    here = pathlib.Path.cwd()
+    for file in (above / name for above in (here, *here.parents) for name in (".gpl.toml", "pyproject.toml")):
+        if os.path.isfile(file) and os.access(file, os.R_OK):
+            if re.search(r"^\s*peers\s*=[^\]]*ssh://", file.read_text(errors="replace"), re.MULTILINE):
+                return True
     directory = environment.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")
     text = pathlib.Path(directory, "gpl", "gpl.toml").read_text(errors="replace")
     return re.search(r"""^[^#\n]*["']ssh://[^\s"']+["']\s*(,|\]|#|$)""", text, re.MULTILINE) is not None

@@ -1,0 +1,156 @@
+// Decides which settings of a project file need the user's permission.
+#include <filesystem>
+#include <set>
+
+#include "gpl/cli/session.h"
+#include "gpl/core/text.h"
+#include "gpl/jobspec/env_file.h"
+#include "gpl/jobspec/project_defaults.h"
+#include "gpl/jobspec/user_files.h"
+#include "jobspec/project_settings.h"
+
+namespace gpl::jobspec {
+namespace {
+
+struct Permission {
+  std::string key;
+  std::string value;  ///< as ProjectTrust records it
+  std::string text;   ///< for the user
+};
+
+/// Collects the permissions that a project needs and does not have.
+class PermissionCheck {
+ public:
+  PermissionCheck(const Project& project, const config::ProjectTrust& trust)
+      : root_(project.root), trust_(trust) {
+    for (const ProjectSetting& setting : project.settings) check(setting);
+  }
+  const std::vector<Permission>& missing() const { return missing_; }
+
+ private:
+  void check(const ProjectSetting& setting) {
+    const std::string name = setting.name();
+    const std::string& value = setting.value;
+    if (value.empty()) return;
+    if (name == "peers") return need(setting, "connects to", value);
+    if (name == "on") return need(setting, "sends jobs to", value);
+    if (name == "exclude") return need(setting, "keeps jobs from", value);
+    if (name == "secret") return need(setting, "copies your variable", value);
+    if (name == "notify") return need(setting, "runs the command", value);
+    if (name == "forward") return need(setting, "opens the local port", value);
+    if (name == "env") return check_variable(setting, value);
+    if (name == "env-file") return check_env_file(setting);
+    if (name == "stage") return check_tree(setting, value);
+    if (name == "data") {
+      const Result<client::DataWish> wish = client::parse_data(value);
+      if (!wish.ok()) return;  // it is refused later
+      return wish.value().job.empty() ? check_tree(setting, wish.value().path)
+                                      : need(setting, "copies the job output", value);
+    }
+    // A download follows the links that a pattern of --out names.
+    if (setting.option->type == JobOption::Type::path || name == "environment" || name == "out")
+      check_path(setting, expand_home(value));
+  }
+
+  void need(const ProjectSetting& setting, const std::string& effect, const std::string& value) {
+    const std::string key = key_of(setting.name());
+    if (!trust_.allows(key, value))
+      missing_.push_back(
+          {key, value, setting.location + ": " + key + " " + effect + " " + printable(value)});
+  }
+
+  /// Resolves links. A path that cannot be resolved counts as outside of the project.
+  bool is_outside(const std::filesystem::path& path, std::string& real) const {
+    std::error_code error;
+    real = std::filesystem::weakly_canonical(std::filesystem::absolute(path, error), error);
+    if (error) real = path;
+    return error || !(real + "/").starts_with(root_ + "/");
+  }
+
+  /// Returns true if the path is inside the project.
+  bool check_path(const ProjectSetting& setting, const std::string& path) {
+    std::string real;
+    if (!is_outside(path, real)) return true;
+    need(setting, "names a path outside the project:", real);
+    return false;
+  }
+
+  /// An upload also follows the links below the path.
+  void check_tree(const ProjectSetting& setting, const std::string& path) {
+    if (!check_path(setting, path) || trust_.allows(key_of(setting.name()), path)) return;
+    std::set<std::string> seen;
+    for (std::vector<std::string> pending = {path}; !pending.empty();) {
+      std::error_code error;
+      std::filesystem::recursive_directory_iterator entry(
+          pending.back(), std::filesystem::directory_options::skip_permission_denied, error);
+      pending.pop_back();
+      if (error) continue;  // it is not a directory
+      bool leads_outside = false;
+      for (std::string real; !leads_outside && entry != end(entry); entry.increment(error)) {
+        if (!entry->is_symlink(error)) continue;
+        leads_outside = is_outside(entry->path(), real);
+        if (seen.insert(real).second) pending.push_back(real);
+      }
+      if (leads_outside || error)
+        return need(setting, "follows links out of the project, from", path);
+    }
+  }
+
+  void check_variable(const ProjectSetting& setting, const std::string& entry) {
+    if (entry.find('=') == std::string::npos) return need(setting, "copies your variable", entry);
+    // These directories are uploaded.
+    if (TextCursor text(entry); text.take("PYTHONPATH="))
+      for (const std::string_view directory : split(text.rest(), ':'))
+        if (directory.starts_with('/') || directory.starts_with(".."))
+          check_tree(setting, std::string(directory));
+        else if (!directory.empty())
+          check_path(setting, std::string(directory));
+  }
+
+  void check_env_file(const ProjectSetting& setting) {
+    if (!check_path(setting, setting.value)) return;
+    std::vector<std::string> warnings;
+    if (const auto entries = read_env_file(setting.value, warnings); entries.ok())
+      for (const std::string& entry : entries.value()) check_variable(setting, entry);
+  }
+
+  const std::string& root_;
+  const config::ProjectTrust& trust_;
+  std::vector<Permission> missing_;
+};
+
+}  // namespace
+
+Status require_trust(const Project& project) {
+  if (project.settings.empty()) return success();
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const config::ProjectTrust trust(folders.value(), project.root);
+  const PermissionCheck check(project, trust);
+  if (check.missing().empty()) return success();
+  std::string message = "these defaults of the project need your permission:\n";
+  for (const Permission& permission : check.missing()) message += "  " + permission.text + "\n";
+  return Error{Code::invalid, message +
+                                  "Run 'gpl run --trust-project' to allow them, or pass "
+                                  "--no-default KEY to ignore one"};
+}
+
+Status trust_project(const client::Voice& voice) {
+  const Result<Project> project = read_project();
+  if (!project.ok()) return project.error();
+  if (project.value().root.empty())
+    return Error{Code::invalid,
+                 "--trust-project: found no .gpl.toml, and no pyproject.toml with [tool.gpl]"};
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  config::ProjectTrust trust(folders.value(), project.value().root);
+  const PermissionCheck check(project.value(), trust);
+  if (check.missing().empty()) voice.say("the project needs no further permission");
+  for (const Permission& permission : check.missing()) {
+    if (Status saved = trust.allow(permission.key, permission.value); !saved.ok()) return saved;
+    voice.say("allowed " + permission.text);
+  }
+  return success();
+}
+
+}  // namespace gpl::jobspec
