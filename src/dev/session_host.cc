@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "dev/session_notices.h"
 #include "dev/session_shell.h"
 #include "dev/small_files.h"
 #include "dev/sync_receiver.h"
@@ -177,6 +178,7 @@ Error host_session(const std::string& name) {
       posix::spawn(sshd, posix::command_here({sshd, "-D", "-e", "-f", directory + "/sshd_config"}),
                    {0, 1, 2}, failure, posix::signals_not_by_default());
   if (pid < 0) return posix::io_error("cannot run " + sshd, failure.errno_value);
+  start_relaying_notices(directory);
   // Logins run this process's binary, so they keep working when gpl is upgraded.
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }

@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "dev/session_notices.h"
 #include "dev/small_files.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/spawn.h"
@@ -67,7 +68,7 @@ Result<std::string> install_shell(const std::string& directory) {
   const std::string prefix = directory + "/shell/";
   const std::pair<std::string, std::string> files[] = {
       {name, "#!/bin/sh\nshell=" + shell_words({shell}) + std::string(wrapper)},
-      {"restore", format_restoring_commands()},
+      {"restore", std::string(register_terminal_command) + format_restoring_commands()},
       {"bashrc", std::string(bash_start)},
       {".zshrc", std::string(zsh_start)}};
   for (const auto& [file, text] : files)

@@ -17,6 +17,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/tcp_sockets.h"
 
@@ -117,6 +118,13 @@ std::optional<Outcome> KeptAttempt::take_outcome() {
 Result<posix::Fd> KeptAttempt::open_input() {
   if (has_caller_socket(order().description.spec))
     return listen_on_actor_socket(folder().descriptor(), folder().path());
+  if (*order().description.spec.is_session) {
+    Result<posix::Pipe> notices = posix::make_pipe();
+    if (!notices.ok()) return std::move(notices).error();
+    session_notices_ = std::move(notices.value().write);
+    ::fcntl(session_notices_.get(), F_SETFL, O_NONBLOCK);
+    return std::move(notices.value().read);
+  }
   if (!order().description.spec.pass_stdin) {
     if (!site().null.valid()) site().null.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (posix::Fd null(::fcntl(site().null.get(), F_DUPFD_CLOEXEC, 0)); null.valid()) return null;
@@ -229,7 +237,11 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
 }
 
 void KeptAttempt::warn(const std::string& text) {
-  if (running()) tell_user("warning: " + printable(text));
+  if (!running()) return;
+  const std::string warning = "warning: " + printable(text);
+  tell_user(warning);
+  if (session_notices_.valid())
+    (void)posix::write_all(session_notices_.get(), "\r\n\agpl: " + warning + "\r\n");
 }
 
 void KeptAttempt::tell_user(const std::string& message) {

@@ -79,6 +79,7 @@ class KeptAttempt : public AttemptRun {
   std::optional<WriteOrder> write_order_;
   KeptOutput output_;
   AttemptInput input_;
+  posix::Fd session_notices_;  ///< the input of a `gpl dev` job, which shows it in its terminals
   /// Of stdout, stderr and stdin, as far as they were wanted once and are open.
   std::array<std::optional<posix::Watch>, 2> output_watches_;
   std::optional<posix::Watch> input_watch_;
