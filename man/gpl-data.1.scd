@@ -34,11 +34,12 @@ sufficient.
 	List the latest version of each path on each peer, and all pinned versions. This is
 	the default. A second table divides each state directory into INPUTS (all versions and
 	checkpoints, stored and unpacked), JOBS (private copies, output and output files), COPIES
-	(of other machines' results) and OTHER. Measuring stops after 30 seconds.
+	(of other machines' results), CACHES (see *JOB CACHES*) and OTHER. Measuring stops after 30 seconds.
 
 *prune*
 	Delete from every peer all inputs that are not pinned and that no unfinished job needs.
 	Checkpoints stay. Ended jobs can then be rerun only with your current files.
+	Also empty the job caches that are not in use.
 
 *rm*
 	Delete the data from every peer, including pinned and earlier versions. This fails
@@ -67,13 +68,31 @@ sufficient.
 	The working directory of a job that staged 1 MiB or more. Its size excludes the
 	*--data* inside it.
 
+# JOB CACHES
+
+Each owner has one directory on each machine, which jobs find in *GPL_CACHE_DIR*. It holds
+compiled kernels and built environments, and is never copied to another machine. Only a
+worker that isolates jobs keeps them from opening another owner's directory.
+
+Each entry of the directory, and each environment, is evicted as a whole, the least recently
+used first. That happens when the disk is nearly full. Once an hour, it also happens to
+entries that were unused for 30 days, while all caches exceed *max_cache_size* of
+*gpl.toml*(5), and while the free space is below both a tenth of the disk and 10 GiB. On a
+file system without access times, only writing counts as use.
+
+Nothing of an owner is evicted while that owner has a job or a warm Python interpreter on the
+machine, so the caches can exceed their limit.
+
+Local runs have their own directory, _caches/local_ in the state directory. They apply the
+hourly limits when they end. You can delete that directory while no job runs.
+
 # OPTIONS
 
 *--json*
 	With *ls*, print one object with *schema*, *data* and *disks*. Each element of *data* has *id*,
 	*kind*, *name*, *size_bytes*, *used_ms* (the time of last use, accurate to ten
 	minutes), *pinned* and *peers*. Each element of *disks* has *peer*, *inputs_bytes*,
-	*jobs_bytes*, *copies_bytes*, *other_bytes*, *free_bytes* and *complete*.
+	*jobs_bytes*, *copies_bytes*, *caches_bytes*, *other_bytes*, *free_bytes* and *complete*.
 
 *--quiet*
 	Print only IDs and errors.

@@ -144,6 +144,9 @@ variables of *--env* and *--env-file*.
 *notify* = "_COMMAND_"
 	Same as *--notify*.
 
+*gpu_idle_limit* = "_DUR_"
+	Same as *--gpu-idle-limit*. A service cannot have it.
+
 *preemptible* = true|false
 	Same as *--preemptible*. A service cannot have it.
 

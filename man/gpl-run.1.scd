@@ -80,6 +80,20 @@ the handling of signals.
 	code is 124. Time during which the machine is suspended counts, but staging does not.
 	Default: no limit.
 
+*--gpu-idle-limit* _DUR_
+	Warn when all GPUs of a task have been at 2% utilization or less for _DUR_, from 1s to
+	365d. If another job then waits for them, warn again, and stop the task after _DUR_ or one
+	minute, whichever is shorter. *--signal*, *--grace*, *--checkpoint* and *--retries* apply
+	as at the time limit, and the exit code is 124. A shorter *gpu_idle_limit* of the worker
+	takes precedence. The option has no effect in a local run.
+
+	Load is sampled every 2 seconds, so shorter bursts can be missed. Unknown load and a
+	restart of the worker start the count again. A MIG slice is never idle. A shared card is
+	idle only if nobody uses it, and a multi-node job only if all of its nodes are.
+
+	A waiting job counts only if the stop would let it start. It does not count if it is
+	preemptible or over its quota, or lacks only CPUs or memory.
+
 *--grace* _DUR_
 	The time between SIGTERM and SIGKILL at the time limit, in a preemption and in a
 	hand-back, at most 1h. It also applies when *gpl* stops a replica or the other nodes of
@@ -988,6 +1002,16 @@ GPL_ATTEMPT
 GPL_SUPERVISOR
 	Only on macOS and in the portable build. gpl finds the daemons of the job by this
 	variable, so do not remove it.
+
+GPL_CACHE_DIR
+	A directory that the owner's jobs on this machine share, and that outlives them; see
+	*gpl-data*(1). It is unset if the directory cannot be created.
+
+TORCHINDUCTOR_CACHE_DIR, TRITON_CACHE_DIR, CUPY_CACHE_DIR, CUDA_CACHE_PATH
+	Directories in that cache, unless *--env* or *forward_env* sets them. They replace an
+	image's values. TRITON_CACHE_DIR is left unset if you pass TORCHINDUCTOR_CACHE_DIR or
+	TRITON_HOME. All are unset if the state directory is mounted with noexec, or its path
+	has white space, a quote or a backslash.
 
 GPL_PEER
 	The name of the machine.

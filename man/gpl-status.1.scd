@@ -238,7 +238,8 @@ has the list *jobs*. Otherwise it has these keys:
 	held, dependency, retry_delay, keeper_upgrade, peer_unavailable, resources,
 	lost_contact, max_failures, service (a *--service* is not ready), idle, update
 	(resources are passing between two versions of a service), quota (a cap of its owner),
-	fair_share (another person goes first), preempted, pool (see *gpl-pool*(1)) or null. Later releases may
+	fair_share (another person goes first), preempted, pool (see *gpl-pool*(1)),
+	gpu_idle (past its *--gpu-idle-limit*) or null. Later releases may
 	add values. A peer of gpl 0.1.0 reports only lost_contact and max_failures.
 
 *why*
@@ -267,6 +268,9 @@ has the list *jobs*. Otherwise it has these keys:
 	more keys. *reason* is *out of memory*, with *peak_memory_bytes* and *max_memory_bytes*,
 	or *too many processes*, with *peak_processes* and *max_processes*. *max_memory_bytes*
 	is null if the job had no limit. See LIMITS in *gpl-worker*(1).
+
+	A job that was stopped for idle GPUs has the kind *timed out* and the *reason*
+	*GPU idle limit*.
 
 *exit_status*
 	The exit code of *gpl run* for this job.
@@ -302,7 +306,7 @@ has the list *jobs*. Otherwise it has these keys:
 
 With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_stage*,
 *stage*, *out*, *stdin*, *env* (names only), *secrets* (names only), *time_limit_ms*,
-*grace_ms*, *signal* (a number), *signal_lead_ms* (each null unless given), *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
+*gpu_idle_limit_ms*, *grace_ms*, *signal* (a number), *signal_lead_ms* (each null unless given), *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
 *priority*, *notify* (the command, or null), *notifies* (the job that a notification is
 about, or null), *services* (the names given to
 *--service*), and *after*, a list of objects with *job* and *how* (ok, any, fail or each).

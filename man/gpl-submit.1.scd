@@ -69,6 +69,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 *--priority* _N_
 	Set the queue priority. Higher priorities start first.
 
+*--gpu-idle-limit* _DUR_
+	Stop the job if its GPUs are idle for this long and another job waits for them.
+
 *--preemptible*
 	Run on idle capacity, and yield it to regular jobs.
 

@@ -673,6 +673,9 @@ _peer/_
 _attempts/_
 	The logs and output files of jobs that ran here.
 
+_caches/_
+	The cache directories of jobs; see *gpl-data*(1).
+
 _mirrors/_
 	Copies of the logs of jobs that run or ran on other machines.
 

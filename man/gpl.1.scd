@@ -242,7 +242,7 @@ byte-order mark, *gpl* warns that this breaks it.
 	The command line or the content of the job file is invalid. Nothing ran.
 
 *124*
-	The job reached its time limit.
+	The job reached its time limit or its GPU idle limit.
 
 *125*
 	*gpl* failed. For example, it could not read the job file, reach a peer, run the job

@@ -61,6 +61,11 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	How long a held GPU must stay at 2% utilization or less to be flagged as idle.
 	Default: "1m".
 
+*gpu_idle_limit* = "_DUR_"
+	Applies *--gpu-idle-limit* of *gpl-run*(1) to all jobs on this worker except services. A
+	job can only shorten it. It needs *sample_gpus*, and reaches a multi-node job only if all
+	of its workers have a limit. Default: none.
+
 *hide_other_gpus* = *true*|*false*
 	Whether this worker's jobs are kept from opening the device nodes of GPUs that they
 	were not given. A job's own GPUs are then numbered from 0. This needs a mount
@@ -86,6 +91,10 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 *evict_inputs* = *true*|*false*
 	Whether a full disk may cost the last copy of an ended job's inputs. The job can then be
 	rerun only with your current files. See *gpl-data*(1). Default: *false*.
+
+*max_cache_size* = "_SIZE_"
+	The size to which the job caches of all owners together are reduced every hour. See
+	*gpl-data*(1). Default: a tenth of the disk, but at least 20 GiB.
 
 *isolate_jobs* = *true*|*false*
 	Whether each owner's jobs run under a separate account. Only the system worker can do

@@ -44,6 +44,11 @@ def test_a_local_run_has_its_user_streams_secrets_and_exit_code(run, docker):
     assert "hidden" not in str(call)
 
 
+def test_a_container_has_its_owners_cache(run, docker):
+    cache = ok(run, "run", *IMAGE, "printenv", "GPL_CACHE_DIR")
+    assert f"--mount=type=bind,source={cache},destination={cache}" in docker.calls[0]
+
+
 def test_a_missing_command_is_a_failed_start(run, docker, worker):
     refused(run, "run", *IMAGE, "absent", code=127)
     outcome = json.loads(ok(run, "status", "--json", "last"))["jobs"][0]["outcome"]

@@ -46,6 +46,14 @@ def test_evict_inputs_deletes_the_oldest_unpinned_inputs(start):
     assert {"pinned", "set12", "set13"} <= names and "set0" not in names
 
 
+def test_a_jobs_cache_makes_room_for_an_upload(start):
+    [node] = start(1)
+    cache = ok(node, "run", "--", "printenv", "GPL_CACHE_DIR")
+    subprocess.run(["sh", "-c", "cat /dev/zero > large; truncate -s -8M large"], cwd=cache, capture_output=True, check=True)
+    done = run_with_new_data(node)
+    assert (done.returncode, os.listdir(cache)) == (0, []), done.stderr.decode()
+
+
 def test_inputs_that_another_peer_holds_make_room(start):
     lab1, _ = start(2)
     for _ in range(14):

@@ -61,6 +61,13 @@ def test_a_job_has_a_name_a_home_and_device_groups_but_no_capabilities(system):
     poll(lambda: system.output("find /tmp -name file") == "", "the removal of TMPDIR")
 
 
+def test_a_cache_outlives_jobs_and_belongs_to_one_owner(system):
+    tool = output(system, job("install -D /bin/echo $TRITON_CACHE_DIR/echo; echo $TRITON_CACHE_DIR/echo")).strip()
+    assert output(system, job(f"{tool} kept", "--array 1-3")).count("kept") == 3
+    assert output(system, job(f"ls -A $GPL_CACHE_DIR/; test ! -e {tool}"), "bob") == ""
+    poll(lambda: system.run(f"gpl data prune && test ! -e {tool}", "gpl")[0] == 0, "the cache to be pruned")
+
+
 def test_a_job_cannot_read_the_key_the_state_or_another_owners_job(system):
     number, paths = start(system, "touch made ~/.made $TMPDIR/made; "
                           "echo $PWD/made ~/.made $TMPDIR/made /proc/$$/environ /proc/$$/cwd/made", "--secret TOKEN")
