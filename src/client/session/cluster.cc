@@ -440,7 +440,8 @@ Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
                    ? "this command needs a cluster and cannot be used with --local"
                    : "this machine is not in a cluster. Create one with 'gpl worker --detach', or "
                      "join one with 'gpl key set' and 'gpl worker --join --detach'. If you have a "
-                     "ticket, run 'gpl join'. On a login node, use 'gpl coordinator --detach'"};
+                     "ticket, run 'gpl join'. On a login node, use 'gpl coordinator --detach'. "
+                     "To use a server, run 'gpl init ssh://HOST'"};
 }
 
 }  // namespace gpl::client

@@ -98,9 +98,8 @@ void SshChannel::read_greeting() {
 void SshChannel::take_status(std::string_view status) {
   if (status == "ready") return finish(std::move(socket_));
   if (status == "missing")
-    return fail(
-        "gpl is not installed there, on PATH or in ~/.local/bin. Copy it to "
-        "~/.local/bin/gpl, and run 'gpl worker --detach' there");
+    return fail("gpl is not installed there, on PATH or in ~/.local/bin. Run 'gpl init " +
+                host_.address().url() + "'");
   TextCursor cursor(status);
   if (cursor.take("old "))
     return fail(std::string(cursor.rest()) +
