@@ -284,10 +284,10 @@ void note_tries(State& state, const RetriedTasks& run) {
   add_run(state.retried, run);
 }
 
-/// Lengthens the pause before a retry, so that it does not take idle GPUs back from their waiter.
+/// Delays a retry by about a minute, so that it does not take idle GPUs back from their waiter.
 std::uint32_t extra_doublings(const Outcome& outcome) {
   const auto* timed_out = std::get_if<TimedOut>(&outcome);
-  return timed_out != nullptr && !timed_out->gpu_idle_limit.is_default() ? 5 : 0;
+  return timed_out != nullptr && !timed_out->gpu_idle_limit.is_default() ? 9 : 0;
 }
 
 bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
