@@ -46,7 +46,7 @@ Result<std::string> encode_request(const T& value, FeatureLevel reader);
 template <class T>
 Result<std::string> encode_reply(const T& value, FeatureLevel reader);
 
-/// Safe with bytes from anyone: takes about linear time, at most 256 bytes of memory for each byte,
+/// Safe with bytes from anyone: takes about linear time, at most 320 bytes of memory for each byte,
 /// and recurses no deeper than T's types are nested. Code::invalid, or Code::unsupported for
 /// another format, with what, where and why: "command: field 3 of submit: expected a string, found
 /// a number at byte 17".
