@@ -6,9 +6,9 @@ gpl-job - job file format of gpl
 
 # SYNOPSIS
 
-*gpl run* [_OPTIONS_] _JOB.toml_++
-*gpl submit* [_OPTIONS_] _JOB.toml_++
-*gpl serve* [_OPTIONS_] _JOB.toml_
+*gpl run* [_OPTIONS_] _JOB.toml_ [*--* _ARG_...]++
+*gpl submit* [_OPTIONS_] _JOB.toml_ [*--* _ARG_...]++
+*gpl serve* [_OPTIONS_] _JOB.toml_ [*--* _ARG_...]
 
 # DESCRIPTION
 
@@ -27,13 +27,15 @@ arguments.
 
 Repeatable options on the command line are added to those in the file: *--env*,
 *--env-file*, *--out*, *--stage*, *--framework*, *--integration*, *--label*, *--exclude*, *--after*,
-*--secret*, *--service* and *--data*. Other options override the file, and so do the
+*--secret*, *--service*, *--data* and *--worker-data*.
+Other options override the file, and so do the
 variables of *--env* and *--env-file*.
 
 # KEYS
 
 *command* = [_ARG_, ...]
-	The command and its arguments. Required. For a shell, use ["sh", "-c", "..."].
+	The command and its arguments. Arguments after *--* are appended to it. Without this
+	key, they are the command. For a shell, use ["sh", "-c", "..."].
 
 *name* = _STRING_
 	Same as *--name*.
@@ -162,6 +164,9 @@ variables of *--env* and *--env-file*.
 *data* = ["_PATH_[=_NAME_]", "_JOB_:_PATH_[=_NAME_]", ...]
 	Same as *--data*.
 
+*worker_data* = ["_PATH_[=_NAME_]", ...]
+	Same as *--worker-data*.
+
 *array* = "_RANGE_[%_N_]"
 	Same as *--array*.
 
@@ -200,6 +205,49 @@ variables of *--env* and *--env-file*.
 A file for *gpl serve* has *command* and the options of *gpl-serve*(1) as its keys, except
 those under General. This adds the numbers *replicas* and *port*, and the strings *ready*,
 *idle*, *min_ready* and *update_timeout*.
+
+# PROJECT DEFAULTS
+
+A project file is a _.gpl.toml_, or else a _pyproject.toml_ with a table [tool.gpl]. gpl
+uses the nearest one, from the current directory up to the top of the git work tree or
+your home directory. It ignores another user's file in a directory such as _/tmp_, and a
+_pyproject.toml_ that is unreadable or larger than 1 MiB. Commands inside a job use no
+project file, and *gpl rerun* keeps the job's options.
+
+The keys are those above, without *command*, and *peers* = ["_ADDRESS_", ...]. That key
+applies to every command that connects to a cluster, unless *--peers* or *GPL_PEERS* is
+set. A Python program reads it, and copies its own variables, at its first call.
+
+Local paths start at the directory of the project file. *out*, *checkpoint* and the values
+of variables refer to the job's directory, which is a copy of the current one.
+
+Flags, a job file and #SBATCH lines override the project. Repeatable options add up, but a
+variable, label, framework or data set replaces the default of the same name. A flag that
+is false in a job file or in Python turns its default off. These defaults are skipped too:
+
+- Those for which the command has no option, and those named by *--no-default*.
+- All GPU options, with *--gpus 0* or *--no-default gpus*.
+- Those that a given option rules out, such as *environment* with *--image*, *label* with
+  *--on*, *on* with *--local*, and *nodes* or *array* with *--tty*.
+- Those that need a missing option, such as *retry_on* without *retries*.
+- *stage* paths outside the current directory.
+- In a local run, those for the queue, such as *retries*, *priority* and *checkpoint*.
+- For a batch script, *cpus*, *array*, *each_line*, *nodes*, *no_stage* and *tty*.
+- For a call from Python, *no_stage*. For an actor, also *retries*.
+
+## Permissions
+
+A job is refused with exit code 2 if it would use one of these defaults before you have run
+*gpl run --trust-project*:
+
+- *peers*, *on*, *exclude*, *secret*, *notify* and *forward*.
+- A name without a value in *env*, or in a file of *env_file*.
+- _JOB_:_PATH_ in *data*.
+- A local path that leads out of the project, also in PYTHONPATH. For *data* and *stage*,
+  this includes the symbolic links below the path, and one permission covers all of them.
+
+Each permission is a line in _~/.config/gpl/trusted-projects_, with the project's directory,
+the key and the value, separated by tabs. The file may have up to 16 MiB.
 
 # EXAMPLE
 

@@ -29,6 +29,9 @@ makes the calls. Workers use their own copy.
 *--local*
 	With *--serve*, run the calls on this machine, bypassing any cluster.
 
+*--no-default* _KEY_
+	With *--serve*, as in *gpl-run*(1).
+
 *--peers* _HOST_[:_PORT_],...
 	With *--serve*, connect through these peers.
 

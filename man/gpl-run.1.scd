@@ -7,7 +7,7 @@ gpl-run - run a command as a job and wait for it
 # SYNOPSIS
 
 *gpl run* [_OPTIONS_] *--* _COMMAND_ [_ARG_...]++
-*gpl run* [_OPTIONS_] _FILE.toml_++
+*gpl run* [_OPTIONS_] _FILE.toml_ [*--* _ARG_...]++
 *gpl run* [_OPTIONS_] _SCRIPT_ [_ARG_...]
 
 # DESCRIPTION
@@ -44,6 +44,11 @@ the handling of signals.
 *--env* _K_[=_V_]
 	Set the environment variable _K_ to _V_. Without =_V_, copy its current value, if it
 	has one. May be repeated; the last value of a variable wins.
+
+	In a cluster, PYTHONPATH is extended with the job's copies of its directories. The copy
+	of a staged directory comes before the original, unless ignore rules exclude a module
+	or a package's file from it. Other directories of up to 256 MiB are uploaded, and come
+	after the original. Archives, site-packages and dist-packages are not uploaded.
 
 *--env-file* _FILE_
 	Set the variables in _FILE_, as with *--env*, which overrides them. May be repeated.
@@ -299,6 +304,17 @@ These options need a cluster. See *gpl-launcher*(5).
 	to end, downloads the files to this machine, and then submits the new job. It does
 	the same for each such input after the first 100.
 
+*--worker-data* _PATH_[=_NAME_]
+	Run on a machine where the job's account can read the absolute _PATH_. Nothing is
+	uploaded. _NAME_ becomes a symbolic link to it in the job's directory, and cannot be
+	used with *--no-stage*. End a _PATH_ that contains = with another one. A container gets
+	_PATH_ as a mount. May be repeated, for at most 32 paths of 1,023 bytes.
+
+	The paths are tested when a task starts, so *--explain* ignores them, and a machine
+	may receive the job's files before it declines. It is tried again only when no other
+	machine is left. If that fails too, the job's waiting tasks end with exit code 125.
+	With *--allow-pending*, they wait for a new machine or a pool's worker instead.
+
 *--checkpoint* _DIR_
 	Preserve the job's subdirectory _DIR_ across attempts and machines. Needs a cluster.
 	See CHECKPOINTS.
@@ -426,9 +442,18 @@ These options need a cluster. See *gpl-launcher*(5).
 	Show where the job would run now, and why each machine can or cannot run it. Nothing
 	is run. The exit code is 0 if the job could start now, and 1 otherwise.
 
+*--no-default* _KEY_[,...]
+	Ignore these defaults of the project, or *all* of them. May be repeated. See PROJECT
+	DEFAULTS in *gpl-job*(5).
+
+*--trust-project*
+	Allow the project's current defaults that need permission, and print them. The
+	permission is stored. Without a command, nothing is run.
+
 *--dry-run*
 	Show the sizes of the files that would be staged, and the rule that excludes each
-	other path. Nothing is uploaded or run.
+	other path. If a file supplies options, also show the origin of each value. Nothing is
+	uploaded or run.
 
 *--json*
 	Print one JSON object to standard output at the end. The job's standard output goes to
@@ -1169,6 +1194,9 @@ The object has *schema*, *files*, *inputs*, *left_out* and *python*. Each elemen
 *inputs* is a *--data* _JOB_:_PATH_, and has *job*, *path* and *name*. Each element of
 *left_out* has *path* and *rule*. *python* has *root*, *travels* (whether the environment
 would be uploaded), *files* and *size_bytes*.
+
+It also has *options*, whose elements have *key*, *value* and *origin*. Variables that are
+not from the project file are listed without their values.
 
 # EXAMPLES
 

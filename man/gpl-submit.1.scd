@@ -132,6 +132,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 *--no-git*
 	Do not give the job any git metadata.
 
+*--worker-data* _PATH_[=_NAME_]
+	Run on a machine that already has _PATH_.
+
 *--no-stage*
 	Run in the current directory instead of a copy.
 
@@ -195,6 +198,10 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 
 *--json*
 	Print the job number as {"schema": 1, "job": 12}.
+
+*--no-default* _KEY_[,...]
+	Ignore these defaults of the project, or *all* of them. May be repeated. See PROJECT
+	DEFAULTS in *gpl-job*(5).
 
 *--quiet*
 	Suppress gpl's own messages, except errors.

@@ -795,6 +795,14 @@ These variables affect *gpl* itself. For the variables that a job receives, such
 	key, except for entries of the form ssh://[_USER_@]_HOST_[:_PORT_]. *--peers* overrides
 	it.
 
+*GPL_NO_DEFAULT*
+	Project defaults to ignore, as for *--no-default* in *gpl-run*(1). It applies to all
+	commands.
+
+*GPL_FALLBACK_ENVIRONMENT*
+	The value of *--environment* if neither an option nor the project gives one.
+	*gpulayer*(3) sets it.
+
 *GPL_CRASH_LOG*
 	A file to which a *gpl* process appends its report if it crashes, in addition to
 	standard error. A path that is relative or exceeds PATH_MAX is ignored.
@@ -859,6 +867,9 @@ _/etc/default/gpl_
 
 _/run/gpl/peer.sock_
 	The system worker's socket for members of the group _gpl_.
+
+_.gpl.toml_, _pyproject.toml_, _~/.config/gpl/trusted-projects_
+	A project's default options, and your permissions for them. See *gpl-job*(5).
 
 _.gplignore_
 	Patterns for files that are not staged. See STAGING in *gpl-run*(1).

@@ -36,6 +36,7 @@ nav:
       - docs/distributed-jobs.md
       - docs/services.md
       - docs/examples/README.md
+      - docs/projects.md
       - docs/dev.md
       - docs/debugging.md
       - docs/failures.md

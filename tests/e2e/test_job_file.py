@@ -101,9 +101,9 @@ def test_a_file_that_is_not_there_is_told(run):
     assert done.returncode == 125 and b"absent.toml" in done.stderr
 
 
-def test_a_file_and_a_command_exclude_each_other(run):
-    write(run, 'command = ["true"]\n')
-    assert run("run", "job.toml", "--", "true").returncode == 2
+def test_arguments_after_the_file_are_appended_to_its_command(run):
+    write(run, 'command = ["echo", "a"]\n')
+    assert run("run", "job.toml", "--", "--gpus", "$b", "--").stdout == b"a --gpus $b --\n"
 
 
 def test_a_file_that_is_a_folder_or_endless_is_told(run):
