@@ -63,9 +63,10 @@ Status GpuCheckJob::write_files(const std::string& directory) {
 
 Result<std::unique_ptr<GpuCheckJob>> GpuCheckJob::start(const std::string& directory,
                                                         const std::vector<std::string>& options) {
-  posix::Command command{{"gpl", "run", "--name", "gpl-doctor", "--stdin", "--no-git", "--quiet"},
-                         probe::own_environment(),
-                         directory};
+  posix::Command command{
+      {"gpl", "run", "--name", "gpl-doctor", "--stdin", "--no-git", "--quiet", "--no-default=all"},
+      probe::own_environment(),
+      directory};
   command.argv.insert(command.argv.end(), options.begin(), options.end());
   command.argv.insert(command.argv.end(), {"--", "sh", check_script_name});
   std::erase_if(command.environment,
