@@ -90,8 +90,8 @@ extern const Command run_command, submit_command, status_command, explain_comman
     history_command, worker_command, coordinator_command, peers_command, leave_command, key_command,
     doctor_command, devices_command, match_command, completion_command, wal_command, keeper_command,
     helper_command, complete_command, rsh_command, node_command, top_command, modify_command,
-    forget_command, terminal_command, batch_command, serve_command, forward_command, quota_command,
-    usage_command;
+    forget_command, terminal_command, batch_command, build_environment_command, serve_command,
+    forward_command, quota_command, usage_command;
 
 /// Launchers take one word for a program: in a gang this one has other names too. Nothing: it was
 /// not `called` by one of them.

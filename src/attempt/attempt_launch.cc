@@ -281,7 +281,9 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
   Result<std::vector<posix::Fd>> locks =
       ledger.take(*fit.placement, here.accelerators, hold_of(order, site), here.holds);
   if (!locks.ok()) return in_the_way(reservation_failure(locks.error()));
-  order.allocation = allocation_of(asked, *fit.placement, here);
+  Allocation allocation = allocation_of(asked, *fit.placement, here);
+  if (*asked.locked) allocation.environment = order.allocation.environment;
+  order.allocation = std::move(allocation);
   return {std::move(locks).value(), {}};
 }
 
@@ -438,6 +440,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     source.asked.push_back({"GPL_SESSION", temp_folder + "/session"});
   }
   if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
+  if (is_build(job)) words.front() = posix::own_program();
   if (is_gang(job)) words.insert(words.begin(), {posix::own_program(), "__node"});
   if (job.has_lines) {
     const Result<posix::Fd> copy = posix::open_folder(staged_files);

@@ -115,9 +115,7 @@ void AttemptRun::confine(const ResourceLimits& limits, Boxed<Isolation> isolatio
 }
 
 void AttemptRun::use_cache_of(const Submitter& owner) {
-  std::string key = cache_owner_key(owner);
-  // Code that was cached under one account must not run under another.
-  if (isolation_) key += " as " + std::to_string(isolation_->account.uid);
+  const std::string key = cache_key(owner, isolation_.get());
   cache_ = JobCache::open(site_.options.state_folder, key, site_.caches).value_or(nullptr);
 }
 
@@ -454,6 +452,11 @@ Status AttemptRun::prepare_command() {
     if (Status isolated = isolate(""); !isolated.ok()) return isolated;
   if (!isolation_ && !view_) mount("");
   if (isolation_ && cache_) mount_cache();
+  // The peer has found the environment, but does not protect it while it restarts.
+  if (*order_.description.requirement.locked &&
+      (!cache_ || (!is_build(order_.description) &&
+                   !site_.can_access({order_.allocation.environment + travelled_mark, F_OK}))))
+    return Error{Code::busy, "the cache with the job's environment is unavailable"};
   // The source of the first mount is the private copy, or the lower layer of its overlay.
   Result<posix::Command> command =
       command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,

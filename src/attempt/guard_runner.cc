@@ -334,7 +334,9 @@ FailedToStart failure_of(const std::string& program, const posix::SpawnFailure& 
                      "in a local run)"
                    : posix::errno_text(failure.errno_value);
     if (program == "uv")
-      message += ". To use 'uv run' without uv, run 'uv sync' before you submit the job";
+      message +=
+          ". Install uv on that machine. To use 'uv run' without uv, leave out any --environment "
+          "none, and run 'uv sync' before you submit the job";
   } else if (failure.exit_status == no_temp_folder) {
     return {EIO, 125,
             "cannot create the job's temporary directory (set the worker's TMPDIR to use another "

@@ -69,6 +69,12 @@ std::string cache_owner_key(const Submitter& owner) {
          ":" + std::to_string(owner.uid);
 }
 
+std::string cache_key(const Submitter& owner, const Isolation* isolation) {
+  // Code that was cached under one account must not run under another.
+  return cache_owner_key(owner) +
+         (isolation != nullptr ? " as " + std::to_string(isolation->account.uid) : "");
+}
+
 Result<std::shared_ptr<JobCache>> JobCache::open(const std::string& state_directory,
                                                  const std::string& owner_key, Registry& registry) {
   std::weak_ptr<JobCache>& known = registry[owner_key];
@@ -89,6 +95,14 @@ Result<std::shared_ptr<JobCache>> JobCache::open(const std::string& state_direct
   cache->suits_compilers_ = parent.find_first_of(" \t\n'\"\\") == std::string::npos &&
                             allows_executables(cache->descriptor());
   known = cache;
+  return cache;
+}
+
+Result<std::shared_ptr<JobCache>> JobCache::open_locked(const std::string& state_directory,
+                                                        const std::string& owner_key) {
+  Registry registry;
+  Result<std::shared_ptr<JobCache>> cache = open(state_directory, owner_key, registry);
+  while (cache.ok() && !cache.value()->try_lock()) ::flock(cache.value()->descriptor(), LOCK_SH);
   return cache;
 }
 

@@ -144,6 +144,9 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
   const SizeTree folder = sizes_of(selection.entries);
   client::TextTable table{{"SIZE", "FILES", "STAGED"}, {}};
   add_size_rows(folder, "", job.spec.folder, folder.bytes, table);
+  if (const LockedEnvironment* locked = job.requirement.locked->get())
+    add_size_rows({}, "", "Python from " + printable(locked->file) + " (built by the worker)", 0,
+                  table);
   if (own)
     add_size_rows(packages, "",
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),

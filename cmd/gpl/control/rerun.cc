@@ -105,6 +105,7 @@ Result<jobspec::JobRequest> request_again(client::Session& session, const Again&
   needs.data.clear();
   if (needs.python) needs.environment = needs.python->environment.root;
   if (needs.environment.empty()) needs.environment = "none";
+  if (needs.python) *needs.locked = {};  // gpl added it, and decides again
   needs.python = {};
   for (const std::string& text : std::exchange(job.spec.data, {})) {
     Result<client::DataWish> wish = client::parse_data(text);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/confinement.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
 #include "gpl/posix/fd.h"
@@ -27,6 +28,8 @@ inline constexpr const char* cache_environments_directory = "environments";
 
 /// Returns a key that differs between owners. A local run's Submitter is the default one.
 std::string cache_owner_key(const Submitter& owner);
+/// The key of an attempt's cache. `isolation` is null if it has none.
+std::string cache_key(const Submitter& owner, const Isolation* isolation);
 
 /// An owner's open cache directory. The attempts of one process share it, in one thread.
 class JobCache {
@@ -36,6 +39,9 @@ class JobCache {
   /// Returns the entry of `registry`, or opens the directory and creates it if necessary.
   static Result<std::shared_ptr<JobCache>> open(const std::string& state_directory,
                                                 const std::string& owner_key, Registry& registry);
+  /// Opens a cache that no attempt shares, and waits for its lock.
+  static Result<std::shared_ptr<JobCache>> open_locked(const std::string& state_directory,
+                                                       const std::string& owner_key);
 
   /// Prevents eviction until all copies of `descriptor` are closed. Returns false during the moment
   /// in which a unit is renamed.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/client/build_watch.h"
 #include "gpl/client/call_values.h"
 #include "gpl/client/submission.h"
 #include "gpl/config/configuration.h"
@@ -118,6 +119,7 @@ class FunctionCalls {
   Asked cancelling_;
   Asked looking_;
   posix::Timer look_;
+  std::optional<BuildWatch> build_;
 };
 
 }  // namespace gpl::client

@@ -28,6 +28,12 @@ std::vector<std::string> names_or_none(const std::string& path) {
   return names.ok() ? std::move(names).value() : std::vector<std::string>();
 }
 
+/// A form may be read-only, and macOS renames only writable directories.
+bool set_tree_aside(const std::string& path) {
+  ::chmod(path.c_str(), 0700);
+  return ::rename(path.c_str(), (path + unfinished).c_str()) == 0;
+}
+
 bool is_as_made(const std::string& path, const TreeEntry& entry) {
   struct stat status;
   return ::lstat(path.c_str(), &status) == 0 && posix::mtime_ns(status) == entry.mtime_ns &&
@@ -162,8 +168,7 @@ Status UnpackedTrees::make(const Manifest& manifest, const std::string& path, co
   const std::string part = path + unfinished;
   Status made = posix::remove_tree_at(AT_FDCWD, part);
   // One that is there has been written to.
-  if (made.ok() && ::rename(path.c_str(), part.c_str()) == 0)
-    made = posix::remove_tree_at(AT_FDCWD, part);
+  if (made.ok() && set_tree_aside(path)) made = posix::remove_tree_at(AT_FDCWD, part);
   if (made.ok()) made = posix::make_folders(part, 0700);
   if (made.ok())
     made = materialise_tree(manifest, store_, part, interrupted, twins_of(manifest, form), links);
@@ -278,7 +283,7 @@ void UnpackedTrees::sweep(Instant since,
       continue;
     given_out_.erase(path);
     lock.unlock();
-    if (is_whole) (void)::rename(path.c_str(), (path + unfinished).c_str());
+    if (is_whole) set_tree_aside(path);
     (void)posix::remove_tree_at(AT_FDCWD, path + beside);
     (void)posix::remove_tree_at(AT_FDCWD, path + unfinished);
     lock.lock();

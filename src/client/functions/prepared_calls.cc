@@ -152,7 +152,11 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   request.selected_at = posix::wall_clock();
   Known known{
       {}, {}, now, has_python ? earlier.mapped().python_found_at : now, stamp_of_python(request)};
-  Result<Submission> submission = Submission::begin(session_, request, voice_);
+  // The switch to a lock file is announced once.
+  const bool has_switched =
+      earlier && request.python && *earlier.mapped().request->job.requirement.locked;
+  Result<Submission> submission =
+      Submission::begin(session_, request, has_switched ? Voice(true) : voice_);
   if (!submission.ok()) return submission.error();
   if (Status brought = submission.value().bring_tree(session_, voice_); !brought.ok())
     return brought.error();

@@ -5,11 +5,13 @@
 
 #include "client/functions/module_files.h"
 #include "client/run/editable_sources.h"
+#include "client/run/locked_python.h"
 #include "client/run/project_python.h"
 #include "client/run/python_files.h"
 #include "client/run/python_path_scan.h"
 #include "gpl/artifact/git_copy.h"
 #include "gpl/core/build_support.h"
+#include "gpl/core/locked_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/machine.h"
 
@@ -104,6 +106,8 @@ Result<artifact::Selection> select_project(const SubmissionRequest& request, con
     if (const auto below = path_inside(request.source, request.python->environment.root);
         below && !below->empty())
       never.push_back(below->substr(1));
+  if (const LockedEnvironment* locked = request.job.requirement.locked->get())
+    never.push_back(project_prefix(*locked) + (uses_pixi(*locked) ? ".pixi/envs" : ".venv"));
   if (const ContainerImage* image = request.job.requirement.image->get();
       image != nullptr && image->reference.starts_with('/'))
     if (const auto below = path_inside(request.source, image->reference); below && !below->empty())
@@ -133,6 +137,7 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
   const bool wants_check = *asked.checks_builds;
   if (overrides_gfx_target(request.job.spec)) asked.checks_builds = false;
   if (asked.environment == "none" || *asked.image) return asked.environment.clear();
+  if (take_lock_option(request)) return;
   const probe::EnvironmentSearch search = probe::own_environment_search();
   if (!asked.environment.empty()) {
     // These are names, as gpl devices shows them.
@@ -196,9 +201,8 @@ static bool copy_if_hook_is_bypassed(Session& session, SubmissionRequest& reques
   return true;
 }
 
-Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {
+static Status settle_own_python(Session& session, SubmissionRequest& request, const Voice& voice) {
   Requirement& asked = request.job.requirement;
-  if (request.python_is_settled) return success();
   if (!asked.environment.empty()) return find_named(session, asked);
   if (!asked.python) return success();
   JobPython& own = *asked.python;
@@ -218,6 +222,33 @@ Status settle_python(Session& session, SubmissionRequest& request, const Voice& 
   probe::read_needs(*request.python, own);
   own.travels = travels;
   own.os = probe::host_facts(probe::SystemRoot()).os;
+  return success();
+}
+
+Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {
+  const Requirement& asked = request.job.requirement;
+  if (*asked.locked || request.python_is_settled) return settle_lock(request);
+  if (Status settled = settle_own_python(session, request, voice); !settled.ok()) return settled;
+  if (!asked.python || !request.python) return success();
+  // The user did not ask for a lock file, so an older cluster must not cause a refusal.
+  const auto accepts = [&](const Requirement& requirement) {
+    const Result<wire::ClusterStatus> cluster = settled_cluster(session);
+    if (!cluster.ok() || std::min(session.level(), *cluster.value().feature_level) <
+                             decltype(Requirement::locked)::added_in)
+      return false;
+    const Result<Explanation> said = ask_peers(session, requirement);
+    return said.ok() &&
+           for_nodes(said.value(), least_peers(request.job.shape)).verdict != Verdict::never;
+  };
+  // Its system is set if some machine lacks it.
+  if (!asked.python->os->empty() && !request.job.allow_pending && has_lock_file(request)) {
+    const Result<Explanation> said = ask_peers(session, asked);
+    if (!said.ok()) return said.error();
+    if (for_nodes(said.value(), least_peers(request.job.shape)).verdict == Verdict::never &&
+        std::ranges::any_of(said.value().peers, cannot_receive_python))
+      switch_to_lock(request, accepts, voice);
+  }
+  add_lock_if_incomplete(request, accepts, voice);
   return success();
 }
 

@@ -15,7 +15,9 @@
 #include <vector>
 
 #include "client/run/embedded_attempt.h"
+#include "client/run/local_build.h"
 #include "client/run/local_cards.h"
+#include "client/run/locked_python.h"
 #include "client/services/local_forward.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/attempt/device_ledger.h"
@@ -138,11 +140,13 @@ Status admit(AttemptOrder& order, const PeerOffer& here, const LocalCards& cards
 }
 
 /// Requires that the job is admitted.
-void activate_python(SubmissionRequest& request, const Requirement& requirement,
-                     const PeerOffer& here, const config::Configuration& configuration,
-                     const Voice& voice) {
+void activate_python(SubmissionRequest& request, const AttemptOrder& order, const PeerOffer& here,
+                     const config::Configuration& configuration, const Voice& voice) {
+  const Requirement& requirement = order.description.requirement;
   std::string root = request.conda_prefix;
-  if (requirement.python) {
+  if (*requirement.locked) {
+    root = order.allocation.environment;
+  } else if (requirement.python) {
     root = requirement.python->environment.root;
   } else if (requirement.wants_environment()) {
     const Fit fit = judge(requirement, view_now(here), posix::wall_clock());
@@ -418,6 +422,9 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   if (request.forward)
     if (Status opened = forward.open(*request.forward, request.job.spec); !opened.ok())
       return std::move(opened).error();
+  if (Status settled = settle_lock(request); !settled.ok()) return std::move(settled).error();
+  add_lock_if_incomplete(
+      request, [](const Requirement&) { return true; }, voice);
   // Every try of such a job is its first, and it has one task.
   AttemptOrder order;
   order.fence.attempt = AttemptId{1};
@@ -427,7 +434,9 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   PeerOffer here = offer_for(order.description.requirement, configuration, cards);
   if (Status admitted = admit(order, here, cards); !admitted.ok())
     return std::move(admitted).error();
-  activate_python(request, order.description.requirement, here, configuration, voice);
+  auto cache = build_locally(request, state_folder, order, voice);
+  if (!cache.ok()) return cache.error();
+  activate_python(request, order, here, configuration, voice);
   Result<RunFolders> runs = RunFolders::open(state_folder);
   if (!runs.ok()) return std::move(runs).error();
   runs.value().sweep();
@@ -486,6 +495,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
         voice.say(line);
   }
   keeper.tidy();
+  cache.value().reset();
   report.results =
       settle(runs.value(), run, request, place.staged().entries, taken_at, *report.outcome, voice);
   if (!report.results.complete && report.exit_status == 0) report.exit_status = 125;

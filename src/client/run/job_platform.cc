@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "client/run/locked_python.h"
 #include "client/run/python_files.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
@@ -28,14 +29,6 @@ std::string source_of_staged(const SubmissionRequest& request, const std::string
   return real;
 }
 
-bool cannot_receive_python(const PeerAnswer& peer) {
-  return std::ranges::any_of(peer.fit.reasons, [](const Reason& reason) {
-    return reason.code == ReasonCode::environment_architecture ||
-           reason.code == ReasonCode::environment_libc ||
-           reason.code == ReasonCode::environment_interpreter;
-  });
-}
-
 /// Returns how closely `other` replaces `own`: 2 for equal versions of all packages, 1 if it has
 /// all of the frameworks, and otherwise 0.
 int python_similarity(const PythonEnvironment& own, const PythonEnvironment& other) {
@@ -43,6 +36,15 @@ int python_similarity(const PythonEnvironment& own, const PythonEnvironment& oth
   if (own.packages == other.packages) return 2;
   const auto is_there = [&](const auto& entry) { return other.frameworks.contains(entry.first); };
   return !own.frameworks.empty() && std::ranges::all_of(own.frameworks, is_there) ? 1 : 0;
+}
+
+/// Requires that `other` has all frameworks of `own`.
+std::string format_other_frameworks(const PythonEnvironment& own, const PythonEnvironment& other) {
+  std::vector<std::string> differences;
+  for (const auto& [name, build] : own.frameworks)
+    if (const std::string& version = other.frameworks.at(name).version; version != build.version)
+      differences.push_back(joined({name, version, "instead of", build.version}, " "));
+  return differences.empty() ? "the same frameworks" : in_words(differences);
 }
 
 /// `.venv/bin/python` becomes `python`, which the other environment provides.
@@ -91,8 +93,9 @@ std::string suggest_worker_environment(Session& session, const SubmissionRequest
         if (is_shadowed || (!there.on.empty() && !is_meant(there.on, peer.view)) ||
             !would_accept(session, there, other.name))
           continue;
-        return "\n" + peer.view.name + " has an environment with the same " +
-               (similarity == 2 ? "package versions" : "frameworks") +
+        return "\n" + peer.view.name + " has an environment with " +
+               (similarity == 2 ? "the same package versions"
+                                : format_other_frameworks(request.python->environment, other)) +
                ". To use it:" + format_suggestion(request, options, command);
       }
   return "";

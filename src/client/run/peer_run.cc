@@ -11,6 +11,7 @@
 
 #include "client/run/failed_prerequisites.h"
 #include "client/run/input_feed.h"
+#include "gpl/client/build_watch.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_output.h"
@@ -179,6 +180,7 @@ class Attendance {
   bool lacks_a_file_ = false;        ///< of the folder for output
   int looks_after_end_ = 0;          ///< while its end is not told here
   std::optional<QueueWatch> queue_;  ///< until it has written something
+  std::optional<BuildWatch> build_;  ///< likewise
   bool is_unheard_ = false;          ///< it is to end, and the cluster has not said that it knows
   posix::Timer unheard_;
   bool lets_go_ = false;  ///< this process leaves once there is a job, which goes on
@@ -236,6 +238,7 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
   transfers_.reset();
   progress_.clear();
   queue_.reset();
+  build_.reset();
   take_leave();
   if (leave_) return success();
   if (!waited.ok()) return waited;
@@ -338,6 +341,9 @@ void Attendance::begun(JobId job) {
   job_ = job;
   session_.set_job(job);
   if (attachment_.on_submitted) attachment_.on_submitted(job);
+  if (const auto* submit = std::get_if<wire::SubmitJob>(&first_);
+      submit == nullptr || *submit->job.requirement.locked)
+    build_.emplace(session_, job, voice_);
   if (!voice_.is_quiet()) queue_.emplace(session_, job, attachment_.on_terminal, voice_);
   if (!attachment_.takes_output())
     question_ = session_.ask(
@@ -358,6 +364,7 @@ void Attendance::told(wire::Answer&& answer) {
   } else if (auto* output = std::get_if<wire::Output>(&answer)) {
     transfers_->stop();
     queue_.reset();
+    build_.reset();
     looks_after_end_ = 0;  // it is only much
     if (terminal_) terminal_->hand_over();
     output_.take(std::move(*output));

@@ -35,19 +35,11 @@ std::string uv_environment(const probe::EnvironmentSearch& search) {
 
 std::optional<probe::LocalPython> take_pixi_run(std::vector<std::string>& command,
                                                 const probe::EnvironmentSearch& search) {
-  constexpr std::string_view long_option = "--environment=";
-  std::string name = "default";
-  auto word = command.begin() + 2;
-  for (; word + 1 < command.end() && word->starts_with('-'); ++word) {
-    if (*word == "-e" || *word == "--environment")
-      name = *++word;
-    else if (word->starts_with(long_option))
-      name = word->substr(long_option.size());
-    else if (*word != "--frozen" && *word != "--locked" && *word != "--as-is" && *word != "--")
-      return std::nullopt;
-  }
-  const auto pixi = probe::read_pixi_environment(search.folder, name);
-  if (!pixi || word == command.end() || std::ranges::count(pixi->tasks, *word) > 0 ||
+  const std::optional<PixiRun> run = read_pixi_run(command);
+  if (!run) return std::nullopt;
+  const auto word = command.begin() + static_cast<std::ptrdiff_t>(run->program);
+  const auto pixi = probe::read_pixi_environment(search.folder, run->environment);
+  if (!pixi || std::ranges::count(pixi->tasks, *word) > 0 ||
       ::access((pixi->root + "/bin/" + *word).c_str(), X_OK) != 0)
     return std::nullopt;
   std::optional<probe::LocalPython> python = probe::read_python(pixi->root, search);
@@ -56,6 +48,23 @@ std::optional<probe::LocalPython> take_pixi_run(std::vector<std::string>& comman
 }
 
 }  // namespace
+
+std::optional<PixiRun> read_pixi_run(const std::vector<std::string>& command) {
+  if (!starts_with_run(command, "pixi")) return std::nullopt;
+  constexpr std::string_view long_option = "--environment=";
+  std::string name = "default";
+  auto word = command.begin() + 2;
+  for (; command.end() - word > 1 && word->starts_with('-'); ++word) {
+    if (*word == "-e" || *word == "--environment")
+      name = *++word;
+    else if (word->starts_with(long_option))
+      name = word->substr(long_option.size());
+    else if (*word != "--frozen" && *word != "--locked" && *word != "--as-is" && *word != "--")
+      return std::nullopt;
+  }
+  if (word == command.end()) return std::nullopt;
+  return PixiRun{name, static_cast<std::size_t>(word - command.begin())};
+}
 
 std::optional<probe::LocalPython> take_project_python(std::vector<std::string>& command,
                                                       const probe::EnvironmentSearch& search) {

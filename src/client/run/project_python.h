@@ -9,6 +9,13 @@
 /// The environments that uv and pixi manage for a project.
 namespace gpl::client {
 
+struct PixiRun {
+  std::string environment;
+  std::size_t program = 0;  ///< the index of the program or task in the command
+};
+/// Returns nothing for another command, or for a `pixi run` with options that gpl does not know.
+std::optional<PixiRun> read_pixi_run(const std::vector<std::string>& command);
+
 /// The environment that `uv run` or `pixi run` would use for this command, whichever one is active.
 /// Also pixi's default environment, if no other is active. Removes `pixi run` from the command if a
 /// program follows it, so that the worker needs no pixi.

@@ -31,6 +31,15 @@ std::string python_path_hint(std::string_view output, const JobSpec& spec) {
   return "";
 }
 
+/// Whether an installer failed to write to an environment in a state directory.
+bool wrote_to_shared_environment(std::string_view output) {
+  return std::ranges::any_of(split(output, '\n'), [](std::string_view line) {
+    const auto has = [&](std::string_view text) { return line.find(text) != line.npos; };
+    return (has("Permission denied") || has("Read-only file system")) && has("/site-packages") &&
+           (has("/unpacked/") || has("/files/environments/"));
+  });
+}
+
 /// Returns the part of `path` after STATE/attempts/ID/work or STATE/jobs/ID/work, or "".
 std::string_view path_in_job_directory(std::string_view path) {
   constexpr std::string_view work = "/work/";
@@ -50,6 +59,10 @@ std::string python_failure_hint(std::string_view output, const JobSpec& spec) {
       (output.find("bdb.BdbQuit") != output.npos || output.find("(Pdb) ") != output.npos))
     return "the debugger quit because the job has no terminal. To stop at breakpoint(), use "
            "'gpl run -t'";
+  if (wrote_to_shared_environment(output))
+    return "the job's Python environment is read-only, because other jobs share it. Add the "
+           "package to your own environment or lock file, and submit the job again. In a 'gpl dev' "
+           "session, pip install works";
   return python_path_hint(output, spec);
 }
 

@@ -198,8 +198,12 @@ void JobPythons::unpack(JobId job, const JobPython& python, const ContentId& tre
         if (gone)
           return Error{Code::unsupported, "Python " + minor_of(python.environment.python_version) +
                                               " is no longer installed"};
-        return unpacked.unpack(*artifact::Digest::from_bytes(tree),
-                               python_form(python, interpreter), [&] { return ends->load(); });
+        Result<std::string> root =
+            unpacked.unpack(*artifact::Digest::from_bytes(tree), python_form(python, interpreter),
+                            [&] { return ends->load(); });
+        // Only now, because macOS cannot rename a read-only directory.
+        if (root.ok()) ::chmod(root.value().c_str(), 0500);
+        return root;
       },
       [this, job, remark](const Result<std::string>& root) {
         tell(job, root.ok() ? Result<Found>(Found{root.value(), remark, true}) : root.error());

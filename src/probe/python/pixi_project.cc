@@ -26,7 +26,9 @@ std::optional<TomlTable> read_own_toml(const std::string& path) {
 }
 
 std::optional<TomlTable> read_pixi_manifest(const std::string& folder) {
-  if (!SystemRoot().is_folder(folder + "/.pixi")) return std::nullopt;
+  if (!SystemRoot().is_folder(folder + "/.pixi") &&
+      ::access((folder + "/pixi.lock").c_str(), F_OK) != 0)
+    return std::nullopt;
   if (auto manifest = read_own_toml(folder + "/pixi.toml")) return manifest;
   const std::optional<TomlTable> project = read_own_toml(folder + "/pyproject.toml");
   return project ? project->subtable({"tool", "pixi"}) : std::nullopt;

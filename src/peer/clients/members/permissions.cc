@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/worker_role.h"
 
 namespace gpl::peer {
@@ -107,7 +108,7 @@ bool has_input_from(const JobRecord& job, JobId producer) {
   return std::ranges::count(*job.description->spec.inputs, producer, &JobInput::job) > 0;
 }
 
-bool is_needed_for(const JobRecord& job, const wire::Question& request) {
+bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::Question& request) {
   if (const auto* manifest = std::get_if<wire::FetchManifest>(&request))
     return uses_tree(job, manifest->tree);
   if (const auto* results = std::get_if<wire::AskResults>(&request))
@@ -115,7 +116,8 @@ bool is_needed_for(const JobRecord& job, const wire::Question& request) {
   if (const auto* chunks = std::get_if<wire::FetchChunks>(&request))
     return has_input_from(job, chunks->results->value().job);
   if (const auto* secrets = std::get_if<wire::AskSecrets>(&request))
-    return secrets->request == job.request;
+    return secrets->request == job.request ||
+           secrets->request == source_of_secrets(state, job).request;
   if (const auto* copy = std::get_if<wire::KeepCopy>(&request))
     return copy->request == job.request && job.description->checkpoint && copy->secrets.empty();
   const auto* key = std::get_if<wire::AskGangKey>(&request);
@@ -208,7 +210,8 @@ bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Q
   }
   if (const auto* handover = std::get_if<wire::HandOver>(&request))
     return may_hand_over(state, worker, *handover);
-  return runs_job(state, worker, [&](const JobRecord& job) { return is_needed_for(job, request); });
+  return runs_job(state, worker,
+                  [&](const JobRecord& job) { return is_needed_for(state, job, request); });
 }
 
 }  // namespace gpl::peer

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/text.h"
@@ -185,6 +186,7 @@ void tell_waiting(const ClusterState& state, const JobRecord& job, const wire::J
                                                             : JobState::queued);
   summary.status->reason = wait.reason;
   summary.why = std::move(wait.text);
+  if (const EnvironmentBuild* build = running_build(state, job)) summary.build = build->job;
   // An array between two of its tasks keeps its start time, and with it its rate.
   if (summary.status->state == JobState::queued &&
       std::holds_alternative<Array>(job.description->shape) && job.ended_count > 0)

@@ -5,9 +5,11 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/attempt/cached_environment.h"
 #include "gpl/config/job_accounts.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/build_support.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
 #include "peer/execution/preparation/task_trees.h"
@@ -47,6 +49,8 @@ void Preparation::begin(TasksOrder order) {
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{{std::move(order.first), std::move(attempts)}});
   if (!is_new) return;
+  if (const JobRecord* job = deps_.replicated.known_job(entry->second.order.job))
+    entry->second.submitter = job->submitter;
   const std::string reason = deps_.faults.unreachable_data(entry->second.order.job, first.task);
   reason.empty() ? find_values(first, entry->second) : give_back(first, reason);
 }
@@ -151,7 +155,6 @@ void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(starting.order.job) : nullptr;
   if (job == nullptr) return retries_.add(attempt);
-  starting.submitter = job->submitter;
   const ContentId tree = tree_of(*job->description, DataSet::Kind::arguments);
   if (has_inputs_for(job->description->spec, InputTarget::arguments)) {
     if (job->has_ended()) return retries_.add(attempt);
@@ -222,7 +225,54 @@ void Preparation::give_back_stranded() {
   deps_.files.give_back_stranded();
 }
 
+void Preparation::find_locked(const Fence& attempt, Starting& starting) {
+  const JobRecord* job = deps_.replicated.known_job(starting.order.job);
+  if (job == nullptr || job->has_ended()) return retries_.add(attempt);
+  const auto looked_up = [this, attempt](Starting& asked,
+                                         const Result<LockedEnvironments::Found>& found) {
+    // An attempt that was stopped and assigned again may wait twice.
+    if (asked.remark || !*asked.order.description.requirement.locked) return;
+    found.ok() ? use_locked(attempt, asked, found.value())
+               : fail_to_start(attempt, asked, "environment", found.error());
+  };
+  locked_.find(*job, starting.isolation, then(starting_, attempt, looked_up));
+}
+
+void Preparation::use_locked(const Fence& attempt, Starting& starting,
+                             const LockedEnvironments::Found& found) {
+  JobDescription& description = starting.order.description;
+  const LockedEnvironment& locked = **description.requirement.locked;
+  if (is_build(description)) {
+    description.spec.command = {"gpl", "__environment", found.cache->path(), locked.file,
+                                locked.key};
+    std::ranges::copy(locked.options, std::back_inserter(description.spec.command));
+  } else if (found.is_complete) {
+    attempt::CachedEnvironment(found.cache->path(), locked).apply_to(starting.order);
+  }
+  if (is_build(description) || found.is_complete) {
+    starting.remark.emplace();
+    return activate_python(attempt, starting);
+  }
+  const JobRecord* job = deps_.replicated.known_job(starting.order.job);
+  if (job == nullptr) return retries_.add(attempt);
+  const std::optional<BuildFailure> failure =
+      build_failure(*deps_.replicated.known_state(), *job, deps_.local.identity.peer);
+  if (!failure)
+    return fail(attempt, FailedToStart{EBUSY, 125, "its environment is not built yet", true});
+  const std::string message = "cannot build the environment from " + locked.file + " on " +
+                              deps_.local.identity.name + " (see 'gpl logs " +
+                              std::to_string(failure->job.value) +
+                              "'): " + (found.error.empty() ? failure->reason : found.error);
+  if (!description.requirement.python) return fail(attempt, FailedToStart{0, 125, message}, true);
+  starting.fallback_warning = "warning: " + printable(message) + ". The job uses " +
+                              description.requirement.python->environment.name;
+  *description.requirement.locked = {};
+  find_python(attempt, starting);
+}
+
 void Preparation::find_python(const Fence& attempt, Starting& starting) {
+  if (*starting.order.description.requirement.locked && !starting.remark)
+    return find_locked(attempt, starting);
   if (!starting.order.description.requirement.python || starting.remark)
     return activate_python(attempt, starting);
   deps_.pythons.find(starting.order, starting.failed_once,
@@ -248,23 +298,29 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
     // An attempt that was stopped and assigned again may wait twice.
     if (std::exchange(asked.is_activated, true)) return;
     probe::add_activation(activation, asked.order.description.spec);
-    for (const std::string& warning :
-         {activation.warning, unused_gpu_warning(deps_.lender, asked.order)})
+    for (const std::string& warning : {asked.fallback_warning, activation.warning,
+                                       unused_gpu_warning(deps_.lender, asked.order)})
       if (!warning.empty()) asked.remark = asked.remark.value_or("") + "gpl: " + warning + "\n";
     find_secrets(attempt, asked);
   };
-  deps_.pythons.activate(root, requirement.python ? *requirement.python->activation : "",
-                         starting.isolation, then(starting_, attempt, activated));
+  // Unlike the attempt, the activation does not get the whole cache.
+  std::optional<Isolation> isolation = starting.isolation;
+  if (*requirement.locked) let_read(isolation, root);
+  deps_.pythons.activate(root, requirement.python ? *requirement.python->activation : "", isolation,
+                         then(starting_, attempt, activated));
 }
 
 /// Here, or with the peer that took the submit, or its second holder: one of them may be without a
 /// link for a moment.
 void Preparation::find_secrets(const Fence& attempt, Starting& starting) {
   const AttemptOrder& order = starting.order;
-  if (order.description.spec.secrets.empty()) return start(attempt, {});
+  if (order.description.spec.secrets.empty() && !is_build(order.description))
+    return start(attempt, {});
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(order.job) : nullptr;
   if (job == nullptr) return retries_.add(attempt);
+  job = &source_of_secrets(*state, *job);
+  if (job->description->spec.secrets.empty()) return start(attempt, {});
   Result<std::vector<wire::Secret>> here = deps_.secrets.find(job->request);
   const bool is_home = job->submitter.peer == deps_.local.identity.peer;
   std::vector<PeerId> from = deps_.mesh.trusted(job->submitter.peer, *job->input_copies);

@@ -22,6 +22,7 @@
 #include "peer/execution/preparation/attempt_starts.h"
 #include "peer/execution/preparation/fetch_faults.h"
 #include "peer/execution/preparation/job_values.h"
+#include "peer/execution/preparation/locked_environments.h"
 #include "peer/execution/preparation/pending_attempts.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
@@ -69,6 +70,7 @@ class Preparation {
   struct Starting : PreparedAttempts {
     std::optional<Moment> secrets_due = {};  ///< they were not found yet
     std::optional<Moment> values_due = {};   ///< likewise, for JobSpec::sealed
+    std::string fallback_warning = {};       ///< why it runs without its locked environment
     bool is_activated = false;
     bool has_arguments = false;
     std::uint64_t pin = 0;  ///< that they come under
@@ -90,6 +92,8 @@ class Preparation {
   /// The attempts wait in the queue, without resources and without using a retry.
   void give_back(const Fence& attempt, const std::string& reason);
   void find_python(const Fence& attempt, Starting& starting);
+  void find_locked(const Fence& attempt, Starting& starting);
+  void use_locked(const Fence& attempt, Starting& starting, const LockedEnvironments::Found& found);
   void activate_python(const Fence& attempt, Starting& starting);
   void find_secrets(const Fence& attempt, Starting& starting);
   void start(const Fence& attempt, std::vector<wire::Secret> secrets);
@@ -105,6 +109,7 @@ class Preparation {
   std::set<Fence> awaiting_turn_;        ///< prepared, but behind another job of their slot
   posix::Timer resumption_;
   std::optional<Strand> unpacking_;
+  LockedEnvironments locked_{deps_.local, deps_.pool, deps_.replicated};
   RetryQueue retries_{deps_.local.loop, [this](const Fence& attempt) { retry(attempt); }};
   Ticket ticket_;
 };

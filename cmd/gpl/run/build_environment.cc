@@ -1,0 +1,27 @@
+// The command of the job that builds a locked environment.
+
+#include "commands.h"
+#include "gpl/attempt/cached_environment.h"
+#include "gpl/probe/machine.h"
+#include "gpl/probe/python_env.h"
+
+namespace gpl::cmd {
+namespace {
+
+/// CACHE_DIRECTORY FILE KEY OPTION...
+int build_environment(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.size() < 3) return exit_usage;
+  const attempt::CachedEnvironment environment(
+      words[0], {words[1], words[2], {words.begin() + 3, words.end()}});
+  const Status built =
+      environment.build(probe::own_environment_search().folder, probe::own_environment(), false);
+  return built.ok() ? 0 : complain_of(built.error(), 1);
+}
+
+}  // namespace
+
+const Command build_environment_command = {
+    .name = "__environment", .summary = "", .run = build_environment};
+
+}  // namespace gpl::cmd

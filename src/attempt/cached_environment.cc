@@ -1,0 +1,205 @@
+#include "gpl/attempt/cached_environment.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <utility>
+
+#include "attempt/package_tool.h"
+#include "gpl/attempt/attempt_run.h"
+#include "gpl/attempt/environment_recipe.h"
+#include "gpl/attempt/job_cache.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/file_system.h"
+#include "gpl/posix/job_files.h"
+#include "gpl/posix/privileges.h"
+#include "gpl/probe/machine.h"
+#include "gpl/probe/toml_table.h"
+
+namespace gpl::attempt {
+namespace {
+
+/// Written last. It holds the real path of the interpreter, if there is one.
+constexpr const char* built_marker = "complete";
+constexpr const char* build_error_file = "error";
+constexpr const char* build_tree = "tree";
+
+std::optional<std::string> read_build_file(const std::string& path) {
+  constexpr std::size_t max_bytes = 4096;
+  const posix::Fd file = posix::open_job_path(AT_FDCWD, path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  return file.valid() ? posix::read_bytes(file.get(), max_bytes) : std::nullopt;
+}
+
+/// Never writes to an existing file, which may be a hard link into the tool's cache.
+Status write_build_file(const std::filesystem::path& path, std::string_view content,
+                        mode_t mode = 0644) {
+  if (Status made = posix::make_folders(path.parent_path(), 0755); !made.ok()) return made;
+  ::unlink(path.c_str());
+  const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
+  if (!file.valid()) return posix::io_error("cannot create " + path.string());
+  return posix::write_all(file.get(), content);
+}
+
+std::vector<std::string> names_in_directory(const std::string& path) {
+  const Result<posix::Fd> directory = posix::open_folder(path);
+  return directory.ok() ? posix::names_in(directory.value().get()).value_or({})
+                        : std::vector<std::string>();
+}
+
+/// pixi installs below its manifest. The links make the relative paths in the lock file work.
+Status make_pixi_workspace(const std::string& project, const std::string& workspace) {
+  std::string settings = probe::read_toml_file(project + ".pixi/config.toml").value_or("");
+  if (const std::size_t own = settings.find("detached-environments"); own != std::string::npos)
+    settings.insert(own, "# ");
+  if (Status written = write_build_file(workspace + "/.pixi/config.toml",
+                                        "detached-environments = false\n" + settings);
+      !written.ok())
+    return written;
+  for (const std::string& name : names_in_directory(project)) {
+    const std::filesystem::path target = std::filesystem::path(workspace) / name;
+    std::error_code error;
+    if (name == "pixi.toml" || name == "pyproject.toml" || name == "pixi.lock")
+      std::filesystem::copy_file(project + name, target, error);
+    else if (name != ".pixi")
+      std::filesystem::create_symlink(project + name, target, error);
+    if (error) return posix::io_error("cannot create " + target.string(), error.value());
+  }
+  return success();
+}
+
+std::vector<std::string> install_arguments(const LockedEnvironment& locked,
+                                           const probe::LockFile& lock) {
+  using Source = probe::LockedPackage::Source;
+  std::vector<std::string> arguments = {"uv", "sync", "--frozen", "--compile-bytecode"};
+  if (uses_pixi(locked)) arguments = {"pixi", "install", "--frozen"};
+  arguments.insert(arguments.end(), locked.options.begin(), locked.options.end());
+  for (const probe::LockedPackage& package : lock.packages) {
+    if (package.source == Source::editable)
+      arguments.push_back((uses_pixi(locked) ? "--skip=" : "--no-install-package=") + package.name);
+    // uv's cache would miss an edit of the sources.
+    if (package.source == Source::directory)
+      arguments.push_back("--reinstall-package=" + package.name);
+  }
+  return arguments;
+}
+
+/// Returns "" for an environment without Python.
+std::string site_packages_in(const std::string& root) {
+  for (const std::string& name : names_in_directory(root + "/lib"))
+    if (const auto site = std::filesystem::path(root) / "lib" / name / "site-packages";
+        ::access(site.c_str(), F_OK) == 0)
+      return site;
+  return "";
+}
+
+}  // namespace
+
+CachedEnvironment::CachedEnvironment(const std::string& cache_directory, LockedEnvironment locked)
+    : locked_(std::move(locked)),
+      directory_(cache_directory + "/" + cache_environments_directory + "/" + locked_.key + "-" +
+                 probe::architecture()),
+      root_(directory_ + "/" + build_tree +
+            (uses_pixi(locked_) ? "/.pixi/envs/" + pixi_environment_name(locked_) : "")) {}
+
+bool CachedEnvironment::is_complete() const {
+  const std::optional<std::string> interpreter = read_build_file(directory_ + "/" + built_marker);
+  if (!interpreter || ::access((root_ + travelled_mark).c_str(), F_OK) != 0) return false;
+  // The system worker cannot see into its jobs' home directories.
+  return interpreter->empty() || (posix::isolates_jobs() && !interpreter->starts_with("/usr/")) ||
+         ::access(interpreter->c_str(), F_OK) == 0;
+}
+
+std::string CachedEnvironment::last_error() const {
+  return read_build_file(directory_ + "/" + build_error_file).value_or("");
+}
+
+Status CachedEnvironment::build(const std::string& job_directory,
+                                std::vector<std::string> variables, bool is_quiet) const {
+  if (Status made = posix::make_folders(directory_, 0700); !made.ok()) return made;
+  const Result<posix::Fd> opened = posix::open_folder(directory_);
+  if (!opened.ok()) return opened.error();
+  const int directory = opened.value().get();
+  if (::flock(directory, LOCK_EX) != 0) return posix::io_error("cannot lock " + directory_);
+  if (is_complete()) return success();
+  // Scripts contain the environment's path, so it cannot be built elsewhere and renamed.
+  for (const char* name : {built_marker, build_error_file, build_tree})
+    if (Status removed = posix::remove_tree_at(directory, name); !removed.ok()) return removed;
+  Status built = install(job_directory, std::move(variables), is_quiet);
+  if (built.ok()) built = seal(directory);
+  if (built.ok()) return built;
+  (void)posix::remove_tree_at(directory, build_tree);  // or the next build does
+  (void)posix::replace_file_at(directory, build_error_file, built.error().message);
+  return built;
+}
+
+Status CachedEnvironment::install(const std::string& job_directory,
+                                  std::vector<std::string> variables, bool is_quiet) const {
+  const Error changed{
+      Code::invalid,
+      "the lock file or its project changed after the job was submitted. Submit the job again"};
+  const Result<EnvironmentRecipe> recipe = read_recipe(job_directory, locked_);
+  if (!recipe.ok()) return recipe.error();
+  if (!locked_.key.starts_with(recipe.value().key_prefix(locked_))) return changed;
+
+  std::erase_if(variables, [](std::string_view entry) {
+    const std::string_view name = entry.substr(0, entry.find('='));
+    return name == "VIRTUAL_ENV" || name == "UV_PROJECT_ENVIRONMENT" || name == "UV_LOCKED" ||
+           name == "PIXI_LOCKED" || name.starts_with("PIXI_PROJECT_") ||
+           name == "PIXI_ENVIRONMENT_NAME";
+  });
+  variables.push_back("UV_PROJECT_ENVIRONMENT=" + root_);
+  const std::string project = job_directory + "/" + project_prefix(locked_);
+  posix::Command command{install_arguments(locked_, recipe.value().lock), std::move(variables),
+                         uses_pixi(locked_) ? directory_ + "/" + build_tree : project};
+  if (uses_pixi(locked_))
+    if (Status made = make_pixi_workspace(project, command.working_folder); !made.ok()) return made;
+  if (Status ran = run_package_tool(command, is_quiet); !ran.ok()) return ran;
+  if (::access(root_.c_str(), F_OK) != 0)
+    return Error{Code::not_found, command.argv.front() + " did not create " + root_};
+
+  const std::filesystem::path site = site_packages_in(root_);
+  if (site.empty()) return success();
+  for (const auto& [name, content] : recipe.value().site_files)
+    if (Status written = write_build_file(site / name, content); !written.ok()) return written;
+  for (const auto& [name, content] : recipe.value().scripts)
+    if (Status written = write_build_file(root_ + "/bin/" + name, content, 0755); !written.ok())
+      return written;
+  // Jobs cannot write bytecode there. Many packages have files that do not compile.
+  command.argv = {root_ + "/bin/python", "-m", "compileall", "-q", site};
+  if (uses_pixi(locked_)) (void)run_package_tool(command, true);
+  return success();
+}
+
+/// Files keep their modes, because they are hard links into the tool's cache.
+Status CachedEnvironment::seal(int directory) const {
+  if (Status marked = write_build_file(root_ + travelled_mark, ""); !marked.ok()) return marked;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator at(root_, error), end; at != end;
+       at.increment(error))
+    if (!at->is_symlink(error) && at->is_directory(error)) ::chmod(at->path().c_str(), 0555);
+  ::chmod(root_.c_str(), 0555);
+  if (!posix::sync_file_system(directory)) return posix::io_error("cannot sync " + directory_);
+  return posix::replace_file_at(directory, built_marker,
+                                std::filesystem::canonical(root_ + "/bin/python", error).string(),
+                                posix::Durability::synced);
+}
+
+void CachedEnvironment::apply_to(AttemptOrder& order) const {
+  JobPython python;
+  // With the path that it has at home, `.venv/bin/python` works as the command.
+  python.environment.root =
+      order.description.spec.folder + "/" + project_prefix(locked_) +
+      (uses_pixi(locked_) ? ".pixi/envs/" + pixi_environment_name(locked_) : ".venv");
+  python.environment.name = locked_.file;
+  python.serves_uv = !uses_pixi(locked_);
+  python.activation = locked_.activation;
+  order.description.requirement.python = std::move(python);
+  order.allocation.environment = root_;
+}
+
+}  // namespace gpl::attempt
