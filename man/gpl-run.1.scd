@@ -391,7 +391,8 @@ These options need a cluster. See *gpl-launcher*(5).
 	Use this Python environment instead of the active one. A directory on this machine
 	becomes the job's own environment. Any other value selects an environment on the
 	worker, by its directory or by its name in *gpl devices* (quote a name such as
-	'~/venvs/llm'). *none* selects no environment. See PYTHON.
+	'~/venvs/llm'). *none* selects no environment. _uv.lock_[:_NAME_,...] and
+	_pixi.lock_[:_NAME_] have the worker build it from that lock file. See PYTHON.
 
 *--on* _PEER_
 	Run on this machine. _PEER_ is a name from *gpl peers* or *gpl devices*. If several
@@ -657,7 +658,7 @@ environments and uv's Python builds include their interpreter. System libraries 
 uploaded.
 
 In a project's own environment, *uv run* starts its command directly and installs nothing.
-It ignores *--extra*, *--group* and *--package*, so run *uv sync* with those first.
+If _.venv_ lacks a package, see Lock files below.
 With *--with* or *--env-file*, it runs the machine's uv on that environment. With other
 options that install packages or select a project, and for all other uv commands, it runs
 the machine's uv unchanged. *pixi run* is removed from _COMMAND_ if a program of the
@@ -697,6 +698,44 @@ starts at once, and imports the originals.
 A file that you edited by hand in site-packages does not make two environments differ.
 With the machine's own Python, *torch.compile* needs Python.h (Debian: python3-dev). gpl
 prefers an interpreter that has it, and otherwise warns.
+
+## Lock files
+
+With *--environment* _uv.lock_ or _pixi.lock_, each machine builds the environment with
+*uv sync --frozen* or *pixi install --frozen*, in the owner's job cache (see *gpl-data*(1)). The tool
+must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_. Placement does
+not check that. The lock file and its local packages must be in or below the current directory.
+The lock file may have 64 MiB. It is used as it is, even if the manifest has changed.
+
+Up to 64 names after a colon select uv's extras and groups. For pixi, one name selects the environment.
+The corresponding options of a leading *uv run* or *pixi run* count too. uv chooses the version of
+Python, as by _.python-version_, but a function gets that of the caller's virtual or conda environment.
+*--framework* is checked against the versions in the lock file. Framework builds are not checked
+against GPUs and drivers.
+
+Editable packages, and with pixi all local ones, are imported from the job's copy and are not
+compiled. They have the scripts and entry points of their _pyproject.toml_. A dynamic version reads as 0.
+uv builds any other local package into the environment.
+
+A new environment is built when one of these changes: the lock file, the selection, the
+*tool.uv* tables, _.python-version_, the entry points, a local package that uv builds, or
+the job's *UV_PYTHON* and *UV_NO_* variables. An evicted environment is built again.
+
+The build is a job of the same owner that reserves no resources and may take 4 hours. If it fails or
+is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,
+except in an array. A build that is lost with its worker gets three attempts. If the update of a
+service needs the old replica's GPU, that replica stops before the build. To avoid the pause, first
+run any job with the new lock file on that machine.
+
+*gpl* uses a lock file of the current directory by itself in two cases:
+
+- No machine can run the job's own environment, because of its platform, C library or Python
+  version. The environment must be the project's, or have only packages of _uv.lock_.
+- _COMMAND_ is *uv run* without *--no-sync*, and _.venv_ lacks a package that _uv.lock_ requires on
+  every platform. The job uses _.venv_, with a warning, if the build fails or if _.venv_ has
+  packages that _uv.lock_ does not list.
+
+Installed extras and groups are kept, unless the project declares conflicts between any.
 
 ## conda and pixi
 

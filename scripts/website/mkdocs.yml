@@ -33,6 +33,7 @@ nav:
       - docs/commands-and-files.md
       - docs/arrays-and-pipelines.md
       - Python functions: docs/python.md
+      - Lock files: docs/lock-files.md
       - docs/distributed-jobs.md
       - docs/services.md
       - docs/examples/README.md
