@@ -7,6 +7,7 @@
 #include <csignal>
 #include <thread>
 
+#include "gpl/client/build_watch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_log.h"
 #include "gpl/client/job_words.h"
@@ -104,7 +105,8 @@ Result<SessionLogin> await_session(client::Session& peer, JobId id, const std::s
   bool is_interrupted = false;
   const Result<posix::Signals> signals =
       posix::Signals::create(loop, {SIGINT}, [&](int) { is_interrupted = true; });
-  const client::QueueWatch queue(peer, id, true, voice);
+  client::QueueWatch queue(peer, id, true, voice);
+  client::BuildWatch build(peer, id, voice);
   std::string reported;
   for (const Moment started = loop.now(); !is_interrupted;) {
     const Result<wire::JobSummary> job = describe_job(peer, id);

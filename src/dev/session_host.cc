@@ -20,6 +20,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/machine.h"
@@ -82,9 +83,12 @@ Status adapt_terminal_group(const std::string& directory) {
   const std::string groups =
       "tty:x:" + std::to_string(status.st_gid) + ":\n" + read_file("/etc/group").value_or("");
   if (Status put = put_file(directory + "/group", groups); !put.ok()) return put;
-  if (posix::enter_mount_namespace() && posix::bind_mount(directory + "/group", "/etc/group"))
-    return success();
-  return posix::io_error("cannot mount a private /etc/group");
+  Status mounted =
+      posix::enter_mount_namespace() && posix::bind_mount(directory + "/group", "/etc/group")
+          ? success()
+          : posix::io_error("cannot mount a private /etc/group");
+  posix::drop_privileges();  // those of the new namespace would hide this process from logins
+  return mounted;
 }
 
 Status activate_python_layer(const std::string& directory) {

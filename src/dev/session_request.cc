@@ -146,7 +146,7 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   wire::RerunJob request{id.value(), origin.job.id};
   request.description = Boxed(job);
   request.secrets = submission.value().secrets;
-  const client::NotTaken progress(peer, nullptr, voice);
+  client::NotTaken progress(peer, nullptr, voice);
   const Result<wire::Submitted> submitted = peer.ask_for<wire::Submitted>(request);
   if (!submitted.ok()) return submitted.error();
 

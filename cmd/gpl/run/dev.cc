@@ -188,6 +188,7 @@ int run_session_process(Call& call) {
   const auto job = role == "proxy" ? number_in<std::uint64_t>(words[1]) : std::nullopt;
   if (!job) return usage_error("__dev", "this command is for gpl's own use");
   ::signal(SIGPIPE, SIG_IGN);
+  if (::chdir("/") != 0) return exit_failed;  // ssh may run in a project that names other peers
   const Result<config::Folders> folders = own_folders();
   const auto peer = folders.ok() ? open_session(call.options, call.voice) : folders.error();
   if (!peer.ok()) return complain_of(peer.error(), exit_failed);
