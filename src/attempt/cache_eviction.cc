@@ -159,8 +159,9 @@ CacheLimits CacheLimits::routine(const std::string& state_directory,
                                  std::optional<std::uint64_t> max_bytes) {
   constexpr std::uint64_t gib = std::uint64_t{1} << 30U;
   struct statvfs disk = {};
+  const std::string path = state_directory + "/" + caches_directory;  // it may be another disk
   const std::uint64_t tenth =
-      ::statvfs(state_directory.c_str(), &disk) == 0 ? disk.f_blocks * disk.f_frsize / 10 : 0;
+      ::statvfs(path.c_str(), &disk) == 0 ? disk.f_blocks * disk.f_frsize / 10 : 0;
   // With less free space than this, a worker evicts copies of results.
   return {max_bytes.value_or(std::max(tenth, 20 * gib)), std::min(tenth, 10 * gib),
           seconds(std::int64_t{30} * 86400)};

@@ -10,13 +10,15 @@ import pytest
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually
-from members import ok
+from machines import cluster, machines
+from members import admit, ok
+from namespaces import needs_namespaces
 
 
 @pytest.fixture
 def node(gpl, run):
-    with Cluster(gpl, run.base, 1) as cluster:
-        yield cluster.nodes[0]
+    with Cluster(gpl, run.base, 1) as made:
+        yield made.nodes[0]
 
 
 def shell(machine, script, *options):
@@ -111,3 +113,12 @@ def test_a_warm_interpreter_keeps_the_cache_in_use(node):
     assert str(cache) in ok(node, "call", "m:f")
     ok(node, "data", "prune")
     assert (cache / "kernels/file").exists()
+
+
+@needs_namespaces
+def test_each_member_has_a_cache_of_their_own_without_isolation(gpl):
+    with machines(gpl, 3) as (server, ana, bob):
+        cluster(server)
+        admit(server, ana, "ana")
+        admit(server, bob, "bob")
+        assert len({cache_of(machine) for machine in (server, ana, bob, ana)}) == 3

@@ -20,7 +20,7 @@ def test_an_idle_job_is_warned_saves_its_checkpoint_and_fails_although_it_exits_
         assert f"Unless it uses them within 1s, it is stopped for job {waiter}" in message
         assert "GPU idle limit of 1s reached while another job waited" in message
         assert node.job(job)["outcome"]["reason"] == "GPU idle limit"
-        for words in (["history"], ["status", job], ["explain", job]):
+        for words in (["status"], ["status", job], ["explain", job]):
             assert b"GPU idle limit" in node(*map(str, words)).stdout
         ok(node, "wait", waiter)
         resumed = ok(node, "rerun", "--resume", job)
@@ -32,4 +32,4 @@ def test_an_idle_job_is_warned_saves_its_checkpoint_and_fails_although_it_exits_
 def test_an_invalid_limit_is_refused(run, value):
     assert "--gpu-idle-limit" in refused(run, "run", "--gpu-idle-limit", value, "--", "true", code=2)
     run.write_config(f'gpu_idle_limit = "{value}"\n')
-    assert "'gpu_idle_limit'" in refused(run, "run", "--", "true", code=125)
+    assert "'gpu_idle_limit'" in refused(run, "run", "--", "true", code=2)

@@ -147,7 +147,8 @@ void Admission::admit(Queued::node_type entry) {
   }
   KeptAttempt& begun = *(deps_.attempts[fence] = std::move(run).value());
   begun.confine(*start.limits, *start.isolation);
-  begun.use_cache_of(start.submitter);
+  // Earlier peers name only the submitter of a function. Unknown owners must not share a cache.
+  if (start.submitter != Submitter{}) begun.use_cache_of(start.submitter);
   begun.follow(entry.mapped().followed, 0, 0);
   begun.output().put(wire::OutputStream::err, start.remark, deps_.site.loop.now());
   if (!prepare(fence, start)) unprepared_[fence] = entry.mapped().start;

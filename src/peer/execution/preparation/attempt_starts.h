@@ -25,7 +25,7 @@ struct PreparedAttempts {
   AttemptOrder order;
   std::vector<Fence> attempts;             ///< that are to be started by it, and were not stopped
   std::optional<std::string> remark = {};  ///< nothing: its Python is not found yet
-  Submitter submitter = {};                ///< of a function
+  Submitter submitter = {};
   std::optional<Isolation> isolation = {};
 };
 

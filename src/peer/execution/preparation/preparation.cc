@@ -49,7 +49,8 @@ void Preparation::begin(TasksOrder order) {
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{{std::move(order.first), std::move(attempts)}});
   if (!is_new) return;
-  if (const JobRecord* job = deps_.replicated.known_job(entry->second.order.job))
+  const ClusterState* state = deps_.replicated.state();
+  if (const JobRecord* job = state != nullptr ? state->find_job(entry->second.order.job) : nullptr)
     entry->second.submitter = job->submitter;
   const std::string reason = deps_.faults.unreachable_data(entry->second.order.job, first.task);
   reason.empty() ? find_values(first, entry->second) : give_back(first, reason);
