@@ -3,6 +3,8 @@ import pytest
 from conftest import make_git
 from members import ok
 
+pytestmark = pytest.mark.keeps_files
+
 VIEW = """git diff-index --name-only HEAD; git diff --name-only; git describe --always --dirty; git status -s; git diff
 git submodule status --recursive"""
 
@@ -24,12 +26,12 @@ def compare(run, edit):
     return in_job
 
 
-def test_a_job_sees_its_own_edits(either, project):
-    assert "dirty" not in compare(either, "")
-    assert "dirty" not in compare(either, "touch b")
-    assert "+same" in compare(either, "echo same > a; echo same > 'd/ü x'; rm b; chmod +x d.txt; echo x > empty")
-    either.bash("echo new > new; git add -N new", check=True)
-    compare(either, "git checkout -q a b")
+def test_a_job_sees_its_own_edits(run, peer, project):
+    assert "dirty" not in compare(run, "")
+    assert "dirty" not in compare(run, "touch b")
+    assert "+same" in compare(run, "echo same > a; echo same > 'd/ü x'; rm b; chmod +x d.txt; echo x > empty")
+    run.bash("echo new > new; git add -N new", check=True)
+    compare(run, "git checkout -q a b")
 
 
 def test_files_that_were_not_staged_or_are_converted_stay_clean(run, project):

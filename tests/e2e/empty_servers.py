@@ -1,0 +1,58 @@
+"""A laptop and servers without gpl, for an ordinary user. They share no files and have no service manager."""
+import contextlib
+import shutil
+
+from conftest import NOBODY
+from machines import machines
+from members import refused
+from sshd import Sshd
+
+ALL = ("ssh://lab1", "ssh://lab2", "ssh://lab3")
+
+
+def provide(directory, **scripts):
+    for name, text in scripts.items():
+        (directory / name).write_text(f"#!/bin/sh\n{text}\n")
+        (directory / name).chmod(0o755)
+
+
+class User:
+    """Runs gpl on a machine without root."""
+
+    def __init__(self, machine, program):
+        self.machine, self.program, self.settings = machine, program, machine.config / "gpl/gpl.toml"
+
+    def __getattr__(self, name):
+        return getattr(self.machine, name)
+
+    def __call__(self, *words, **options):
+        return self.command("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", self.program, *words,
+                            **options)
+
+
+@contextlib.contextmanager
+def empty_servers(gpl, count):
+    with machines(gpl, count + 1, names=["laptop", "lab1", "lab2", "lab3"]) as hosts:
+        laptop, *servers = hosts
+        for host in hosts:
+            (host.bin / "gpl").unlink()
+            host.env["PATH"] = f"{host.bin}:/usr/bin:/bin"
+            host.write_config("mdns = false\n")
+            provide(host.bin, systemctl="exit 1", loginctl="exit 1", busctl="exit 1")
+            host.bash("mount -t tmpfs -o mode=755 none /run && mkdir -m 1777 /run/lock && "
+                      "mount -t tmpfs none /var/lib", check=True)
+            for other in set(hosts) - {host}:
+                host.hide(other)
+        for server in servers:
+            directory = Sshd(server).admit(laptop, "User ana").directory
+            for name, line in (("passwd", f"ana:x:{NOBODY}:{NOBODY}::{server.home}:{directory}/shell\n"),
+                               ("shadow", "ana:*:::::::\n")):
+                (directory / name).write_text(line + (directory / name).read_text())
+        shutil.copy(gpl, laptop.bin / "gpl")
+        for host in hosts:
+            host.command("chown", "-R", str(NOBODY), *set(host.base.iterdir()) - {host.base / "sshd"}, check=True)
+        yield [User(laptop, laptop.bin / "gpl"), *(User(each, each.home / ".local/bin/gpl") for each in servers)]
+
+
+def init(laptop, *words, code=0, **options):
+    return refused(laptop, "init", *words, code=code, **options)
