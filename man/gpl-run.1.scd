@@ -914,7 +914,7 @@ contains:
 - the names of all tracked files;
 - the commits back to the nearest tag and to the upstream branch, without their files;
 - the committed content of modified files, up to 16 MiB;
-- the committed content of other staged files of up to 1 MiB, smallest first, up to 8 MiB in
+- the committed content of other staged files of up to 1 MiB, smallest first, up to 16 MiB in
   all, where each file counts as at least 1 KiB;
 - the remotes, without passwords or tokens.
 

@@ -28,7 +28,7 @@ namespace {
 constexpr std::size_t most_blob_bytes = std::size_t{16} << 20U;
 // Limits on the committed content of unmodified files, which every job carries.
 constexpr std::size_t max_original_bytes = std::size_t{1} << 20U;
-constexpr std::size_t max_all_originals_bytes = std::size_t{8} << 20U;
+constexpr std::size_t max_all_originals_bytes = std::size_t{16} << 20U;
 constexpr std::size_t min_original_charge_bytes = 1024;
 constexpr std::size_t max_index_listing_bytes = std::size_t{1} << 30U;
 constexpr const char* most_commits = "--max-count=20000";
@@ -107,6 +107,50 @@ struct WorkTree {
   std::vector<IndexEntry> index;
 };
 
+std::int64_t modified_ns(const std::string& path) {
+  struct stat status;
+  return ::stat(path.c_str(), &status) == 0 ? posix::mtime_ns(status) : 0;
+}
+
+void sweep_git_copies(const std::string& cache) {
+  const Result<posix::Fd> folder = posix::open_folder(cache);
+  const Result<Words> names = folder.ok() ? posix::names_in(folder.value().get()) : folder.error();
+  if (!names.ok()) return;
+  const std::string in = cache + "/";
+  for (const std::string& name : names.value())
+    if (posix::wall_clock().since_epoch_ms - modified_ns(in + name) / 1'000'000 > git_copy_kept_ms)
+      (void)posix::remove_tree_at(folder.value().get(), name);
+}
+
+/// Returns the cache's directory for `key`. If it is missing, `fill` creates its content.
+Result<std::string> cached_git_directory(const std::string& cache, const std::string& key,
+                                         const std::function<Status(const std::string&)>& fill) {
+  std::string kept = cache + "/" + digest_of(key).hex();
+  if (::utimensat(AT_FDCWD, kept.c_str(), nullptr, 0) == 0) return kept;
+  sweep_git_copies(cache);
+  if (Status made = posix::make_folders(cache, 0700); !made.ok()) return made.error();
+  std::string fresh = kept + ".XXXXXX";
+  if (::mkdtemp(fresh.data()) == nullptr) return posix::io_error("cannot create " + fresh);
+  const Status made = fill(fresh);
+  // Another process may have been quicker.
+  if (!made.ok() || ::rename(fresh.c_str(), kept.c_str()) != 0)
+    (void)posix::remove_tree_at(AT_FDCWD, fresh);
+  if (!made.ok()) return made.error();
+  return kept;
+}
+
+Result<std::string> cached_index_listing(const std::string& top, const std::string& cache,
+                                         const std::string& key) {
+  const Result<std::string> directory =
+      cached_git_directory(cache, "listing" + key, [&](const std::string& fresh) -> Status {
+        const Result<std::string> listing = run_git(top, {"ls-files", "-svz"});
+        if (!listing.ok()) return listing.error();
+        return posix::replace_file_at(AT_FDCWD, fresh + "/listing", listing.value());
+      });
+  if (!directory.ok()) return directory.error();
+  return posix::read_file_at(AT_FDCWD, directory.value() + "/listing", max_index_listing_bytes);
+}
+
 /// Makes one in a new folder. After the first error nothing more is done.
 class GitCopyMaker {
  public:
@@ -166,11 +210,24 @@ class GitCopyMaker {
                            : posix::io_error("cannot create " + path);
   }
 
-  /// The same objects give the same bytes, so a peer that has the pack does not receive it again.
+  /// Adds a pack of these objects. It is cached, because most changes to a work tree leave it
+  /// equal.
   void write_pack(const std::set<std::string>& objects) {
-    there({"-c", "pack.writeReverseIndex=false", "index-pack", "--stdin"},
-          here({"pack-objects", "-q", "--window=0", "--stdout"},
-               joined({objects.begin(), objects.end()}, "\n") + "\n"));
+    const std::string list = joined({objects.begin(), objects.end()}, "\n") + "\n";
+    const std::string name = digest_of(list).hex().substr(0, tree_.commit.size());
+    const auto fill = [&](const std::string& fresh) {
+      there({"-c", "pack.writeReverseIndex=false", "index-pack", "--stdin",
+             fresh + "/pack-" + name + ".pack"},
+            here({"pack-objects", "-q", "--window=0", "--stdout"}, list));
+      return status_;
+    };
+    const Result<std::string> pack =
+        cached_git_directory(std::filesystem::path(to_).parent_path(), name, fill);
+    if (!pack.ok()) status_ = pack.error();
+    if (!status_.ok()) return;
+    std::error_code error;
+    std::filesystem::copy(pack.value(), to_ + "/.git/objects/pack", error);
+    if (error) status_ = posix::io_error("cannot copy " + pack.value(), error.value());
   }
 
   /// Without an earlier tag, `git submodule status` names a commit by a later tag or by any ref.
@@ -336,50 +393,6 @@ class GitCopyMaker {
   std::set<std::string> objects_;
   Status status_ = success();
 };
-
-std::int64_t modified_ns(const std::string& path) {
-  struct stat status;
-  return ::stat(path.c_str(), &status) == 0 ? posix::mtime_ns(status) : 0;
-}
-
-void sweep_git_copies(const std::string& cache) {
-  const Result<posix::Fd> folder = posix::open_folder(cache);
-  const Result<Words> names = folder.ok() ? posix::names_in(folder.value().get()) : folder.error();
-  if (!names.ok()) return;
-  const std::string in = cache + "/";
-  for (const std::string& name : names.value())
-    if (posix::wall_clock().since_epoch_ms - modified_ns(in + name) / 1'000'000 > git_copy_kept_ms)
-      (void)posix::remove_tree_at(folder.value().get(), name);
-}
-
-/// Returns the cache's directory for `key`. If it is missing, `fill` creates its content.
-Result<std::string> cached_git_directory(const std::string& cache, const std::string& key,
-                                         const std::function<Status(const std::string&)>& fill) {
-  std::string kept = cache + "/" + digest_of(key).hex();
-  if (::utimensat(AT_FDCWD, kept.c_str(), nullptr, 0) == 0) return kept;
-  sweep_git_copies(cache);
-  if (Status made = posix::make_folders(cache, 0700); !made.ok()) return made.error();
-  std::string fresh = kept + ".XXXXXX";
-  if (::mkdtemp(fresh.data()) == nullptr) return posix::io_error("cannot create " + fresh);
-  const Status made = fill(fresh);
-  // Another process may have been quicker.
-  if (!made.ok() || ::rename(fresh.c_str(), kept.c_str()) != 0)
-    (void)posix::remove_tree_at(AT_FDCWD, fresh);
-  if (!made.ok()) return made.error();
-  return kept;
-}
-
-Result<std::string> cached_index_listing(const std::string& top, const std::string& cache,
-                                         const std::string& key) {
-  const Result<std::string> directory =
-      cached_git_directory(cache, "listing" + key, [&](const std::string& fresh) -> Status {
-        const Result<std::string> listing = run_git(top, {"ls-files", "-svz"});
-        if (!listing.ok()) return listing.error();
-        return posix::replace_file_at(AT_FDCWD, fresh + "/listing", listing.value());
-      });
-  if (!directory.ok()) return directory.error();
-  return posix::read_file_at(AT_FDCWD, directory.value() + "/listing", max_index_listing_bytes);
-}
 
 /// Whether a .gplignore lies in some folder above this path.
 bool has_own_rules(std::filesystem::path path) {
