@@ -4,14 +4,21 @@
 
 #include "gpl/core/fit.h"
 #include "gpl/core/scheduler.h"
+#include "gpl/core/text.h"
 
 namespace gpl {
 
-bool lacks_worker_data(const JobRecord& job, PeerId peer) {
-  return !worker_data_of(job.description->spec).empty() &&
-         std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
-           return each.peer == peer && !each.until;
-         });
+static bool has_refused_permanently(const JobRecord& job, PeerId peer) {
+  return std::ranges::any_of(
+      job.refused_by, [&](const RefusedBy& each) { return each.peer == peer && !each.until; });
+}
+
+std::string peers_without_data(const ClusterState& state, const JobRecord& job) {
+  std::vector<std::string> names;
+  for (const RefusedBy& each : job.refused_by)
+    if (const PeerRecord* peer = state.find_peer(each.peer); peer != nullptr && !each.until)
+      names.push_back(peer->offer.name);
+  return names.empty() || worker_data_of(job.description->spec).empty() ? "" : in_words(names);
 }
 
 std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRecord& job,
@@ -20,7 +27,7 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
   std::vector<PeerId> peers = state.peers();
   std::erase_if(peers, [&](PeerId id) {
     const PeerOffer& offer = state.find_peer(id)->offer;
-    if (lacks_worker_data(job, id) || state.find_peer(id)->is_given_up ||
+    if (has_refused_permanently(job, id) || state.find_peer(id)->is_given_up ||
         (*offer.ephemeral && !job.may_run_on_ephemeral()) ||
         !has_time_for(offer, job.description->spec.time_limit, now))
       return true;
@@ -40,6 +47,12 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
   });
   return (description.allow_pending && description.requirement.on.empty() && !has_tried_pool) ||
          possible_data_holders(state, job, now).size() >= least_peers(description.shape);
+}
+
+bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now) {
+  const JobSpec& spec = job.description->spec;
+  return (!worker_data_of(spec).empty() || spec.staging == StagingMode::none) &&
+         has_refused_permanently(job, peer) && possible_data_holders(state, job, now).empty();
 }
 
 }  // namespace gpl

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "gpl/core/cluster_state.h"
@@ -7,8 +8,8 @@
 /// A job with --worker-data finds its data by trial: a peer that lacks it refuses the job.
 namespace gpl {
 
-/// Whether the job has --worker-data, and `peer` has refused it permanently.
-bool lacks_worker_data(const JobRecord& job, PeerId peer);
+/// Returns the names of the peers that have refused a job with --worker-data; "" if there are none.
+std::string peers_without_data(const ClusterState& state, const JobRecord& job);
 
 /// The peers that could run the job and may have its data, even if they are unavailable now.
 std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRecord& job,
@@ -16,5 +17,8 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
 
 /// Whether the job should wait instead of returning to a peer that has refused it.
 bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now);
+
+/// Whether an assignment to `peer` ends the search. With --no-stage, the data is the directory.
+bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now);
 
 }  // namespace gpl

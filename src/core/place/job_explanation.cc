@@ -163,18 +163,14 @@ std::string refusal_headline(const ClusterState& state, const JobRecord& job, In
 
 /// Names the peers that lack the job's --worker-data; "" if there are none.
 std::string data_headline(const ClusterState& state, const JobRecord& job, Instant now) {
-  std::vector<std::string> lacking;
-  for (const RefusedBy& each : job.refused_by)
-    if (const PeerRecord* peer = state.find_peer(each.peer);
-        peer != nullptr && lacks_worker_data(job, each.peer))
-      lacking.push_back(peer->offer.name);
+  const std::string lacking = peers_without_data(state, job);
   if (lacking.empty()) return "";
   std::vector<std::string> others;
   for (const PeerId id : possible_data_holders(state, job, now)) {
     const PeerRecord& peer = *state.find_peer(id);
     others.push_back(peer.offer.name + (peer.down_at ? " (unreachable)" : ""));
   }
-  return "waiting: its --worker-data is not on " + in_words(lacking) +
+  return "waiting: its --worker-data is not on " + lacking +
          (others.empty() ? "" : ", which leaves " + in_words(others));
 }
 

@@ -153,7 +153,7 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
                                                                             : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
   Allocation allocation = *wish.seen[*room].allocation;
-  allocation.is_last_resort = lacks_worker_data(job, search_.rooms()[*room].peer());
+  allocation.is_last_resort = is_last_resort(*state_, job, search_.rooms()[*room].peer(), now_);
   places_.push_back(
       {job.id, {remaining.take_batch(), take(job.id, *room, allocation), allocation}, now_});
   return Look::placed;
@@ -194,7 +194,7 @@ bool PassAtWork::place_on_trial(const JobRecord& job, const Steering& steering,
   --remaining.assignments;
   remaining.has_trial = true;
   Allocation allocation = *wish.seen[*room].allocation;
-  allocation.is_last_resort = lacks_worker_data(job, search_.rooms()[*room].peer());
+  allocation.is_last_resort = is_last_resort(*state_, job, search_.rooms()[*room].peer(), now_);
   places_.push_back({job.id, {task, take(job.id, *room, allocation), allocation}, now_});
   return true;
 }

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
 #include "core/pool/pool_explanation.h"
 #include "gpl/core/environment_builds.h"
@@ -175,6 +176,9 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
       nodes > 1 && wait.reason == JobReason::resources)
     wait.text = wait.text == waiting_for_any_peer ? "waiting for " + counted(nodes, "node")
                                                   : wait.text + " on " + counted(nodes, "node");
+  if (const std::string lacking = peers_without_data(state, job);
+      wait.reason == JobReason::resources && !lacking.empty())
+    wait.text = "waiting for a peer with its data, which is not on " + lacking;
   const auto refusal = std::ranges::find_if(job.refused_by, [&](const RefusedBy& each) {
     return each.until && !is_due(*each.until, now) && !each.cause->empty();
   });

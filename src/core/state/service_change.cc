@@ -116,9 +116,13 @@ void ServiceChange::end_replica(const PlacedTasks& placed, const TasksEnd& end) 
     return state_.index.touch(job(id));
   }
   const bool refused_before =
+      worker_data_of(job(id).description->spec).empty() &&
       std::ranges::count(job(id).refused_by, RefusedBy{placed.peer, {}}) > 0;
   const bool goes_elsewhere = change_.may_begin_elsewhere(part, end) && !refused_before;
   JobRecord& record = change_.write_job(id);
+  // The next restart searches again, because the data may return on any machine.
+  if (*placed.allocation.is_last_resort && end.refusal == TasksEnd::Refusal::cannot)
+    record.refused_by.clear();
   record.ran_on = state_.peers.find(placed.peer)->offer.name;
   if (placed.begun)
     record.started_at = std::min(record.started_at.value_or(placed.begun->at), placed.begun->at);
