@@ -59,8 +59,8 @@ These options of *gpl-run*(1) also apply to a new session: *--gpus*, *--gpu*,
 *--gpu-memory*, *--gpu-share*, *--gpu-model*, *--compute-capability*, *--no-build-check*,
 *--framework*, *--integration*, *--environment*, *--platform*, *--label*, *--grace*,
 *--signal*, *--notify*, *--after*, *--service*, *--out*, *--stage*, *--data*,
-*--worker-data*, *--checkpoint*, *--checkpoint-every*, *--no-git* and *--no-stage*. A
-session cannot use *--image*.
+*--worker-data*, *--checkpoint*, *--checkpoint-every*, *--no-git*, *--no-stage* and
+*--no-default*. A session cannot use *--image*.
 
 # LOGINS
 

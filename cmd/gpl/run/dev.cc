@@ -3,6 +3,7 @@
 
 #include "commands.h"
 #include "gpl/client/job_words.h"
+#include "gpl/config/project_file.h"
 #include "gpl/dev/project_sync.h"
 #include "gpl/dev/session_client.h"
 #include "gpl/dev/session_host.h"
@@ -94,11 +95,18 @@ Result<wire::JobSummary> find_or_submit_session(Call& call, const std::string& n
   return job;
 }
 
+/// ssh must reach the same cluster from any directory.
+std::string named_peers(const ParsedOptions& options) {
+  const client::ClusterChoice choice = cluster_choice(options);
+  if (!choice.peers.empty() || !choice.uses_project) return choice.peers;
+  return config::project_peers(own_folders().value_or({})).value_or("");
+}
+
 int announce_session(Call& call, JobId id, const dev::SshEntry& entry,
                      const dev::SessionLogin& login) {
   const std::string number = std::to_string(id.value);
   if (!login.warning.empty()) complain("warning: " + login.warning);
-  Status usable = entry.write(id, login, cluster_choice(call.options).peers);
+  Status usable = entry.write(id, login, named_peers(call.options));
   if (usable.ok()) usable = entry.test();
   const Result<wire::JobSummary> job =
       usable.ok() ? dev::describe_job(*call.session, id) : usable.error();
