@@ -79,9 +79,11 @@ restart one replica.
 *--env*, *--env-file*, *--secret*, *--priority*, *--after*, *--allow-pending*, *--service*, *--notify*, *--grace*, *--signal*
 	As in *gpl-run*(1).
 
-*--out*, *--stage*, *--data*, *--worker-data*, *--no-default*,
-*--checkpoint*, *--checkpoint-every*, *--no-git*, *--no-stage*
+*--out*, *--stage*, *--data*, *--checkpoint*, *--checkpoint-every*, *--no-git*, *--no-stage*
 	Select the files, as in *gpl-submit*(1).
+
+*--worker-data*, *--no-default*
+	As in *gpl-run*(1).
 
 *--gpus*, *--gpu*, *--gpu-memory*, *--gpu-share*, *--gpu-model*, *--compute-capability*, *--cpus*, *--memory*
 	Reserve resources for each replica, as in *gpl-run*(1).

@@ -49,6 +49,11 @@ def test_a_container_has_its_owners_cache(run, docker):
     assert f"--mount=type=bind,source={cache},destination={cache}" in docker.calls[0]
 
 
+def test_a_container_has_its_worker_data(run, docker):
+    ok(run, "run", "--worker-data", "/usr/share", *IMAGE, "true")
+    assert "--mount=type=bind,source=/usr/share,destination=/usr/share" in docker.calls[0]
+
+
 def test_a_missing_command_is_a_failed_start(run, docker, worker):
     refused(run, "run", *IMAGE, "absent", code=127)
     outcome = json.loads(ok(run, "status", "--json", "last"))["jobs"][0]["outcome"]

@@ -85,7 +85,7 @@ def test_a_local_run_skips_the_defaults_for_the_queue_but_not_an_array(run):
 
 @pytest.mark.parametrize("line", [
     "secret = ['A']", "env = ['A']", "env_file = ['vars']", "env_file = ['../home/vars']", "data = ['~/']",
-    "data = ['../home=x']", "data = ['inner']", "data = ['indirect']", "stage = ['inner/link']", "data = ['last:model']",
+    "data = ['../home=x']", "data = ['inner']", "data = ['indirect']", "stage = ['inner/link']", "data = ['1:model']",
     "out = ['inner/link/*']", "each_line = 'inner/link/list'", "environment = '../home'", "image = '../a.sif'",
     "env = ['PYTHONPATH=src:../home']", "peers = ['127.0.0.1:1']", "on = 'lab1'", "notify = 'true'", "forward = 8000"])
 def test_a_sensitive_default_needs_permission(run, line):

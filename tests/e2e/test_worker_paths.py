@@ -47,15 +47,29 @@ def test_a_job_fails_if_no_machine_has_its_data(home, options):
     assert done.returncode == 125 and b"cannot read /absent" in done.stderr, done.stderr
 
 
-def test_a_job_waits_for_a_stopped_machine_that_may_have_its_data(lab, home):
-    lab[2].stop()
+def test_a_job_waits_for_a_drained_machine_that_may_have_its_data(lab, home):
+    output(home("peers", "drain", "lab3"))
     try:
-        eventually(lambda: home.peers()["lab3"]["state"] != "up")
         job = output(home("submit", "--worker-data", lab[2].home, "--", "true"))
-        eventually(lambda: b"which leaves lab3" in (said := home("explain", job).stdout) and b"lab3 and" not in said)
+        eventually(lambda: b"which leaves lab3\n" in home("explain", job).stdout)
+        assert "waiting for a peer with its data" in output(home("status"))
     finally:
-        lab[2].work_on()
+        output(home("peers", "resume", "lab3"))
     output(home("wait", job))
+
+
+def test_a_service_finds_data_that_appears_later(lab, home):
+    late = lab[2].home / "late"
+    assert home("serve", "--name", "late", "--worker-data", late, "--",
+                "sh", "-c", f"touch {late}/found; sleep 600").returncode == 1
+    late.mkdir()
+    eventually((late / "found").exists)
+    output(home("cancel", "late"))
+
+
+def test_no_stage_fails_if_only_an_unsuitable_machine_has_the_directory(home):
+    done = home("run", "--no-stage", "--label", "kind=server", "--", "true")
+    assert done.returncode == 125 and b"the same path must exist" in done.stderr
 
 
 def test_invalid_worker_data_is_refused(home):
@@ -75,9 +89,9 @@ def test_a_requested_pythonpath_works_on_another_machine(home):
 
 
 def test_the_peers_of_a_project_apply_to_every_command(home):
-    (home.work / ".gpl.toml").write_text('peers = ["127.0.0.1:1"]\n')
+    (home.work / ".gpl.toml").write_text('peers = ["ssh://"]\n')
     assert "--trust-project" in usage_error(home("status"))
     output(home("status", env={"GPL_NO_DEFAULT": "peers"}))
     output(home("run", "--trust-project"))
-    assert b"cannot reach the cluster at 127.0.0.1:1" in home("status").stderr
+    assert home("status").stderr == home("status", "--peers", "ssh://").stderr != b""
     output(home("run", "--no-default", "peers", "--", "true"))

@@ -146,7 +146,7 @@ void add_description(const JobDescription& job, Lines& lines) {
             printable(job.spec.folder) +
                 (job.spec.staging == StagingMode::none ? " (in place, not copied)" : ""));
   for (const WorkerData& data : worker_data_of(job.spec))
-    lines.add("worker data", printable(data.path));
+    lines.add("data", printable(data.path) + " (on the worker)");
   lines.add("out", printable(joined(job.spec.outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {
