@@ -39,7 +39,8 @@ def test_one_waiter_stops_one_job_of_the_cluster_and_never_one_with_unknown_load
 
 def test_a_restart_inside_the_window_warns_again_and_one_during_the_stop_keeps_the_reason(cluster):
     node = add_gpu_node(cluster, 1)
-    job = node.submit("--gpus", "1", "--gpu-idle-limit", "5s", "--grace", "5s", "--", "sh", "-c", "trap '' TERM; sleep 600")
+    job = node.submit("--gpus", "1", "--gpu-idle-limit", "5s", "--grace", "5s", "--",
+                      "sh", "-c", "trap '' TERM; sleep 600")
     node.submit(*SLEEPER)
     for stage in ("about to stop for job 2", "stopping for job 2"):
         await_status(node, job, stage)
@@ -54,14 +55,21 @@ def test_a_gang_stops_once_all_nodes_are_idle_even_if_it_exits_with_0_on_its_sig
     lab1, lab2 = (add_gpu_node(cluster, 1) for _ in range(2))
     lab2.gpus.set(0, utilization=80)
     cluster.settle()
-    gang = lab1.submit("--nodes", "2", "--gpus", "1", "--gpu-idle-limit", "3s", "--signal", "USR1@20s", "--", "sh", "-c",
-                       "trap 'exit 0' USR1; while :; do sleep 1; done")
+    gang = lab1.submit("--nodes", "2", "--gpus", "1", "--gpu-idle-limit", "3s", "--signal", "USR1@20s", "--",
+                       "sh", "-c", "trap 'exit 0' USR1; while :; do sleep 1; done")
     waiter = lab1.submit("--gpus", "1", "--", "true")
     time.sleep(SEVERAL_SAMPLES_S)
     assert lab1.runs(gang) and b"idle" not in lab1("logs", str(gang)).stderr
     lab2.gpus.set(0, utilization=0)
     refused(lab1, "wait", gang, code=124, timeout=90)
     ok(lab1, "wait", waiter)
+
+
+def test_tasks_that_share_a_card_stop_together_and_are_retried(cluster):
+    node = add_gpu_node(cluster, 1, 'gpu_idle_limit = "1s"\ncpus = 2\n')
+    array = node.submit("--array", "1-2", "--gpu-share", "--gpu-memory", "4G", "--retries", "1", *SLEEPER)
+    ok(node, "run", "--gpus", "1", "--", "true", timeout=90)
+    assert node.job(array)["reason"] == "retry_delay"
 
 
 def test_a_python_call_raises_an_error_with_the_reason(cluster):
@@ -84,7 +92,8 @@ def test_a_session_shows_the_warning_in_its_terminal_and_keeps_its_edits(gpl):
     with session_site(gpl) as (ana, bob, _, _):
         new_project(ana, "echo first > file")
         with Session(ana, "--gpus", "2", "--gpu-idle-limit", "3s") as session:
-            login = ana.start(command=["ssh", "-tt", "-F", session.config, session.host], stdin=subprocess.PIPE)
+            login = ana.start(command=["sh", "-c", 'ssh -tt -F "$0" "$1"', session.config, session.host],
+                              stdin=subprocess.PIPE)
             login.stdin.write(b"echo edited > file\n")
             login.stdin.flush()
             eventually(lambda: session("cat file") == "edited")

@@ -66,7 +66,8 @@ def test_the_least_recently_used_units_are_evicted_whole(run, limit, kept):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", cache.parents[1]], check=True)
     try:
         run.write_config(f'max_cache_size = "{limit}"\n')
-        for name, days in {"expired": 31, "environments/old": 3, "environments/new": 2, "read": 40, "../evicted": 0}.items():
+        ages = {"expired": 31, "environments/old": 3, "environments/new": 2, "read": 40, "../evicted": 0}
+        for name, days in ages.items():
             add_unit(cache / name, days)
         shell(run, "cksum $GPL_CACHE_DIR/read/file")
         assert {path.parent.name for path in cache.parent.rglob("file")} == kept

@@ -49,7 +49,7 @@ def test_evict_inputs_deletes_the_oldest_unpinned_inputs(start):
 def test_a_jobs_cache_makes_room_for_an_upload(start):
     [node] = start(1)
     cache = ok(node, "run", "--", "printenv", "GPL_CACHE_DIR")
-    subprocess.run(["sh", "-c", "cat /dev/zero > large; truncate -s -8M large"], cwd=cache, capture_output=True, check=True)
+    subprocess.run(["sh", "-c", "cat /dev/zero > large; truncate -s -8M large"], cwd=cache, check=True)
     done = run_with_new_data(node)
     assert (done.returncode, os.listdir(cache)) == (0, []), done.stderr.decode()
 
