@@ -196,6 +196,7 @@ void CachedEnvironment::apply_to(AttemptOrder& order) const {
       order.description.spec.folder + "/" + project_prefix(locked_) +
       (uses_pixi(locked_) ? ".pixi/envs/" + pixi_environment_name(locked_) : ".venv");
   python.environment.name = locked_.file;
+  python.environment.python = root_ + "/bin/python3";
   python.serves_uv = !uses_pixi(locked_);
   python.activation = locked_.activation;
   order.description.requirement.python = std::move(python);

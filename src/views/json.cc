@@ -78,7 +78,7 @@ Json asked_json(const Requirement& asked) {
       {"cpus", or_null(asked.cpus)},
       {"memory_bytes", or_null(asked.memory_bytes)},
       {"frameworks", list_of(asked.frameworks, wish_json)},
-      {"environment", or_null(asked.environment)},
+      {"environment", or_null(*asked.locked ? (*asked.locked)->file : asked.environment)},
       {"on", or_null(asked.on)},
       {"platform", asked.needed_platform() != nullptr ? Json(to_string(*asked.needed_platform()))
                                                       : Json(nullptr)},

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/state/state_change.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
@@ -92,6 +93,7 @@ bool Room::uses_port(std::uint16_t port) const {
 }
 
 bool Room::refuses(const JobRecord& job, Instant now, bool counts_permanent) const {
+  if (running_build(*state_, job, peer()) != nullptr) return true;
   const PeerOffer& offer = state_->find_peer(peer_)->offer;
   if (!keeper_supports(offer, *job.description)) return true;
   if (*offer.ephemeral && !job.may_run_on_ephemeral()) return true;

@@ -478,7 +478,8 @@ bool Selection::step(const ClusterState& state) {
         job == nullptr || job->id < query.first || (is_full && job->id < *found_.begin());
     const bool is_meant = !is_over && (query.everyone || is_own(*job, asker_)) &&
                           !(query.which == Which::active && job->has_ended()) &&
-                          !(query.which == Which::last && is_notification(*job->description)) &&
+                          !(query.which == Which::last &&
+                            (is_notification(*job->description) || is_build(*job->description))) &&
                           matches_filter(filter_, state, *job, user_of_);
     if (is_meant && found_.insert(job->id).second && is_full) found_.erase(found_.begin());
     if (is_over || (is_meant && query.which == Which::last))
