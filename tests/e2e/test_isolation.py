@@ -5,6 +5,7 @@ import shlex
 import pytest
 from conftest import ROOT
 from container import poll
+from locked_projects import FAKE_UV, PROJECT
 from system_worker import private_system
 
 
@@ -66,6 +67,19 @@ def test_a_cache_outlives_jobs_and_belongs_to_one_owner(system):
     assert output(system, job(f"{tool} kept", "--array 1-3")).count("kept") == 3
     assert output(system, job(f"ls -A $GPL_CACHE_DIR/; test ! -e {tool}"), "bob") == ""
     poll(lambda: system.run(f"gpl data prune && test ! -e {tool}", "gpl")[0] == 0, "the cache to be pruned")
+
+
+def test_each_owner_builds_a_locked_environment_under_its_own_account(system):
+    pixi = """#!/bin/sh
+              mkdir -p .pixi/envs/default/conda-meta .pixi/envs/default/etc/conda/activate.d
+              echo export BUILDER=$(id -un) > .pixi/envs/default/etc/conda/activate.d/builder.sh"""
+    files = {**PROJECT, "uv": FAKE_UV, "pixi": pixi, "pixi.toml": "", "pixi.lock": ""}
+    project = "mkdir src; " + "".join(f"echo {shlex.quote(text)} > {name}; " for name, text in files.items())
+    for user in ("ana", "bob"):
+        account = output(system, project + job("install -Dt ~/.local/bin uv pixi; id -un"), user).strip()
+        for lock, show in [("uv.lock", "python -c 'import project; print(project.thing.built)'"),
+                           ("pixi.lock", "echo $BUILDER")]:
+            assert output(system, project + job(show, f"--quiet --environment {lock}"), user).split()[0] == account
 
 
 def test_a_job_cannot_read_the_key_the_state_or_another_owners_job(system):

@@ -1,0 +1,92 @@
+#include "gpl/core/environment_builds.h"
+
+#include <doctest/doctest.h>
+
+#include "gpl/core/explain.h"
+#include "gpl/core/locked_environment.h"
+#include "scheduler_scene.h"
+
+namespace gpl::scheduler_test::environment_builds {
+namespace {
+
+JobDescription locked(JobDescription job) {
+  *job.requirement.locked = LockedEnvironment{"uv.lock", std::string(locked_key_digits, 'a')};
+  return job;
+}
+
+struct Lab : Scene {
+  explicit Lab(const std::vector<PeerOffer>& offers) : Scene(offers) {
+    apply(command::SetFeatureLevel{4, now()});
+  }
+  const JobRecord& record(JobId job) const { return *state.find_job(job); }
+  std::size_t assigned(JobId job) {
+    pass();
+    return state.placed_of(job).size();
+  }
+  /// Assigns the job, and has its workers report that they lack the environment.
+  EnvironmentBuild request_build(JobId job) {
+    REQUIRE(assigned(job) > 0);
+    for (const AttemptId id : state.placed_of(job)) {
+      command::Report report =
+          report_of(first_attempt(state, id), FailedToStart{16, 125, "", true}, now());
+      report.ends.front().refusal = TasksEnd::Refusal::not_now;
+      apply(report);
+    }
+    return record(job).builds->back();
+  }
+  void stop(JobId job, const Outcome& outcome) {
+    apply(report_of(first_attempt(state, state.placed_of(job).front()), outcome, now()));
+  }
+};
+
+TEST_CASE("jobs wait for one build without a GPU, and spend no attempt") {
+  Lab lab({machine(4, {8})});
+  const JobId array = lab.submit(locked(array_of(100, for_cards(1))));
+  const EnvironmentBuild build = lab.request_build(array);
+  CHECK(lab.request_build(lab.submit(locked(for_cards(1)))).job == build.job);
+  CHECK(why_it_waits(lab.state, array, lab.now()).reason == JobReason::environment);
+  const JobId other = lab.submit(for_cards(1));
+  REQUIRE(lab.assigned(other) == 1);
+  lab.stop(other, Exited{0});
+  CHECK(lab.assigned(array) == 0);
+  lab.stop(build.job, Exited{0});
+  CHECK(lab.assigned(array) == 1);
+  CHECK(lab.state.try_of(array, TaskId{0}) == 1);
+}
+
+TEST_CASE("a single task moves to another machine only if its build is lost") {
+  Lab lab({machine(4), machine(4)});
+  const JobId job = lab.submit(locked(for_cpus(1)));
+  const EnvironmentBuild build = lab.request_build(job);
+  CHECK(lab.assigned(job) == 0);
+  lab.apply(command::PeerDown{build.peer, lab.now()});
+  CHECK(lab.request_build(job).peer != build.peer);
+}
+
+TEST_CASE("an environment that keeps vanishing is built three times") {
+  Lab lab({machine(4)});
+  const JobId job = lab.submit(locked(for_cpus(1)));
+  for (int count = 1; count <= 3; ++count) {
+    const EnvironmentBuild build = lab.request_build(job);
+    lab.stop(build.job, Exited{0});
+    CHECK(build_failure(lab.state, lab.record(job), build.peer).has_value() == (count == 3));
+  }
+}
+
+TEST_CASE("a retry repeats a failed build, but the tasks of an array do not") {
+  for (JobDescription description : {for_cpus(1), array_of(9, for_cpus(1))}) {
+    Lab lab({machine(1)});
+    description.retries = 1;
+    const JobId job = lab.submit(locked(description));
+    const EnvironmentBuild build = lab.request_build(job);
+    lab.stop(build.job, Exited{1});
+    CHECK(build_failure(lab.state, lab.record(job), build.peer).has_value());
+    REQUIRE(lab.assigned(job) == 1);
+    lab.stop(job, FailedToStart{0, 125, "cannot build"});
+    CHECK(build_failure(lab.state, lab.record(job), build.peer).has_value() ==
+          is_spread(description));
+  }
+}
+
+}  // namespace
+}  // namespace gpl::scheduler_test::environment_builds

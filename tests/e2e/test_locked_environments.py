@@ -1,0 +1,170 @@
+"""--environment uv.lock, with a stand-in for uv. tests/daily runs the real uv and pixi."""
+import shutil
+
+import pytest
+from conftest import eventually
+from locked_projects import FAKE_UV, LOCK, PROJECT, builds, site, succeeds, write_files
+from namespaces import needs_namespaces
+from pythons import Venv
+
+pytestmark = needs_namespaces
+LOCKED = ("--environment", "uv.lock")
+SHOW_BUILD = ("python", "-c", "import thing; print(thing.built)")
+
+
+@pytest.fixture(scope="module")
+def lab(gpl):
+    with site(gpl, {"uv": FAKE_UV}) as all_machines:
+        yield all_machines
+
+
+@pytest.fixture
+def laptop(lab, request):
+    lab[0].work = lab[0].base / request.node.name
+    write_files(lab[0].work, {**PROJECT, "uv.lock": f"{LOCK}# {request.node.name}\n"})
+    return lab[0]
+
+
+@pytest.fixture
+def gate(tmp_path):
+    (tmp_path / "gate").touch()
+    yield tmp_path / "gate"
+    (tmp_path / "gate").unlink(missing_ok=True)
+
+
+def test_waiting_jobs_share_one_build_that_shows_progress_and_holds_no_gpu(laptop, gate, tmp_path):
+    gpu = ("--on", "lab2", "--gpus", "1")
+    with open(tmp_path / "log", "w") as log:
+        array = laptop.start("run", *LOCKED, *gpu, "--env", f"GATE={gate}", "--array", "1-5", "--",
+                             "sh", "-c", "echo $(show)$GPL_ATTEMPT", stdout=log, stderr=log)
+    eventually(lambda: "| Downloading thing" in (tmp_path / "log").read_text())
+    other = succeeds(laptop, "submit", *LOCKED, *gpu, "--", "show").stdout.strip()
+    eventually(lambda: laptop.told("status", other)["jobs"][0]["reason"] == "environment")
+    succeeds(laptop, "run", *gpu, "--", "true")
+    gate.unlink()
+    assert array.wait(60) == 0 and (tmp_path / "log").read_text().count("locked1") == 5
+    succeeds(laptop, "wait", other)
+    assert len(builds(laptop)) == 1
+
+
+def test_an_edit_needs_no_build_but_an_eviction_does(lab, laptop):
+    run = ("run", *LOCKED, "--on", "lab1", "--")
+    succeeds(laptop, *run, ".venv/bin/python", "-c", "import project")
+    assert laptop.told("status", "last")["jobs"][0]["asked"]["environment"] == "uv.lock"
+    assert laptop.told("status", "last")["jobs"][0]["name"] is None
+    (laptop.work / "src/project.py").write_text("def main(): print('edited')")
+    assert succeeds(laptop, *run, "uv", "run", "show").stdout == "edited\n"
+    assert len(builds(laptop)) == 1
+    eventually(lambda: succeeds(lab[1], "data", "prune") and not list(lab[1].base.rglob("thing.py")))
+    succeeds(laptop, *run, *SHOW_BUILD)
+    assert len(builds(laptop)) == 2
+
+
+def test_a_failed_build_reports_the_tools_error_and_the_next_job_builds_again(laptop):
+    for where in (["--on", "lab1", "--array", "1-5%1"], ["--local"]):
+        done = laptop("run", *LOCKED, *where, "--quiet", "--env", "FAIL=no such wheel", "--", "show", text=True)
+        assert done.returncode == 125 and "uv: error: no such wheel" in done.stderr
+        assert "locked" in succeeds(laptop, "run", *LOCKED, *where, "--", "show").stdout
+    assert len(builds(laptop)) == 2
+
+
+def test_a_cancelled_build_is_never_used(laptop, gate):
+    job = succeeds(laptop, "submit", *LOCKED, "--on", "lab1", "--env", f"GATE={gate}", "--", "show").stdout.strip()
+    eventually(lambda: builds(laptop) and b"Downloading" in laptop("logs", *builds(laptop)).stderr)
+    succeeds(laptop, "cancel", *builds(laptop))
+    assert laptop("wait", job).returncode == 125
+    succeeds(laptop, "run", *LOCKED, "--on", "lab1", "--", "show")
+    assert len(builds(laptop)) == 2
+
+
+def test_a_build_gets_the_jobs_extras_and_secrets(laptop):
+    laptop.env["TOKEN"] = "s3cret"
+    built = succeeds(laptop, "run", "--environment", "uv.lock:plots", "--on", "lab2", "--secret", "TOKEN", "--",
+                     *SHOW_BUILD).stdout.split()
+    assert {"s3cret", "--extra=plots", "--no-install-package=project"} <= set(built)
+
+
+def test_each_node_of_a_gang_gets_the_environment(laptop):
+    done = succeeds(laptop, "run", *LOCKED, "--nodes", "2", "--", "sh", "-c", "echo $(show)$GPL_ATTEMPT")
+    assert done.stdout.count("locked1") == 2
+
+
+def test_a_service_and_its_update_start_after_their_builds(laptop):
+    for environment in ("uv.lock", "uv.lock:plots"):
+        succeeds(laptop, "serve", "--environment", environment, "--name", "web", "--on", "lab1", "--gpus", "1",
+                 "--min-ready", "0s", "--", "sh", "-c", "show && exec python -m http.server -b 127.0.0.1 $PORT")
+    succeeds(laptop, "cancel", "--wait", "web")
+
+
+def test_a_python_function_runs_in_the_environment(laptop):
+    (laptop.work / "main.py").write_text(
+        "import gpulayer\n@gpulayer.function(environment='uv.lock', on='lab1')\n"
+        "def version(): return __import__('project').thing.version\n"
+        "if __name__ == '__main__': print(version.remote(), version.remote())\n")
+    path = succeeds(laptop, "python", "--path").stdout.strip()
+    done = laptop.command("env", f"PYTHONPATH={path}", "/usr/bin/python3", "main.py", text=True)
+    assert done.stdout == "locked locked\n", done.stderr
+
+
+def test_a_local_run_with_a_gpu_uses_the_environment(lab):
+    write_files(lab[2].work, PROJECT)
+    assert succeeds(lab[2], "run", "--local", *LOCKED, "--gpus", "1", "--", "show").stdout == "locked\n"
+
+
+def test_an_environment_that_no_worker_can_run_is_replaced_by_the_lock_file(laptop):
+    venv = Venv(laptop.work / ".venv").install("thing", "1", tag="cp311-cp311-manylinux_2_99_x86_64")
+    venv.install("plot", "1").install("manual", "1")
+    done = succeeds(laptop, "run", "--", *SHOW_BUILD)
+    assert "--extra=plots" in done.stdout
+    assert "is built from uv.lock" in done.stderr and "will lack manual" in done.stderr
+
+
+def test_uv_run_builds_only_if_a_required_package_is_missing_and_uv_can_supply_it(laptop):
+    venv = Venv(laptop.work / ".venv").install("thing", "1")
+    show = ("python", "-c", "import thing; print(thing.version)")
+    for options in ([], ["--no-sync", "--extra", "plots"]):
+        assert succeeds(laptop, "run", "--", "uv", "run", *options, *show).stdout == "1\n"
+    assert builds(laptop) == []
+    shutil.rmtree(venv.site / "thing-1.dist-info")
+    for where in ([], ["--local"]):
+        done = succeeds(laptop, "run", *where, "--env", "FAIL=offline", "--", "uv", "run", *show)
+        assert done.stdout == "1\n" and "uv: error: offline. The job uses" in done.stderr
+        assert succeeds(laptop, "run", *where, "--", "uv", "run", *show).stdout == "locked\n"
+
+
+def test_a_lock_file_that_changes_before_the_build_is_not_cached_under_the_old_key(lab, gate):
+    write_files(lab[1].work, PROJECT)
+    succeeds(lab[1], "submit", "--", "sh", "-c", f"while [ -e {gate} ]; do sleep 0.05; done")
+    job = succeeds(lab[1], "submit", *LOCKED, "--no-stage", "--after", "last", "--", "show").stdout.strip()
+    (lab[1].work / "uv.lock").write_text(LOCK + "\n")
+    gate.unlink()
+    assert lab[1]("wait", job).returncode == 125
+    assert "changed after the job was submitted" in succeeds(lab[1], "explain", job).stdout
+
+
+def test_a_job_that_its_lock_file_cannot_serve_is_refused(laptop):
+    for options, code, message in [(["pixi.lock"], 125, "Create it with 'pixi lock'"),
+                                   (["../uv.lock"], 2, "outside the current directory"),
+                                   (["uv.lock:a b"], 2, "invalid name"),
+                                   (["uv.lock", "--framework", "torch"], 125, "has no torch"),
+                                   (["uv.lock", "--image", "debian"], 2, "--image")]:
+        done = laptop("run", "--environment", *options, "--", "true", text=True)
+        assert done.returncode == code and message in done.stderr
+
+
+def test_a_shared_environment_is_read_only_and_a_failed_install_is_explained(laptop):
+    Venv(laptop.work / ".venv").install("thing", "1")
+    install = ("import os, site, sys; print(os.stat(sys.prefix).st_mode & 0o222); "
+               "os.mkdir(site.getsitepackages()[0] + '/new')")
+    for options in ((), LOCKED):
+        done = laptop("run", *options, "--", "python", "-c", install, text=True)
+        assert done.stdout == "0\n" and "environment is read-only" in done.stderr
+
+
+def test_a_suggested_environment_is_shown_with_its_framework_version(lab, laptop):
+    (laptop.work / "uv.lock").unlink()
+    Venv(laptop.work / ".venv").install("torch", "2.10", tag="cp311-cp311-manylinux_2_99_x86_64")
+    Venv(lab[1].home / "old").install("torch", "1.13")
+    laptop.hide(lab[1])
+    succeeds(laptop, "run", "--environment", lab[1].home / "old", "--", "true")
+    assert " instead of 2.10. To use it" in laptop("run", "--", "true", text=True).stderr
