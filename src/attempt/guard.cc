@@ -168,8 +168,9 @@ class GuardProcess {
     if (struct stat folder{};
         launch_.checks_folder && ::stat((command.working_folder + "/.").c_str(), &folder) != 0)
       return {errno, unusable_folder};
+    // An isolated guard has the job's account only as its effective user.
     for (std::size_t i = 0; i < launch_.required_paths.size(); ++i)
-      if (::access(launch_.required_paths[i].c_str(), R_OK) != 0)
+      if (::faccessat(AT_FDCWD, launch_.required_paths[i].c_str(), R_OK, AT_EACCESS) != 0)
         return {errno, first_missing_path + static_cast<int>(i)};
     remove_dangling_output_links(launch_.outputs,
                                  posix::seen_in(command.view, command.working_folder));

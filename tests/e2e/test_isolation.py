@@ -50,6 +50,12 @@ def restart(system, **options):
     system.start_worker(**options)
 
 
+def test_worker_data_must_be_readable_by_the_account_of_the_job(system):
+    system.output("install -d -o gpl -m 700 /tmp/of-the-worker")
+    output(system, job("test -f link/passwd", "--worker-data /etc=link"))
+    assert "Permission denied" in output(system, job("true", "--worker-data /tmp/of-the-worker") + " 2>&1 || true")
+
+
 def test_a_job_has_a_name_a_home_and_device_groups_but_no_capabilities(system):
     script = """id -un; ls ~; touch ~/kept $TMPDIR/file; id -Gn > /dev/stdout
                 grep -E '^(Cap[IPEA]|NoNewPrivs)' /proc/$$/status"""
