@@ -98,13 +98,14 @@ class PermissionCheck {
 
   void check_variable(const ProjectSetting& setting, const std::string& entry) {
     if (entry.find('=') == std::string::npos) return need(setting, "copies your variable", entry);
+    TextCursor text(entry);
+    if (!text.take("PYTHONPATH=")) return;
     // These directories are uploaded.
-    if (TextCursor text(entry); text.take("PYTHONPATH="))
-      for (const std::string_view directory : split(text.rest(), ':'))
-        if (directory.starts_with('/') || directory.starts_with(".."))
-          check_tree(setting, std::string(directory));
-        else if (!directory.empty())
-          check_path(setting, std::string(directory));
+    for (const std::string_view directory : split(text.rest(), ':'))
+      if (directory.starts_with('/') || directory.starts_with(".."))
+        check_tree(setting, std::string(directory));
+      else if (!directory.empty())
+        check_path(setting, std::string(directory));
   }
 
   void check_env_file(const ProjectSetting& setting) {
