@@ -4,6 +4,7 @@ import io
 import json
 import os
 import platform
+import shutil
 import signal
 import tarfile
 import zipfile
@@ -12,6 +13,7 @@ import pytest
 from conftest import eventually
 from locked_projects import PROJECT, builds, site, succeeds, write_files
 from pythons import MINOR
+from sessions import Session, new_project, session_site
 
 LOCKED = ("--environment", "uv.lock", "--on", "lab2")
 UV_PROJECT = PROJECT["pyproject.toml"] + """requires-python = ">=3.8"
@@ -115,6 +117,20 @@ def test_uv_run_gets_an_extra_that_was_not_synced(laptop):
     assert builds(laptop) == []
     for where in ([], ["--local"]):
         succeeds(laptop, "run", *where, "--", "uv", "run", "--extra", "plots", "python", "-c", "import plot")
+
+
+def test_an_ordinary_user_can_add_a_package_in_a_session_but_not_in_a_job(gpl, laptop):
+    install = "uv pip install --no-index wheels/plot-1-py3-none-any.whl"
+    options = ("--environment", "uv.lock", "--gpus", "1", "--env", "UV_OFFLINE=1")
+    with session_site(gpl) as (member, _, _, server):
+        shutil.copy(os.environ["GPL_DAILY_ENV"] + "/bin/uv", server.bin)
+        shutil.copytree(laptop.work, member.home / "project")
+        new_project(member, "cp -r ~/project/. .")
+        with Session(member, *options) as session:
+            assert session(f"{install} && python -c 'import plot, project' && show") == "locked"
+        done = member("run", *options, "--", *install.split(), text=True)
+        assert done.returncode != 0 and "environment is read-only" in done.stderr, done.stderr
+        assert len(builds(member)) == 1
 
 
 def write_channel(channel, subdir):

@@ -117,6 +117,8 @@ def test_an_environment_that_no_worker_can_run_is_replaced_by_the_lock_file(lapt
     done = succeeds(laptop, "run", "--", *SHOW_BUILD)
     assert "--extra=plots" in done.stdout
     assert "is built from uv.lock" in done.stderr and "will lack manual" in done.stderr
+    (laptop.work / "calls.py").write_text("import thing\ndef built(): return thing.built")
+    assert "--python=3." in succeeds(laptop, "call", "calls:built").stdout
 
 
 def test_uv_run_builds_only_if_a_required_package_is_missing_and_uv_can_supply_it(laptop):
@@ -168,3 +170,8 @@ def test_a_suggested_environment_is_shown_with_its_framework_version(lab, laptop
     laptop.hide(lab[1])
     succeeds(laptop, "run", "--environment", lab[1].home / "old", "--", "true")
     assert " instead of 2.10. To use it" in laptop("run", "--", "true", text=True).stderr
+
+
+def test_standard_input_waits_for_the_build(laptop):
+    assert "Python from uv.lock" in succeeds(laptop, "run", *LOCKED, "--dry-run", "--", "cat").stdout
+    assert laptop("run", *LOCKED, "--on", "lab2", "--stdin", "--", "cat", input=b"kept").stdout == b"kept"
