@@ -170,11 +170,23 @@ bool AttemptRun::mount(const std::string& lower) {
   const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
   const bool hides = nodes && !nodes->empty();
   const bool needs_view = !lower.empty() || guards_python || hides;
+  // A warm interpreter stays in its first view, so a fork for each call would be wasted.
+  const bool is_shareable =
+      order_.description.spec.calls && guards_python && nodes && !hides && lower.empty();
+  auto& shared = site_.call_view;
+  if (is_shareable && shared.view && shared.environment == order_.allocation.environment &&
+      site_.family.has(shared.view->holder())) {
+    view_ = shared.view;
+    return true;
+  }
   if (needs_view) {
     view_ = MountView::make(site_.family, folder_,
                             {lower, guards_python ? order_.allocation.environment : "",
                              nodes.value_or(probe::DeviceNodes())});
   }
+  if (is_shareable)
+    shared = {order_.allocation.environment, view_,
+              site_.loop.after(seconds(1), [&shared] { shared.view.reset(); })};
   if (view_ && hides) other_cards_ = OtherCards::hidden;
   // After a failed overlay, the job gets a plain copy and another attempt to mount.
   const bool stay_visible = !nodes || (hides && !view_ && lower.empty());

@@ -89,7 +89,13 @@ struct AttemptSite {
   MayBegin may_begin = {};
   std::function<void()> wants_devices = {};    ///< an attempt has found its own taken
   std::vector<GuardFamily::Child> views = {};  ///< their holders, of which some may have ended
-  WriteSignals* write_signals = nullptr;       ///< of a keeper
+  /// The view that protects one environment, for the function calls of the next second.
+  struct {
+    std::string environment;
+    std::shared_ptr<MountView> view;
+    posix::Timer expiry;
+  } call_view = {};
+  WriteSignals* write_signals = nullptr;  ///< of a keeper
   std::function<void()> wants_last_room =
       {};  ///< the disk does not take what an attempt wrote last
   /// Of the latest placings, with the Python environment that was chosen.
@@ -278,7 +284,7 @@ class AttemptRun {
   AttemptOrder order_;
   AttemptFolder folder_;
   std::unique_ptr<Runner> runner_;
-  std::unique_ptr<MountView> view_;
+  std::shared_ptr<MountView> view_;
   std::shared_ptr<JobNamespace> space_;
   std::unique_ptr<MountSet> mounts_;  ///< in `space_`
   std::unique_ptr<ContainerLaunch> container_;
