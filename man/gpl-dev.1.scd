@@ -55,12 +55,8 @@ whole cluster needs gpl 0.3.0.
 *--help*
 	Print the options.
 
-These options of *gpl-run*(1) also apply to a new session: *--gpus*, *--gpu*,
-*--gpu-memory*, *--gpu-share*, *--gpu-model*, *--compute-capability*, *--no-build-check*,
-*--framework*, *--integration*, *--environment*, *--platform*, *--label*, *--grace*,
-*--signal*, *--notify*, *--after*, *--service*, *--out*, *--stage*, *--data*,
-*--worker-data*, *--checkpoint*, *--checkpoint-every*, *--no-git*, *--no-stage* and
-*--no-default*. A session cannot use *--image*.
+A new session also takes the options of *gpl-run*(1) for resources, variables, limits and
+files, which *gpl dev --help* lists. It cannot use *--image*.
 
 # LOGINS
 
