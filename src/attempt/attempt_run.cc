@@ -172,7 +172,7 @@ bool AttemptRun::mount(const std::string& lower) {
   const bool needs_view = !lower.empty() || guards_python || hides;
   // A warm interpreter stays in its first view, so a fork for each call would be wasted.
   const bool is_shareable =
-      order_.description.spec.calls && guards_python && nodes && !hides && lower.empty();
+      order_.description.spec.calls && guards_python && !hides && lower.empty();
   auto& shared = site_.call_view;
   if (is_shareable && shared.view && shared.environment == order_.allocation.environment &&
       site_.family.has(shared.view->holder())) {
