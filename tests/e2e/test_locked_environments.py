@@ -106,6 +106,16 @@ def test_a_python_function_runs_in_the_environment(laptop):
     assert done.stdout == "locked locked\n", done.stderr
 
 
+def test_a_call_shows_its_build_and_also_runs_locally(laptop, gate, tmp_path):
+    (laptop.work / "calls.py").write_text("import thing\ndef version(): return thing.version")
+    assert succeeds(laptop, "call", "--local", *LOCKED, "calls:version").stdout == '"locked"\n'
+    with open(tmp_path / "log", "w") as log:
+        call = laptop.start("call", *LOCKED, "--env", f"GATE={gate}", "calls:version", stdout=log, stderr=log)
+    eventually(lambda: "| Downloading thing" in (tmp_path / "log").read_text())
+    gate.unlink()
+    assert call.wait(60) == 0
+
+
 def test_a_local_run_with_a_gpu_uses_the_environment(lab):
     write_files(lab[2].work, PROJECT)
     assert succeeds(lab[2], "run", "--local", *LOCKED, "--gpus", "1", "--", "show").stdout == "locked\n"

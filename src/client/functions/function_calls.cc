@@ -130,12 +130,10 @@ Status FunctionCalls::run_here(const config::Configuration& configuration,
     request.job.spec.env.push_back({"GPL_INPUT", calls_.folder});
     const posix::Fd answers = posix::make_memory_file();
     if (!answers.valid()) return posix::io_error("cannot create a file for the return values");
-    const Result<RunReport> report = run_embedded(
-        std::move(request), {.out = answers.get()}, configuration, state_folder, voice_, [this] {
-          if (*request_.job.requirement.locked && told_.of_waiting && told_.of_waiting())
-            build_.emplace(*session_, *job_, voice_);
-          if (told_.taken) told_.taken(JobId{});
-        });
+    const Result<RunReport> report = run_embedded(std::move(request), {.out = answers.get()},
+                                                  configuration, state_folder, voice_, [this] {
+                                                    if (told_.taken) told_.taken(JobId{});
+                                                  });
     if (!report.ok()) return report.error();
     ::lseek(answers.get(), 0, SEEK_SET);
     std::string bytes = posix::read_bytes(answers.get(), SIZE_MAX).value_or("");
@@ -220,6 +218,8 @@ wire::Question FunctionCalls::anew() const {
 void FunctionCalls::heard(wire::Answer&& answer) {
   if (const auto* submitted = std::get_if<wire::Submitted>(&answer)) {
     job_ = submitted->job;
+    if (*request_.job.requirement.locked && told_.of_waiting && told_.of_waiting())
+      build_.emplace(*session_, *job_, voice_);
     if (told_.taken) told_.taken(*job_);
     if (cancelled_) cancel();
   } else if (auto* output = std::get_if<wire::Output>(&answer)) {

@@ -261,6 +261,7 @@ class OwnKeeper {
 
   /// After the attempt has gone: its guard has ended, and its temporary folder is removed.
   void tidy() {
+    site_.call_view.view.reset();  // the loop has stopped, so its timer cannot end its holder
     removal_.step();
     family_.wait();
   }
