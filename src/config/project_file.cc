@@ -43,7 +43,9 @@ Result<std::optional<probe::TomlTable>> read_project_table(const std::string& na
   Result<probe::TomlTable> parsed = probe::TomlTable::parse(text.value(), name);
   if (parsed.ok())
     return is_shared ? parsed.value().subtable({"tool", "gpl"}) : Table(std::move(parsed).value());
-  if (is_shared && !mentions("tool.gpl")) return Table();
+  if (is_shared && !mentions("tool.gpl]") && !mentions("tool.gpl.") && !mentions("tool.gpl ") &&
+      !mentions("tool.gpl\n"))
+    return Table();
   if (mentions(subject)) return parsed.error();
   return Table(probe::TomlTable::parse("", name).value());
 }

@@ -40,7 +40,7 @@ class PermissionCheck {
     if (name == "forward") return need(setting, "opens the local port", value);
     if (name == "env") return check_variable(setting, value);
     if (name == "env-file") return check_env_file(setting);
-    if (name == "stage") return check_tree(setting, value);
+    if (name == "stage" || name == "output-dir") return check_tree(setting, value);
     if (name == "data") {
       const Result<client::DataWish> wish = client::parse_data(value);
       if (!wish.ok()) return;  // it is refused later
@@ -75,7 +75,7 @@ class PermissionCheck {
     return false;
   }
 
-  /// An upload also follows the links below the path.
+  /// An upload also follows the links below the path, and so do the writes of --output-dir.
   void check_tree(const ProjectSetting& setting, const std::string& path) {
     if (!check_path(setting, path) || trust_.allows(key_of(setting.name()), path)) return;
     std::set<std::string> seen;
@@ -89,6 +89,9 @@ class PermissionCheck {
       for (std::string real; !leads_outside && entry != end(entry); entry.increment(error)) {
         if (!entry->is_symlink(error)) continue;
         leads_outside = is_outside(entry->path(), real);
+        // A write would create the missing target of a link, wherever that is.
+        if (std::error_code missing; setting.name() == "output-dir" && !entry->exists(missing))
+          leads_outside = true;
         if (seen.insert(real).second) pending.push_back(real);
       }
       if (leads_outside || error)

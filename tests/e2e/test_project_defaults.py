@@ -128,3 +128,19 @@ def test_every_kind_of_job_gets_the_defaults(run, peer):
 def test_a_job_does_not_pass_the_defaults_to_its_own_jobs(run):
     project(run, "gpus = 8")
     assert origins(run, env={"GPL_JOB_ID": "1"}) == []
+
+
+@pytest.mark.parametrize("target", ["existing", "missing"])
+def test_an_output_directory_with_a_link_out_of_the_project_needs_permission(run, peer, target):
+    (run.home / "existing").write_text("mine")
+    (run.work / "logs").mkdir()
+    (run.work / "logs/0.out").symlink_to(run.home / target)
+    project(run, "array = '0-1'\noutput_dir = 'logs'")
+    done = run("run", "--", "echo", "output")
+    assert (run.home / "existing").read_text() == "mine" and not (run.home / "missing").exists()
+    assert "output_dir follows links" in usage_error(done)
+
+
+def test_a_broken_table_of_a_tool_with_a_similar_name_is_ignored(run):
+    (run.work / "pyproject.toml").write_text("[tool.gplot]\nbroken")
+    assert origins(run) == []
