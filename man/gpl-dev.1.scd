@@ -84,7 +84,8 @@ deletion applies only to unchanged files that came from this machine. Nothing is
 through a symbolic link.
 
 Without a pattern, *gpl-get*(1) skips the files that *--sync* wrote. It does not delete
-local files. Commits that you make in the session do not come back.
+local files. Commits that you make in the session do not come back. After *--from*, it keeps
+the local files that have changed since the original job was submitted.
 
 # FILES
 

@@ -8,6 +8,7 @@
 
 #include "dev/sync_sender.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/core/locked_environment.h"
 #include "gpl/posix/change_watch.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/foreground_process.h"
@@ -33,6 +34,8 @@ Result<artifact::Selection> select_project(const JobDescription& job) {
   if (const auto& python = job.requirement.python;
       python && python->environment.root.starts_with(spec.folder + "/"))
     never.push_back(python->environment.root.substr(spec.folder.size() + 1));
+  if (const LockedEnvironment* locked = job.requirement.locked->get())
+    never.push_back(project_prefix(*locked) + (uses_pixi(*locked) ? ".pixi/envs" : ".venv"));
   auto selection =
       client::select_files(spec, spec.folder, nullptr, client::Voice(true), std::move(never));
   // `gpl get` gives such a name to the session's side of a conflict.

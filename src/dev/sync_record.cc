@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "dev/small_files.h"
 #include "dev/sync_protocol.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 
@@ -14,7 +16,8 @@ namespace gpl::dev {
 // The time of submission distinguishes the jobs of different clusters.
 SyncRecord::SyncRecord(const std::string& state_directory, const wire::JobSummary& job)
     : directory_(state_directory + "/sessions/" + std::to_string(job.id.value) + "-" +
-                 std::to_string(job.submitted_at.since_epoch_ms)) {}
+                 std::to_string(job.submitted_at.since_epoch_ms)),
+      submitted_at_(job.submitted_at) {}
 
 bool SyncRecord::load() {
   const posix::Fd stored(::open((directory_ + "/sent").c_str(), O_RDONLY | O_CLOEXEC));
@@ -58,6 +61,15 @@ void SyncRecord::remove_old_records() const {
         ::fstatat(all.get(), name.c_str(), &status, 0) == 0 &&
         Instant{posix::mtime_ns(status) / 1'000'000} + max_age < posix::wall_clock())
       (void)posix::remove_tree_at(all.get(), name);
+}
+
+Instant SyncRecord::selected_at() const {
+  const auto stored = number_in<std::int64_t>(read_file(directory_ + "/selected").value_or(""));
+  return stored ? Instant{*stored} : submitted_at_;
+}
+
+Status SyncRecord::save_selected_at(Instant time) const {
+  return put_file(directory_ + "/selected", std::to_string(time.since_epoch_ms));
 }
 
 bool SyncRecord::is_root(const std::string& directory) const {

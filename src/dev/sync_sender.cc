@@ -173,9 +173,15 @@ void SyncSender::refuse(const Offer& offer, const std::string& reason) {
 
 void SyncSender::report() {
   constexpr std::size_t max_named = 3;
-  if (!synced_.empty())
+  // If the output goes to a file in the project, such as nohup.out, each report causes a sync.
+  const Instant now = posix::awake_clock();
+  const bool repeats = synced_ == last_reported_ && now < last_reported_at_ + seconds(1);
+  if (!synced_.empty() && !repeats) {
+    last_reported_ = synced_;
+    last_reported_at_ = now;
     voice_.say("synced " +
                (synced_.size() <= max_named ? in_words(synced_) : counted(synced_.size(), "file")));
+  }
   for (const std::string& problem : problems_) voice_.complain(problem);
   synced_.clear();
   problems_.clear();

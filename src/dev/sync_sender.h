@@ -58,6 +58,8 @@ class SyncSender {
   std::map<std::string, Refusal> refused_;
   std::vector<std::string> synced_;    ///< paths that are not yet reported
   std::vector<std::string> problems_;  ///< likewise
+  std::vector<std::string> last_reported_;
+  Instant last_reported_at_;
 };
 
 }  // namespace gpl::dev

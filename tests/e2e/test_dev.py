@@ -3,6 +3,7 @@ import json
 
 import pytest
 from conftest import eventually
+from locked_projects import FAKE_UV, PROJECT, write_files
 from members import ok, refused
 from pythons import Venv
 from sessions import Session, new_project, session_site, sh, write_wheel
@@ -105,6 +106,39 @@ def test_from_opens_the_failed_task_with_its_old_files_and_its_checkpoint(laptop
         with session.syncing() as expect:
             expect("synced a")
         assert session("cat a") == "fixed"
+
+
+def test_get_keeps_a_local_edit_that_a_session_from_an_older_job_never_had(laptop):
+    job = ok(laptop, "submit", "--", "false")
+    refused(laptop, "wait", job)
+    sh(laptop, "sleep 0.02; echo here > a")
+    with Session(laptop, "--from", job) as session:
+        session("echo there | tee a b")
+        assert f"a.gpl-{session.job}" in refused(laptop, "get", session.job)
+    assert sh(laptop, "cat a a.gpl-* b").split() == ["here", "there", "there"]
+
+
+def test_sync_comes_to_rest_if_its_own_output_is_in_the_project(laptop):
+    log = laptop.work / "nohup.out"
+    with Session(laptop) as session, open(log, "wb") as file:
+        process = laptop.start("dev", "--sync", stdout=file, stderr=file)
+        try:
+            eventually(lambda: "synced nohup.out" in log.read_text(), 30)
+            eventually(lambda: session("cat nohup.out; sleep 0.2") == log.read_text().strip(), 30)
+        finally:
+            process.terminate()
+            process.wait()
+
+
+def test_sync_does_not_send_the_local_environment_of_a_lock_file(site, laptop):
+    write_files(site[3].bin, {"uv": FAKE_UV}, 0o755)
+    write_files(laptop.work, {**PROJECT, ".venv/local": ""})
+    with Session(laptop, "--on", "gpu", "--environment", "uv.lock") as session:
+        (laptop.work / ".venv/local").write_text("changed")
+        sh(laptop, "echo second > a")
+        with session.syncing() as expect:
+            expect("synced")
+        assert session("cat a; test ! -e .venv/local") == "second"
 
 
 def test_tmux_and_sync_continue_after_a_restart_of_the_worker(site, laptop):

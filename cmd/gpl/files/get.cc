@@ -288,7 +288,7 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
     return delivered;
   };
   getting.get(
-      {job.id, client::selector_of({chosen}), !job.ended_at, job.command, job.submitted_at,
+      {job.id, client::selector_of({chosen}), !job.ended_at, job.command, synced.selected_at(),
        std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>()},
       several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);

@@ -72,6 +72,11 @@ Result<wire::JobSummary> reattach_session(Call& call, JobId id, const std::strin
   return job;
 }
 
+/// Any local file may differ from those of another user's job.
+Instant selection_time_of(const wire::JobSummary& job, const jobspec::Surroundings& around) {
+  return job.is_own ? dev::SyncRecord(around.folders.state, job).selected_at() : Instant{};
+}
+
 Result<wire::JobSummary> find_or_submit_session(Call& call, const std::string& name,
                                                 const std::optional<client::ChosenJob>& origin,
                                                 const jobspec::Surroundings& around) {
@@ -82,14 +87,18 @@ Result<wire::JobSummary> find_or_submit_session(Call& call, const std::string& n
   if (Status usable = origin ? check_sync_source(call, origin->job, around.here) : success();
       !usable.ok())
     return usable.error();
-  const Instant selected_at = posix::wall_clock();
+  const Instant selected_at = origin ? selection_time_of(origin->job, around) : posix::wall_clock();
   const Result<JobId> id =
       origin ? dev::submit_session_from(peer, *origin, call.options, name, call.voice)
              : dev::submit_session(call.options, name, call.voice);
   Result<wire::JobSummary> job = id.ok() ? dev::describe_job(peer, id.value()) : id.error();
-  if (!job.ok() || origin) return job;
-  if (const Status recorded = dev::record_submitted_files({around.folders.state, job.value()},
-                                                          *job.value().description, selected_at);
+  if (!job.ok()) return job;
+  const dev::SyncRecord record(around.folders.state, job.value());
+  if (const Status saved = record.save_selected_at(selected_at); !saved.ok())
+    complain("warning: 'gpl get' may overwrite your earlier edits: " + saved.error().message);
+  if (origin) return job;
+  if (const Status recorded =
+          dev::record_submitted_files(record, *job.value().description, selected_at);
       !recorded.ok())
     complain("warning: --sync may miss deleted files: " + recorded.error().message);
   return job;

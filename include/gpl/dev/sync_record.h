@@ -33,6 +33,10 @@ class SyncRecord {
   /// Deletes the records of other sessions that were last saved more than 90 days ago.
   void remove_old_records() const;
 
+  /// The session lacks the local edits after this time, which may be long before its submission.
+  Instant selected_at() const;
+  Status save_selected_at(Instant time) const;
+
   /// Whether this output file is merely a local edit that was synced.
   bool is_synced_copy(const artifact::Entry& output) const;
   /// The sorted paths of `outputs` whose version in `directory` is the one that the session got.
@@ -51,6 +55,7 @@ class SyncRecord {
   bool is_root(const std::string& directory) const;
 
   std::string directory_;
+  Instant submitted_at_;
 };
 
 }  // namespace gpl::dev
