@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "gpl/core/locked_environment.h"
 #include "scheduler_scene.h"
 
 namespace gpl::scheduler_test::gpu_idle {
@@ -75,10 +76,7 @@ TEST_CASE("an idle job runs until another waits, and then gets a minute's notice
   lab.wait(2);
   CHECK(lab.stage(job) == Stage::stopping);
   CHECK(lab.warnings == 2);
-  const FrozenState frozen = lab.state.freeze();
-  std::vector<StatePart> parts;
-  for (std::size_t i = 0; i < frozen.part_count(); ++i) parts.push_back(frozen.part(i));
-  CHECK(ClusterState::restore(parts).ok());
+  lab.restore_snapshot();
   lab.finish(job);
   CHECK(lab.has_timed_out(job));
 }
@@ -211,6 +209,37 @@ TEST_CASE("a service is exempt, and so is an array whose own next task would get
   lab.queue(for_cards(1));
   lab.wait(until_stopped_s);
   CHECK(lab.stage(job) < Stage::warned);
+}
+
+TEST_CASE("nothing is stopped for a job that waits for its build on another machine") {
+  Lab lab({machine(4, {8}), machine(4, {8})}, limit);
+  const JobId job = lab.queue(for_cards(1));
+  JobDescription other = for_cards(1);
+  *other.requirement.locked = LockedEnvironment{"uv.lock", std::string(locked_key_digits, 'a')};
+  lab.finish(lab.queue(other), FailedToStart{16, 125, "", true});
+  lab.wait(until_stopped_s);
+  CHECK(lab.stage(job) == Stage::idle);
+}
+
+TEST_CASE("a job that ends in another way while it stops for idleness keeps that outcome") {
+  Lab lab({machine(4, {8})}, limit);
+  const JobId job = lab.queue(for_cards(1));
+  lab.queue(for_cards(1));
+  lab.wait(until_stopped_s);
+  const PlacedTasks placed = lab.placed(job);
+  lab.apply(command::SetGpuIdleness{placed.name, {}, lab.now()});
+  REQUIRE(lab.stage(job) == Stage::stopping);
+  SUBCASE("it exits") { lab.finish(job, Exited{0}); }
+  SUBCASE("its worker is removed") { lab.apply(command::PeerForgotten{placed.peer, lab.now()}); }
+  SUBCASE("it is cancelled") {
+    lab.apply(command::Cancel{job, {}, lab.now()});
+    lab.restore_snapshot();
+    lab.finish(job);
+  }
+  lab.apply(command::SetGpuIdleness{placed.name, *placed.idleness, lab.now()});
+  lab.restore_snapshot();
+  CHECK(lab.state.find_job(job)->has_ended());
+  CHECK_FALSE(lab.has_timed_out(job));
 }
 
 }  // namespace

@@ -125,6 +125,17 @@ struct Scene {
       names.push_back(state.find_peer(state.find_placed(id)->peer)->offer.name);
     return names;
   }
+  /// Continues from a snapshot, which must pass the audit.
+  void restore_snapshot() {
+    const FrozenState frozen = state.freeze();
+    std::vector<StatePart> parts;
+    parts.reserve(frozen.part_count());
+    for (std::size_t i = 0; i < frozen.part_count(); ++i) parts.push_back(frozen.part(i));
+    Result<ClusterState> restored = ClusterState::restore(std::move(parts));
+    REQUIRE_MESSAGE(restored.ok(), (restored.ok() ? "" : restored.error().message));
+    state = std::move(restored).value();
+    scheduler.restart();
+  }
   bool waits(JobId job) const { return state.placed_of(job).empty(); }
   std::vector<DeviceClaim> claims(JobId job) const {
     return state.find_placed(state.placed_of(job).front())->allocation.devices;

@@ -4,6 +4,7 @@
 
 #include "core/place/card_fitness.h"
 #include "core/place/room.h"
+#include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/gpu_idle.h"
@@ -69,7 +70,7 @@ class IdleStopPlanner {
   }
 
   std::uint64_t count_startable(const JobRecord& job) const {
-    if (!format_quota_wait(state_, job).empty()) return 0;
+    if (awaits_builds(state_, job) || !format_quota_wait(state_, job).empty()) return 0;
     std::uint64_t ready = 0;
     for (const TaskRange& range : state_.ready(job.id, now_, max_idle_waiting_tasks))
       ready += range.count();
