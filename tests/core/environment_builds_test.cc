@@ -26,16 +26,20 @@ struct Lab : Scene {
   /// Assigns the job, and has its workers report that they lack the environment.
   EnvironmentBuild request_build(JobId job) {
     REQUIRE(assigned(job) > 0);
-    for (const AttemptId id : state.placed_of(job)) {
-      command::Report report =
-          report_of(first_attempt(state, id), FailedToStart{16, 125, "", true}, now());
-      report.ends.front().refusal = TasksEnd::Refusal::not_now;
-      apply(report);
-    }
+    while (!waits(job)) refuse(job, {16, 125, "", true});
     return record(job).builds->back();
+  }
+  void refuse(JobId job, const FailedToStart& failed) {
+    command::Report report =
+        report_of(first_attempt(state, state.placed_of(job).front()), failed, now());
+    report.ends.front().refusal =
+        failed.errno_value != 0 ? TasksEnd::Refusal::not_now : TasksEnd::Refusal::cannot;
+    apply(report);
+    restore_snapshot();
   }
   void stop(JobId job, const Outcome& outcome) {
     apply(report_of(first_attempt(state, state.placed_of(job).front()), outcome, now()));
+    restore_snapshot();
   }
 };
 
@@ -86,6 +90,56 @@ TEST_CASE("a retry repeats a failed build, but the tasks of an array do not") {
     CHECK(build_failure(lab.state, lab.record(job), build.peer).has_value() ==
           is_spread(description));
   }
+}
+
+TEST_CASE("a build that cannot start yet is repeated after each pause, without a limit") {
+  const FailedToStart full{28, 125, "the disk is full"};
+  for (const JobDescription& description : {for_cpus(1), array_of(9, for_cpus(1))}) {
+    Lab lab({machine(1)});
+    const JobId job = lab.submit(locked(description));
+    for (int round = 0; round < 5; ++round) {
+      const EnvironmentBuild build = lab.request_build(job);
+      lab.refuse(build.job, full);
+      CHECK(build_failure(lab.state, lab.record(job), build.peer).has_value());
+      REQUIRE(lab.assigned(job) == 1);
+      lab.refuse(job, full);
+      CHECK_FALSE(build_failure(lab.state, lab.record(job), build.peer).has_value());
+      lab.now_ms += 31'000;
+    }
+  }
+}
+
+TEST_CASE("an array does not return to a machine that refused it while another one builds") {
+  Lab lab({machine(1), machine(1)});
+  const JobId job = lab.submit(locked(array_of(9, for_cpus(1))));
+  REQUIRE(lab.assigned(job) == 2);
+  lab.refuse(job, {0, 125, "no such directory"});
+  lab.request_build(job);
+  CHECK(lab.assigned(job) == 0);
+}
+
+TEST_CASE("a shared build outlives the job that requested it") {
+  Lab lab({machine(4), machine(1)});
+  const JobId first = lab.submit(locked(for_cpus(2)));
+  const EnvironmentBuild build = lab.request_build(first);
+  const JobId second = lab.submit(locked(for_cpus(2)));
+  REQUIRE(lab.request_build(second).job == build.job);
+  lab.apply(command::Cancel{first, {}, lab.now()});
+  lab.apply(command::Prune{{first}, lab.now()});
+  lab.restore_snapshot();
+  CHECK(awaits_builds(lab.state, lab.record(second)));
+  bool is_final = false;
+  SUBCASE("it succeeds") { lab.stop(build.job, Exited{0}); }
+  SUBCASE("it lacks that job's secrets") { lab.refuse(build.job, {0, 125, "no secrets"}); }
+  SUBCASE("its worker is removed") { lab.apply(command::PeerForgotten{build.peer, lab.now()}); }
+  SUBCASE("it is cancelled") {
+    lab.apply(command::Cancel{build.job, {}, lab.now()});
+    lab.stop(build.job, Cancelled{});
+    is_final = true;
+  }
+  lab.restore_snapshot();
+  CHECK_FALSE(awaits_builds(lab.state, lab.record(second)));
+  CHECK(build_failure(lab.state, lab.record(second), build.peer).has_value() == is_final);
 }
 
 }  // namespace

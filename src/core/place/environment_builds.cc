@@ -63,11 +63,15 @@ std::optional<BuildFailure> build_failure(const ClusterState& state, const JobRe
   if (build == job.builds->end() || build->count == 0) return std::nullopt;
   const std::optional<Outcome> outcome = state.outcome_of(build->job, TaskId{0});
   if (!outcome) return std::nullopt;
+  const JobRecord& record = *state.find_job(build->job);
+  // A shared build may have lacked the directory or the secrets of the job that requested it.
+  const auto* refused = std::get_if<FailedToStart>(&*outcome);
+  const bool concerns_other_job =
+      refused != nullptr && refused->errno_value == 0 && *record.description->builds_for != job.id;
   // A worker that shuts down also reports a cancellation.
-  const bool is_repeatable =
-      *outcome == Outcome{Exited{0}} || std::holds_alternative<Lost>(*outcome) ||
-      std::holds_alternative<FailedToStart>(*outcome) ||
-      (std::holds_alternative<Cancelled>(*outcome) && !state.find_job(build->job)->cancelled);
+  const bool is_repeatable = *outcome == Outcome{Exited{0}} ||
+                             std::holds_alternative<Lost>(*outcome) || concerns_other_job ||
+                             (std::holds_alternative<Cancelled>(*outcome) && !record.cancelled);
   if (is_repeatable && build->count < max_builds_in_a_row) return std::nullopt;
   return BuildFailure{build->job, format_build_end(*outcome)};
 }

@@ -250,7 +250,8 @@ bool PassAtWork::has_enough_others(const JobRecord& job, const Wish& wish) {
     const Fit fit = search_.judge_in(wish.asked, search_.rooms()[room]);
     if (!refuses(job, room, true) && (fit.fits() || fit.will_fit())) --missing;
   }
-  return missing == 0 || may_find_data_elsewhere(*state_, job, now_);
+  return missing == 0 || running_build(*state_, job) != nullptr ||
+         may_find_data_elsewhere(*state_, job, now_);
 }
 
 void PassAtWork::await_refusers(const JobRecord& job) {

@@ -65,15 +65,19 @@ JobId start_build(State& state, StateChange& change, const PlacedTasks& placed, 
 }
 
 /// The next attempt may have a new build. The tasks of an array share a failed one, or each would
-/// repeat it.
+/// repeat it. A build that its worker could not start yet is repeated after the job's pause.
 void reset_build_count(State& state, const PlacedTasks& placed, const TasksEnd& end) {
-  if (end.refusal != TasksEnd::Refusal::none || std::holds_alternative<Cancelled>(end.outcome))
-    return;
+  if (std::holds_alternative<Cancelled>(end.outcome)) return;
   JobRecord& job = state.jobs.write(placed.job);
   const auto entry = std::ranges::find(*job.builds, placed.peer, &EnvironmentBuild::peer);
   if (entry == job.builds->end()) return;
   const JobRecord* build = state.jobs.find(entry->job);
+  if (end.refusal != TasksEnd::Refusal::none) {
+    const EndedTasks* ended = run_from(state.ended, entry->job, TaskId{0});
+    if (ended == nullptr || !std::holds_alternative<FailedToStart>(ended->outcome)) return;
+  }
   if (!std::holds_alternative<Array>(job.description->shape) ||
+      end.refusal == TasksEnd::Refusal::not_now ||
       (has_begun(end.outcome) && build != nullptr && build->failed_count == 0))
     entry->count = 0;
 }

@@ -260,6 +260,12 @@ void Preparation::use_locked(const Fence& attempt, Starting& starting,
       build_failure(*deps_.replicated.known_state(), *job, deps_.local.identity.peer);
   if (!failure)
     return fail(attempt, FailedToStart{EBUSY, 125, "its environment is not built yet", true});
+  // A machine that refused the build refuses the job likewise, so the job waits or goes elsewhere.
+  const std::optional<Outcome> outcome =
+      deps_.replicated.known_state()->outcome_of(failure->job, TaskId{0});
+  if (const auto* refused = outcome ? std::get_if<FailedToStart>(&*outcome) : nullptr;
+      refused != nullptr && refused->exit == 125)
+    return fail(attempt, FailedToStart{refused->errno_value, 125, refused->message});
   const std::string message = "cannot build the environment from " + locked.file + " on " +
                               deps_.local.identity.name + " (see 'gpl logs " +
                               std::to_string(failure->job.value) +
