@@ -154,6 +154,15 @@ def test_a_lock_file_that_changes_before_the_build_is_not_cached_under_the_old_k
     assert "changed after the job was submitted" in succeeds(lab[1], "explain", job).stdout
 
 
+def test_tasks_leave_a_machine_that_cannot_start_the_build(lab):
+    write_files(lab[2].work, {**PROJECT, "uv.lock": f"{LOCK}# only on lab2\n"})
+    lab[1].hide(lab[2])
+    done = succeeds(lab[2], "run", *LOCKED, "--no-stage", "--gpus", "1", "--array", "1-2", "--",
+                    "sh", "-c", "echo $(show) on $GPL_PEER")
+    assert done.stdout.count("locked on lab2") == 2
+    assert len(builds(lab[2])) == 2
+
+
 def test_a_job_that_its_lock_file_cannot_serve_is_refused(laptop):
     for options, code, message in [(["pixi.lock"], 125, "Create it with 'pixi lock'"),
                                    (["../uv.lock"], 2, "outside the current directory"),
