@@ -105,7 +105,7 @@ Status receive_bytes(FieldReader& input, const ReceivedOffer& offer, int parent,
     return ::symlinkat(input.field().c_str(), parent, name.c_str()) == 0
                ? success()
                : posix::io_error("cannot create it");
-  const auto mode = static_cast<mode_t>(number_in<unsigned>(input.field()).value_or(0) & 0777U);
+  const mode_t mode = number_in<unsigned>(input.field()).value_or(0) & 0777U;
   const posix::Fd file(
       ::openat(parent, name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   Status written = file.valid() && ::fchmod(file.get(), mode | S_IRUSR) == 0
