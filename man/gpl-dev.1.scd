@@ -65,7 +65,8 @@ their interactive start-up files, after which gpl restores the job's PATH and GP
 such as ~/.profile are not read. tmux gets a server of its own.
 
 Python is a virtual environment on top of the job's. pip installs there, and the layer is
-deleted with the session. It lies in the job's TMPDIR.
+deleted with the session. It lies in the job's TMPDIR. *gpl-exec*(1) does not see it, nor
+do the separate environments that _uv sync_ and _pixi run_ build.
 
 sshd listens on the worker's loopback address, and accepts only the keys that its owner's
 *gpl dev* has sent. Anyone who may use *gpl-exec*(1) on the job, or who has the job's Unix
@@ -84,7 +85,9 @@ deletion applies only to unchanged files that came from this machine. Nothing is
 through a symbolic link.
 
 Without a pattern, *gpl-get*(1) skips the files that *--sync* wrote. It does not delete
-local files. Commits that you make in the session do not come back. After *--from*, it keeps
+local files. It first copies each replaced file of up to 16 MiB into the state directory,
+where that stays for at least 90 days. Among ended sessions, a name means the newest.
+Commits that you make in the session do not come back. After *--from*, it keeps
 the local files that have changed since the original job was submitted.
 
 # FILES

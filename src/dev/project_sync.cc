@@ -160,7 +160,8 @@ Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry
       reported.clear();
       if (Status synced = sync_over(socket.get(), sender, job, voice); !synced.ok()) return synced;
     }
-    const std::string output = posix::read_stream_file(errors.value());
+    std::string output = posix::read_stream_file(errors.value());
+    if (output.starts_with("gpl: ")) output.erase(0, output.find(' '));
     const std::string message =
         "not syncing: " + (output.empty() ? "the connection has ended"
                                           : std::string(trimmed(split(output, '\n').front())));

@@ -13,6 +13,7 @@
 #include "gpl/client/job_words.h"
 #include "gpl/client/port_forward.h"
 #include "gpl/client/submission.h"
+#include "gpl/dev/sync_record.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signals.h"
@@ -22,7 +23,7 @@ namespace gpl::dev {
 namespace {
 
 constexpr const char* admit_key_script = R"sh(PATH=/usr/bin:/bin:$PATH
-cd "$GPL_SESSION" 2>/dev/null && [ -e ready ] || exit 1
+cd "$GPL_SESSION" 2>/dev/null && [ -e ready ] && kill -0 "$(cat pid)" 2>/dev/null || exit 1
 grep -qsxF "$1" authorized_keys || echo "$1" >>authorized_keys && cat ready)sh";
 
 /// The keys pass through gpl's authenticated connection, so ssh trusts nothing on first use.
@@ -61,7 +62,7 @@ Error early_end(client::Session& peer, const wire::JobSummary& job) {
   const std::string output = client::last_output(peer, job.id, std::nullopt, 2048);
   for (const std::string_view line : split(output, '\n'))
     if (!trimmed(line).empty()) message.append("\n  | ").append(trimmed(line));
-  return {Code::io, message};
+  return {Code::not_found, message};
 }
 
 /// ssh never half-closes its transport, so the end of one direction is the end of both.
@@ -85,13 +86,15 @@ Result<wire::JobSummary> describe_job(client::Session& peer, JobId job) {
   return std::move(jobs.value().front());
 }
 
-Result<std::optional<JobId>> find_session(client::Session& peer, const std::string& name) {
-  const auto jobs =
-      client::list_jobs(peer, {{wire::JobQuery::Which::active, {}, {}, false}}, false);
+Result<std::optional<JobId>> find_session(client::Session& peer, const std::string& name,
+                                          const std::string& state_directory) {
+  const auto jobs = client::list_jobs(peer, {{wire::JobQuery::Which::active, {}, {}, true}}, false);
   if (!jobs.ok()) return jobs.error();
   std::optional<JobId> found;
   for (const wire::JobSummary& job : jobs.value()) {
-    if (!job.is_own || job.name != name || job.ended_at) continue;
+    if (job.name != name || job.ended_at ||
+        (!job.is_own && !SyncRecord(state_directory, job).load()))
+      continue;
     const Result<wire::JobSummary> details = describe_job(peer, job.id);
     if (!details.ok()) return details.error();
     if (*details.value().description->spec.is_session) found = job.id;

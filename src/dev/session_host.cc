@@ -133,6 +133,7 @@ Status prepare_session(const std::string& name, const std::string& directory,
   const Result<std::string> shell = install_shell(directory);
   if (!shell.ok()) return shell.error();
   ::setenv("SHELL", shell.value().c_str(), 1);
+  if (Status put = put_file(directory + "/pid", std::to_string(::getpid())); !put.ok()) return put;
   const std::string nul(1, '\0');
   if (Status put = put_file(directory + "/variables", joined(probe::own_environment(), nul));
       !put.ok())
@@ -196,6 +197,7 @@ Result<int> log_in(const std::string& directory) {
   ::setenv("PWD", work.c_str(), 1);
   const std::string command = variable("SSH_ORIGINAL_COMMAND");
   ::unsetenv("SSH_ORIGINAL_COMMAND");
+  ::setenv("SHLVL", "1", 1);  // otherwise bash, under any name, reads ~/.bashrc again for a command
   if (command == sync_command) {
     struct stat ready {};
     if (::stat((directory + "/ready").c_str(), &ready) != 0)

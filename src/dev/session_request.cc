@@ -8,7 +8,8 @@
 namespace gpl::dev {
 namespace {
 
-constexpr std::string_view client_options = "name sync from edit-ssh-config json quiet peers no-default";
+constexpr std::string_view client_options =
+    "name sync from edit-ssh-config json quiet peers no-default";
 constexpr std::string_view gpu_options =
     "gpus gpu gpu-memory gpu-share gpu-model compute-capability";
 constexpr std::string_view other_origin_options =

@@ -12,10 +12,9 @@
 namespace gpl::dev {
 namespace {
 
-// A login shell would skip the --rcfile, and a command under sshd would read ~/.bashrc again.
+// A login shell would skip the --rcfile.
 constexpr std::string_view bash_wrapper = R"sh(
 while :; do case ${1-} in -l | --login) shift ;; *) break ;; esac; done
-case ${1-} in -c) exec "$shell" --norc "$@" ;; esac
 exec "$shell" --rcfile "$GPL_SESSION/shell/bashrc" "$@"
 )sh";
 constexpr std::string_view zsh_wrapper = R"sh(

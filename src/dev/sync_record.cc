@@ -12,6 +12,12 @@
 #include "gpl/posix/file.h"
 
 namespace gpl::dev {
+namespace {
+
+/// Larger files are results, which would be slow to hash or copy for each download.
+constexpr std::uint64_t max_editable_bytes = std::uint64_t{16} << 20U;
+
+}  // namespace
 
 // The time of submission distinguishes the jobs of different clusters.
 SyncRecord::SyncRecord(const std::string& state_directory, const wire::JobSummary& job)
@@ -82,22 +88,55 @@ bool SyncRecord::is_synced_copy(const artifact::Entry& output) const {
   return file != files.end() && file->second.written_ns == std::to_string(output.mtime_ns);
 }
 
-std::vector<std::string> SyncRecord::unchanged_in(
-    const std::string& directory, const std::vector<artifact::Entry>& outputs) const {
+std::vector<std::string> SyncRecord::replaceable() const {
   std::vector<std::string> paths;
-  if (!is_root(directory)) return paths;
-  for (const artifact::Entry& output : outputs)
-    if (const auto file = files.find(output.path);
-        file != files.end() && !file->second.content.empty() &&
-        content_at(AT_FDCWD, root + "/" + output.path).value_or("") == file->second.content)
-      paths.push_back(output.path);
+  for (const std::string& path : backed_up_)
+    if (const auto file = files.find(path);
+        file != files.end() &&
+        content_at(AT_FDCWD, root + "/" + path).value_or("-") == file->second.content)
+      paths.push_back(path);
   std::ranges::sort(paths);
   return paths;
 }
 
+Status SyncRecord::back_up(const std::string& directory,
+                           const std::vector<artifact::Entry>& outputs) {
+  if (!is_root(directory)) return success();
+  backup_directory_ =
+      directory_ + "/replaced-" + std::to_string(posix::wall_clock().since_epoch_ms);
+  std::map<std::string, std::string> fetched = read_fetched();
+  for (const artifact::Entry& output : outputs) {
+    const std::string local = root + "/" + output.path;
+    struct stat status {};
+    if (::lstat(local.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
+        static_cast<std::uint64_t>(status.st_size) > max_editable_bytes ||
+        content_at(AT_FDCWD, local).value_or("") == fetched[output.path])
+      continue;
+    const std::filesystem::path copy = backup_directory_ + "/" + output.path;
+    std::error_code failure;
+    std::filesystem::create_directories(copy.parent_path(), failure);
+    if (!std::filesystem::copy_file(local, copy, failure))
+      return posix::io_error("cannot back up " + output.path + " in " + directory_,
+                             failure.value());
+    backed_up_.push_back(output.path);
+  }
+  return success();
+}
+
+std::string SyncRecord::finish_backup() {
+  std::erase_if(backed_up_, [&](const std::string& path) {
+    const std::string copy = backup_directory_ + "/" + path;
+    return content_at(AT_FDCWD, copy).value_or("?") ==
+               content_at(AT_FDCWD, root + "/" + path).value_or("") &&
+           ::unlink(copy.c_str()) == 0;
+  });
+  if (!backed_up_.empty() || backup_directory_.empty()) return backup_directory_;
+  (void)posix::remove_tree_at(AT_FDCWD, backup_directory_);
+  return "";
+}
+
 Status SyncRecord::add_fetched(const std::string& directory,
                                const std::vector<artifact::Entry>& outputs) const {
-  constexpr std::uint64_t max_editable_bytes = std::uint64_t{16} << 20U;
   if (!is_root(directory)) return success();
   std::map<std::string, std::string> fetched = read_fetched();
   for (const artifact::Entry& output : outputs)

@@ -182,6 +182,11 @@ void SyncSender::report() {
     voice_.say("synced " +
                (synced_.size() <= max_named ? in_words(synced_) : counted(synced_.size(), "file")));
   }
+  for (const std::string& path : synced_)
+    if (path == "uv.lock" || path == "pixi.lock")
+      voice_.say(path +
+                 " has changed, but the session keeps its environment. Use 'pip install' there, or "
+                 "start a new session");
   for (const std::string& problem : problems_) voice_.complain(problem);
   synced_.clear();
   problems_.clear();

@@ -53,6 +53,20 @@ def test_a_session_is_found_again_and_ssh_config_changes_only_on_request(laptop)
     assert done.returncode == 255 and b"the session has ended" in done.stderr
 
 
+def test_a_session_that_is_still_ending_is_replaced(laptop):
+    first = Session(laptop, "--grace", "1s")
+    first("trap '' TERM; sleep 60 >/dev/null 2>&1 &")
+    ok(laptop, "cancel", first.job)
+    with Session(laptop) as second:
+        assert second.job != first.job
+
+
+def test_a_session_is_found_through_a_route_that_is_another_owner(site):
+    login, gpu = site[2:]
+    with Session(login) as session:
+        assert Session(login, "--peers", gpu.host.v4).job == session.job
+
+
 def test_neither_another_member_nor_another_user_of_the_worker_can_enter(site, laptop):
     _, other, _, gpu = site
     with Session(laptop, "--on", "gpu") as session:
@@ -79,7 +93,10 @@ def test_sync_sends_edits_and_deletions_but_keeps_what_was_edited_in_the_session
             assert session("ls; cat src/link b c; src/new/*").split() == "a b c src second there there ran".split()
         session("echo third > a")
     sh(laptop, "rm -r src")
-    assert f"b.gpl-{session.job}" in refused(laptop, "get", session.job)
+    message = refused(laptop, "get", "dev")
+    assert f"b.gpl-{session.job}" in message
+    backup = message.split("replaced files are in ")[1].splitlines()[0]
+    assert sh(laptop, f"cd {backup}; grep -r .") == "a:second"
     assert sh(laptop, "cat a b b.gpl-* c; test ! -e src").split() == ["third", "here", "there", "there"]
 
 

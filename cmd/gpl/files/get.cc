@@ -281,8 +281,12 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
                   [&](const artifact::Entry& file) { return synced.is_synced_copy(file); });
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
   const auto bring = [&](const auto& wanted, const std::string& target, artifact::Sparing sparing) {
-    sparing.replaceable = synced.unchanged_in(target, wanted);
-    auto delivered = listed.files.value().bring(wanted, target, shows, sparing);
+    const Status saved = synced.back_up(target, wanted);
+    sparing.replaceable = synced.replaceable();
+    auto delivered =
+        saved.ok() ? listed.files.value().bring(wanted, target, shows, sparing) : saved.error();
+    if (const std::string backup = synced.finish_backup(); !backup.empty() && !getting.quiet())
+      complain("your previous versions of the replaced files are in " + backup);
     // Without the record, a later --sync reports a conflict, and loses nothing.
     if (delivered.ok()) (void)synced.add_fetched(target, delivered.value().done);
     return delivered;

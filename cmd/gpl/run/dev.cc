@@ -8,6 +8,7 @@
 #include "gpl/dev/session_client.h"
 #include "gpl/dev/session_host.h"
 #include "gpl/dev/session_request.h"
+#include "gpl/dev/ssh_entry.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/views/json.h"
 
@@ -79,10 +80,11 @@ Instant selection_time_of(const wire::JobSummary& job, const jobspec::Surroundin
 
 Result<wire::JobSummary> find_or_submit_session(Call& call, const std::string& name,
                                                 const std::optional<client::ChosenJob>& origin,
-                                                const jobspec::Surroundings& around) {
+                                                const jobspec::Surroundings& around, bool& is_new) {
   client::Session& peer = *call.session;
-  const Result<std::optional<JobId>> found = dev::find_session(peer, name);
+  const Result<std::optional<JobId>> found = dev::find_session(peer, name, around.folders.state);
   if (!found.ok()) return found.error();
+  is_new = !found.value();
   if (found.value()) return reattach_session(call, *found.value(), around.here);
   if (Status usable = origin ? check_sync_source(call, origin->job, around.here) : success();
       !usable.ok())
@@ -93,14 +95,15 @@ Result<wire::JobSummary> find_or_submit_session(Call& call, const std::string& n
              : dev::submit_session(call.options, name, call.voice);
   Result<wire::JobSummary> job = id.ok() ? dev::describe_job(peer, id.value()) : id.error();
   if (!job.ok()) return job;
-  const dev::SyncRecord record(around.folders.state, job.value());
-  if (const Status saved = record.save_selected_at(selected_at); !saved.ok())
-    complain("warning: 'gpl get' may overwrite your earlier edits: " + saved.error().message);
-  if (origin) return job;
-  if (const Status recorded =
-          dev::record_submitted_files(record, *job.value().description, selected_at);
-      !recorded.ok())
-    complain("warning: --sync may miss deleted files: " + recorded.error().message);
+  dev::SyncRecord record(around.folders.state, job.value());
+  record.root = job.value().description->spec.folder;
+  Status recorded = record.save_selected_at(selected_at);
+  if (recorded.ok())
+    recorded = origin ? record.save()
+                      : dev::record_submitted_files(record, *job.value().description, selected_at);
+  if (!recorded.ok())
+    complain("warning: --sync may miss deletions, and 'gpl get' may overwrite earlier edits: " +
+             recorded.error().message);
   return job;
 }
 
@@ -126,7 +129,7 @@ int announce_session(Call& call, JobId id, const dev::SshEntry& entry,
   }
   const bool is_included = entry.ensure_included(call.options.has("edit-ssh-config"), call.voice);
   call.voice.say(entry.host() + " is ready on " + in_words(job.value().where) +
-                 ", until 'gpl cancel " + number + "'");
+                 ". End it with 'gpl cancel " + number + "'");
   if (call.options.has("json"))
     return print(to_text({{"schema", 1},
                           {"job", id},
@@ -174,10 +177,11 @@ int develop(Call& call) {
   if (call.options.has("name")) name = call.options.last("name");
 
   const dev::SshEntry entry(around.value().folders, name);
+  bool is_new = false;
   Result<posix::Fd> lock = entry.lock();
   const Result<std::string> key = lock.ok() ? entry.public_key() : lock.error();
   const Result<wire::JobSummary> job =
-      key.ok() ? find_or_submit_session(call, name, origin, around.value()) : key.error();
+      key.ok() ? find_or_submit_session(call, name, origin, around.value(), is_new) : key.error();
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   lock.value().reset();
 
@@ -186,6 +190,10 @@ int develop(Call& call) {
       dev::await_session(*call.session, job.value().id, key.value(), call.voice);
   if (!login.ok() && login.error().code == Code::busy)
     return complain_of(login.error(), 128 + SIGINT);
+  // The session was cancelled just before this command.
+  if (!login.ok() && login.error().code == Code::not_found && !is_new && job.value().started_at &&
+      call.session->connected())
+    return develop(call);
   if (!login.ok()) return complain_of_answer(login.error(), *call.session);
   const int code = announce_session(call, job.value().id, entry, login.value());
   return code == 0 && call.options.has("sync")

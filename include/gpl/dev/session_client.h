@@ -12,11 +12,13 @@ namespace gpl::dev {
 /// Returns the job with its description.
 Result<wire::JobSummary> describe_job(client::Session& peer, JobId job);
 
-/// Returns the caller's newest session of this name that has not ended, if there is one.
-Result<std::optional<JobId>> find_session(client::Session& peer, const std::string& name);
+/// Returns the caller's newest session of this name that has not ended, if there is one. That
+/// includes one that this machine has started through another ssh host, and so as another owner.
+Result<std::optional<JobId>> find_session(client::Session& peer, const std::string& name,
+                                          const std::string& state_directory);
 
 /// Waits until the session runs, and makes it accept `public_key`. Code::busy after SIGINT. If the
-/// job ends first, the error contains the end of its output.
+/// job ends first, Code::not_found with the end of its output.
 Result<SessionLogin> await_session(client::Session& peer, JobId job, const std::string& public_key,
                                    const client::Voice& voice);
 

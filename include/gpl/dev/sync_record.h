@@ -39,9 +39,13 @@ class SyncRecord {
 
   /// Whether this output file is merely a local edit that was synced.
   bool is_synced_copy(const artifact::Entry& output) const;
-  /// The sorted paths of `outputs` whose version in `directory` is the one that the session got.
-  std::vector<std::string> unchanged_in(const std::string& directory,
-                                        const std::vector<artifact::Entry>& outputs) const;
+  /// Copies the local versions of `outputs` before a download into `directory`. They may hold the
+  /// only copy of an edit that the session has undone, for example with `git checkout`.
+  Status back_up(const std::string& directory, const std::vector<artifact::Entry>& outputs);
+  /// The sorted paths among those whose local version is the one that the session got.
+  std::vector<std::string> replaceable() const;
+  /// Drops the copies of files that the download left alone. Returns where the rest are, or "".
+  std::string finish_backup();
   /// Records downloads into `directory`, so that local edits of them may replace the session's.
   Status add_fetched(const std::string& directory,
                      const std::vector<artifact::Entry>& outputs) const;
@@ -56,6 +60,8 @@ class SyncRecord {
 
   std::string directory_;
   Instant submitted_at_;
+  std::string backup_directory_;
+  std::vector<std::string> backed_up_;
 };
 
 }  // namespace gpl::dev

@@ -126,6 +126,14 @@ Result<JobSelector> selector_by_name(Session& session, const std::string& name,
             other_route_hint(session, name)};
   const auto has_ended = [](const ChosenJob& each) { return each.job.ended_at.has_value(); };
   if (!is_pattern && !std::ranges::all_of(named, has_ended)) std::erase_if(named, has_ended);
+  // Sessions reuse their name, so it means the newest.
+  if (named.size() > 1 && !is_pattern && has_ended(named.back())) {
+    const auto newest = list_jobs(session, ask_about(named.back().job.id).queries, true);
+    if (!newest.ok()) return newest.error();
+    for (const wire::JobSummary& job : newest.value())
+      if (job.description && *job.description->spec.is_session)
+        named.erase(named.begin(), named.end() - 1);
+  }
   if (named.size() > 1 && !is_pattern)
     return Error{Code::invalid, "several jobs are named " + in_quotes(name) + " (" +
                                     selector_of(named) + "). Select one by its number"};
