@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "gpl/core/locked_environment.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signal_numbers.h"
@@ -74,6 +75,11 @@ Result<std::string> parse_secret(std::string_view text) {
         "is not a variable name. Pass only the name; the value is read from your environment");
   }
   return std::string(text);
+}
+
+std::string lock_file_in(const std::string& text) {
+  const std::string file = text.substr(0, text.find(':', text.rfind('/') + 1));
+  return is_lock_file(file) ? file : "";
 }
 
 WorkerData parse_worker_data(const std::string& text) {

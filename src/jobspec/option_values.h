@@ -21,6 +21,8 @@ Result<Dependency> parse_after(std::string_view text);
 Result<std::string> parse_secret(std::string_view text);
 /// Splits PATH[=NAME] at its last `=`. The parts are validated with the job.
 WorkerData parse_worker_data(const std::string& text);
+/// The lock file in a value of --environment, without the names after it; "" if there is none.
+std::string lock_file_in(const std::string& text);
 /// "ckpt" of "./ckpt/".
 std::string plain_path(const std::string& text);
 /// Parses SIG@DUR. Without DUR, the signal comes a minute ahead, as in Slurm.

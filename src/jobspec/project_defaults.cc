@@ -128,6 +128,17 @@ Status check_disabled_names(const std::vector<std::string>& disabled) {
   return success();
 }
 
+/// A job contains only the current directory, and its build needs the lock file's project.
+Status check_lock_location(const std::filesystem::path& file) {
+  std::error_code error;
+  const std::filesystem::path directory = std::filesystem::relative(file.parent_path(), error);
+  if (directory.empty() || *directory.begin() != "..") return success();
+  return Error{Code::invalid,
+               file.filename().string() +
+                   " is outside the current directory, so the job would not have it. Run gpl in " +
+                   printable(file.parent_path().string()) + ", or pass --no-default environment"};
+}
+
 /// Checks a value by itself, so that the error can give its line.
 Status check_setting(const ProjectSetting& setting, bool is_service) {
   const std::string name = setting.name();
@@ -135,6 +146,8 @@ Status check_setting(const ProjectSetting& setting, bool is_service) {
                           [&](const OptionRule& rule) { return is_name_in(rule.second, name); }) ||
       is_name_in("array each-line", name))
     return success();
+  if (const std::string file = lock_file_in(setting.value); name == "environment" && !file.empty())
+    return check_lock_location(file);
   cli::ParsedOptions alone;
   alone.values[name] = {setting.value};
   alone.rest = {"true"};

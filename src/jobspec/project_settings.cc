@@ -5,6 +5,7 @@
 
 #include "gpl/core/text.h"
 #include "gpl/jobspec/user_files.h"
+#include "jobspec/option_values.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -14,6 +15,7 @@ std::string resolved_setting(const JobOption& option, const std::string& value,
                              const std::filesystem::path& root) {
   const std::string_view name = option.row.name;
   std::error_code error;
+  if (name == "environment" && !lock_file_in(value).empty()) return root / expand_home(value);
   // These take either a name or a path.
   if (name == "environment" || name == "image" || name == "launcher") {
     const bool is_path = name == "environment"

@@ -7,6 +7,7 @@
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/user_files.h"
+#include "jobspec/option_values.h"
 #include "jobspec/project_settings.h"
 
 namespace gpl::jobspec {
@@ -47,8 +48,11 @@ class PermissionCheck {
       return wish.value().job.empty() ? check_tree(setting, wish.value().path)
                                       : need(setting, "copies the job output", value);
     }
+    if (name == "environment" && !lock_file_in(value).empty())
+      check_path(setting, lock_file_in(value));
     // A download follows the links that a pattern of --out names.
-    if (setting.option->type == JobOption::Type::path || name == "environment" || name == "out")
+    else if (setting.option->type == JobOption::Type::path || name == "environment" ||
+             name == "out")
       check_path(setting, expand_home(value));
   }
 
