@@ -11,6 +11,7 @@
 #include "gpl/attempt/environment_recipe.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/pixi_project.h"
+#include "gpl/probe/toml_table.h"
 
 namespace gpl::client {
 namespace {
@@ -31,6 +32,23 @@ void stage_project_file(SubmissionRequest& request, const std::string& path) {
     spec.stage.push_back(path);
 }
 
+/// The version in .python-version; "" if it is not a plain number or the job overrides it.
+std::string pinned_python(const SubmissionRequest& request, const LockedEnvironment& locked) {
+  constexpr std::size_t max_version_bytes = 16;
+  for (const auto& [name, value] : request.job.spec.env)
+    if (name == "UV_PYTHON" || name == "UV_NO_CONFIG") return "";
+  for (const std::string& option : locked.options)
+    if (option.starts_with("--python=")) return "";
+  const std::string text =
+      probe::read_toml_file(request.source + "/" + project_prefix(locked) + ".python-version")
+          .value_or("");
+  const std::string version(trimmed(text));
+  return version.size() <= max_version_bytes &&
+                 version.find_first_not_of("0123456789.") == std::string::npos
+             ? version
+             : "";
+}
+
 Status settle_uv_options(const SubmissionRequest& request, const probe::LockFile& lock,
                          LockedEnvironment& locked) {
   constexpr std::string_view extra = "--extra=";
@@ -43,11 +61,15 @@ Status settle_uv_options(const SubmissionRequest& request, const probe::LockFile
           root->groups.contains(name) && !root->extras.contains(name))
         option = "--group=" + name;
   std::ranges::copy(read_uv_run(request.job.spec.command).selection, std::back_inserter(options));
+  // Commands name the version too, so that they share an environment with functions.
+  std::string python = pinned_python(request, locked);
   // A function may be sent as bytecode, which only the caller's version of Python can load.
   if (request.job.spec.calls && !request.python_is_settled)
     if (const auto caller = probe::active_python(probe::own_environment_search());
-        caller && !caller->environment.python_version.empty())
-      options.push_back("--python=" + minor_of(caller->environment.python_version));
+        caller && !caller->environment.python_version.empty() &&
+        minor_of(caller->environment.python_version) != minor_of(python))
+      python = minor_of(caller->environment.python_version);
+  if (!python.empty()) options.push_back("--python=" + python);
   std::ranges::sort(options);
   options.erase(std::unique(options.begin(), options.end()), options.end());
   return success();
