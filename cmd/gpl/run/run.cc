@@ -252,7 +252,7 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
       client::run_on_peer(*session, submission.value(), attachment, voice);
   if (forward && report.ok() && report.value().outcome) forward->finish();
   if (const auto& wish = submission.value().job().checkpoint;
-      wish && report.ok() && !report.value().interrupted)
+      wish && report.ok() && !report.value().interrupted && !report.value().failed_to_start())
     if (const auto job = summary_of(*session, report.value().job);
         job && status_of(*job).checkpoint != CheckpointState::saved)
       voice.say("--checkpoint " + wish->folder + " was " + job->checkpoint +

@@ -43,6 +43,10 @@ struct RunReport {
   Results results;
   std::optional<TaskId> failed_task;  ///< of an array: whose outcome it is
   bool lacks_output = false;          ///< of an array: some is with a peer that is out of reach
+
+  bool failed_to_start() const {
+    return outcome && std::holds_alternative<FailedToStart>(*outcome);
+  }
 };
 
 /// Whether one of `patterns` takes `path`: a shell's globs, `*` within a folder's name and `**`
@@ -50,11 +54,12 @@ struct RunReport {
 bool matches_any(const std::vector<std::string>& patterns, const std::string& path);
 
 /// Brings what --out names of all that was made, and says what it could not, and which pattern
-/// takes nothing. `bring` writes files to the caller's folder.
+/// takes nothing. `bring` writes files to the caller's folder. A job that failed to start gets no
+/// warning about its patterns.
 Results bring_results(
     std::vector<artifact::Entry> made, const JobSpec& spec,
     const std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>&)>& bring,
-    const Voice& voice);
+    const Voice& voice, bool failed_to_start = false);
 
 /// Of files that stayed where they were made: "1 new and 2 changed files". `staged`: the paths that
 /// the caller's tree had, ordered; nothing: not known.

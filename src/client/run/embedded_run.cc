@@ -361,7 +361,8 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     const Result<std::vector<std::string>> left_out = run.folder.left_out();
     if (!left_out.ok()) return fail(left_out.error());
     for (const std::string& message : left_out.value()) voice.complain(message);
-    results = bring_results(std::move(files).value(), spec, bring, voice);
+    results = bring_results(std::move(files).value(), spec, bring, voice,
+                            std::holds_alternative<FailedToStart>(outcome));
     if (!left_out.value().empty() && !spec.outputs.empty()) results.complete = false;
   }
   const std::size_t made = results.kept.size();

@@ -590,7 +590,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
   std::vector<artifact::Entry> entries = made.value().entries();
   if (spec.calls)
     std::erase_if(entries, [](const artifact::Entry& entry) { return is_value_path(entry.path); });
-  results = bring_results(std::move(entries), spec, bring, voice);
+  results = bring_results(std::move(entries), spec, bring, voice, report.failed_to_start());
   // The outcome of a lost job already names the machine, and no files were requested.
   const auto is_interrupted = [](const wire::MissingFiles& row) {
     return row.cause == wire::MissingFiles::Cause::interrupted;

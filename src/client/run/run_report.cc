@@ -60,7 +60,7 @@ bool matches_any(const std::vector<std::string>& patterns, const std::string& pa
 Results bring_results(
     std::vector<artifact::Entry> made, const JobSpec& spec,
     const std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>&)>& bring,
-    const Voice& voice) {
+    const Voice& voice, bool failed_to_start) {
   Results results;
   std::vector<artifact::Entry> wanted;
   const artifact::UnnamedEnvironments environments(made, spec.outputs);
@@ -74,7 +74,8 @@ Results bring_results(
     const bool found = std::any_of(wanted.begin(), wanted.end(), [&](const artifact::Entry& entry) {
       return matches_any({pattern}, entry.path);
     });
-    if (!found) voice.say("--out '" + pattern + "' matches no new or changed file");
+    if (!found && !failed_to_start)
+      voice.say("--out '" + pattern + "' matches no new or changed file");
   }
   if (wanted.empty()) return results;
   Result<artifact::Delivered> delivered = bring(wanted);
