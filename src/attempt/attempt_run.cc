@@ -605,7 +605,7 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             limit_to(order_.description.spec.time_limit);
           },
           [&](const SpawnFailed& failed) {
-            outcome_ = start_failure(failed.failure);
+            outcome_ = start_failure(failed);
             phase_ = Phase::closing;
           },
           [&](const FirstProcessEnded& ended) {
@@ -641,19 +641,23 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
       event);
 }
 
-Outcome AttemptRun::start_failure(const posix::SpawnFailure& failure) const {
+Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
+  const posix::SpawnFailure& failure = failed.failure;
   if (failure.exit_status == ended_before_start && has_lease_expired_)
     return FailedToStart{EBUSY, 125,
                          "its lease ended while it waited for a mount on " + site_.offer.name};
   if (failure.exit_status == ended_before_start) return decided_.value_or(Cancelled{});
-  static_assert(first_missing_path + WorkerData::max_count <= ended_before_start);
+  static_assert(WorkerData::max_count <= 8 * sizeof failed.unreadable_paths);
   const std::span<const WorkerData> data = worker_data_of(order_.description.spec);
-  if (const auto index = static_cast<std::size_t>(failure.exit_status - first_missing_path);
-      index < data.size()) {
-    std::string message =
-        "--worker-data: cannot read " + data[index].path + " on " + site_.offer.name;
+  std::vector<std::string> paths;
+  for (std::size_t i = 0; i < data.size(); ++i)
+    if ((failed.unreadable_paths & (1U << i)) != 0) paths.push_back(data[i].path);
+  if (!paths.empty()) {
+    std::string message = "--worker-data: cannot read " + paths.front() + " on " + site_.offer.name;
     if (isolation_) message += " as " + isolation_->account.name;
     message += ": " + posix::errno_text(failure.errno_value);
+    paths.erase(paths.begin());
+    if (!paths.empty()) message += ". Also unreadable there: " + in_words(paths);
     if (*order_.allocation.is_last_resort)
       message += ". No other machine that could run the job has its data";
     return FailedToStart{0, 125, std::move(message)};

@@ -135,7 +135,7 @@ class GuardProcess {
   void start() {
     GuardReport report;
     const std::int64_t began_ms = guard_now_ms();
-    report.failure = prepare_folders();
+    report.failure = prepare_folders(report.unreadable_paths);
     posix::Program program;
     if (report.failure.errno_value == 0) {
       program = posix::find_program(launch_.command);
@@ -163,15 +163,19 @@ class GuardProcess {
     schedule_scan();
   }
 
-  posix::SpawnFailure prepare_folders() {
+  posix::SpawnFailure prepare_folders(std::uint32_t& unreadable_paths) {
     const posix::Command& command = launch_.command;
     if (struct stat folder{};
         launch_.checks_folder && ::stat((command.working_folder + "/.").c_str(), &folder) != 0)
       return {errno, unusable_folder};
+    int first_error = 0;
     // An isolated guard has the job's account only as its effective user.
     for (std::size_t i = 0; i < launch_.required_paths.size(); ++i)
-      if (::faccessat(AT_FDCWD, launch_.required_paths[i].c_str(), R_OK, AT_EACCESS) != 0)
-        return {errno, first_missing_path + static_cast<int>(i)};
+      if (::faccessat(AT_FDCWD, launch_.required_paths[i].c_str(), R_OK, AT_EACCESS) != 0) {
+        if (first_error == 0) first_error = errno;
+        unreadable_paths |= 1U << i;
+      }
+    if (first_error != 0) return {first_error, unreadable_path};
     remove_dangling_output_links(launch_.outputs,
                                  posix::seen_in(command.view, command.working_folder));
     if (launch_.temp_folder.empty()) return {};

@@ -23,8 +23,8 @@ constexpr int could_not_mark = 125;
 constexpr int unusable_folder = 124;
 constexpr int no_temp_folder = 123;
 constexpr int ended_before_start = 122;
-/// Likewise, plus the index of the entry of Launch::required_paths that is not readable.
-constexpr int first_missing_path = 64;
+/// Likewise: an entry of Launch::required_paths is not readable. The errno is that of the first.
+constexpr int unreadable_path = 121;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
@@ -60,6 +60,7 @@ struct GuardReport {
   std::uint32_t attempt = 0;  ///< its number
   std::int32_t pid = 0;
   posix::SpawnFailure failure;
+  std::uint32_t unreadable_paths = 0;  ///< see SpawnFailed
   std::int32_t survivors = 0;
   bool ends = false;  ///< with this: it takes no other command
   FirstProcessEnded ended;

@@ -265,7 +265,7 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
       break;
     case GuardReport::Kind::failed_to_start:
       settle(false);
-      events.push_back(SpawnFailed{report.failure});
+      events.push_back(SpawnFailed{report.failure, report.unreadable_paths});
       break;
     case GuardReport::Kind::first_process_ended:
       first_process_ = 0;  // Its ID may be reused from now on.

@@ -47,6 +47,19 @@ def test_a_job_fails_if_no_machine_has_its_data(home, options):
     assert done.returncode == 125 and b"cannot read /absent" in done.stderr, done.stderr
 
 
+@pytest.mark.parametrize("options", ["--checkpoint ck", "--local"])
+def test_a_job_without_its_data_names_every_missing_path_and_no_output(lab, home, options):
+    (home.work / ".gpl.toml").write_text(f'worker_data = ["{lab[2].home}", "/usr"]\n')
+    done = home("run", "--worker-data", "/absent", "--out", "model.txt", *options.split(), "--", "true", text=True)
+    assert done.returncode == 125 and "/absent" in done.stderr
+    assert not any(word in done.stderr for word in ("/usr", "--out", "--checkpoint")), done.stderr
+
+
+def test_many_long_missing_paths_are_reported(home):
+    done = home("run", *(f"--worker-data=/absent{n}{'/x' * 500}" for n in range(32)), "--", "true")
+    assert done.returncode == 125 and b"cannot read /absent0" in done.stderr
+
+
 def test_a_job_waits_for_a_drained_machine_that_may_have_its_data(lab, home):
     output(home("peers", "drain", "lab3"))
     try:

@@ -256,7 +256,7 @@ class AttemptRun {
   Status isolate(const std::string& lower);
   LeaseEnd lease_end() const;
   void renew_lease();
-  Outcome start_failure(const posix::SpawnFailure& failure) const;
+  Outcome start_failure(const SpawnFailed& failed) const;
   Status prepare();
   Status prepare_command();
   bool lock_cache();

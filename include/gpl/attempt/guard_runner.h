@@ -56,6 +56,7 @@ struct Started {
 };
 struct SpawnFailed {
   posix::SpawnFailure failure;
+  std::uint32_t unreadable_paths = 0;  ///< one bit for each entry of Launch::required_paths
 };
 /// The command's first process has ended; others of the attempt may still run.
 struct FirstProcessEnded {
