@@ -703,13 +703,17 @@ prefers an interpreter that has it, and otherwise warns.
 
 With *--environment* _uv.lock_ or _pixi.lock_, each machine builds the environment with
 *uv sync --frozen* or *pixi install --frozen*, in the owner's job cache (see *gpl-data*(1)). The tool
-must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_. Placement does
-not check that. The lock file and its local packages must be in or below the current directory.
+must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_. On a machine that
+lacks the tool or the job's *--worker-data*, the build fails at once and the job goes to another
+machine. It fails if none is left. The lock file and its local packages must be in or below the current directory.
 The lock file may have 64 MiB. It is used as it is, even if the manifest has changed.
 
 Up to 64 names after a colon select uv's extras and groups. For pixi, one name selects the environment.
 The corresponding options of a leading *uv run* or *pixi run* count too. uv chooses the version of
-Python, as by _.python-version_, but a function gets that of the caller's virtual or conda environment.
+Python, as by _.python-version_, but a function gets that of the caller's virtual or conda environment,
+because it may be sent as bytecode. Such a function shares the environment of commands only if
+_.python-version_ names the caller's minor version, as in 3.11 or 3.11.9. Otherwise uv's choice is
+not known before the build.
 *--framework* is checked against the versions in the lock file. Framework builds are not checked
 against GPUs and drivers.
 

@@ -74,7 +74,7 @@ Status run_package_tool(posix::Command command, bool is_quiet) {
   const std::string name = command.argv.front();
   const std::string program = command.argv.front() = find_package_tool(command);
   if (program.empty())
-    return Error{Code::not_found,
+    return Error{Code::unsupported,
                  name + " is not installed there. Install it on the job's PATH or in ~/.local/bin"};
   Result<posix::Pipe> pipe = posix::make_pipe();
   if (!pipe.ok()) return pipe.error();

@@ -5,7 +5,7 @@ import pytest
 from conftest import eventually
 from locked_projects import FAKE_UV, LOCK, PROJECT, builds, site, succeeds, write_files
 from namespaces import needs_namespaces
-from pythons import Venv
+from pythons import MINOR, Venv
 
 pytestmark = needs_namespaces
 LOCKED = ("--environment", "uv.lock")
@@ -161,6 +161,60 @@ def test_tasks_leave_a_machine_that_cannot_start_the_build(lab):
                     "sh", "-c", "echo $(show) on $GPL_PEER")
     assert done.stdout.count("locked on lab2") == 2
     assert len(builds(lab[2])) == 2
+
+
+def test_a_machine_without_the_jobs_data_does_not_build(lab, laptop):
+    lab[1].hide(lab[2])
+    before = set(lab[1].base.rglob("thing.py"))
+    done = succeeds(laptop, "run", *LOCKED, "--worker-data", lab[2].home, "--gpus", "1", "--array", "1-2", "--", "show")
+    assert done.stdout.count("locked") == 2
+    done = laptop("run", *LOCKED, "--worker-data", "/absent", "--", "show", text=True)
+    assert done.returncode == 125 and "cannot read /absent" in done.stderr
+    assert set(lab[1].base.rglob("thing.py")) <= before
+
+
+def test_a_job_leaves_a_machine_without_uv_and_fails_if_no_other_fits(gpl):
+    with site(gpl, {}) as (laptop, lab1, lab2):
+        write_files(laptop.work, PROJECT)
+
+        def fails(*options):
+            done = laptop("run", *LOCKED, *options, "--", "show", text=True)
+            assert done.returncode == 125 and "uv is not installed there" in done.stderr, done.stderr
+
+        fails()
+        fails("--local")
+        write_files(lab2.bin, {"uv": FAKE_UV}, 0o755)
+        for shape in ([], ["--array", "1-3"]):
+            succeeds(laptop, "run", *LOCKED, "--gpus", "1", *shape, "--", "show")
+        fails("--nodes", "2")
+        # The laptop has no GPU, so it never refuses these jobs and never runs them.
+        laptop.work_on("--join", laptop.env.pop("GPL_PEERS"))
+        eventually(lambda: lab1("run", "--on", "laptop", "--", "true").returncode == 0)
+        for shape in ([], ["--array", "1-999", "--retries", "2"]):
+            fails("--gpus", "1", "--exclude", "lab2", *shape)
+        fails("--gpus", "1", "--nodes", "2")
+
+
+def test_a_projects_lock_file_is_explained_in_a_subdirectory(laptop):
+    top = laptop.work
+    for value in ("uv.lock", "uv.lock:plots"):
+        (top / ".gpl.toml").write_text(f'environment = "{value}"\n')
+        laptop.work = top
+        assert "Python from uv.lock" in succeeds(laptop, "run", "--dry-run", "--", "true").stdout
+        laptop.work = top / "src"
+        done = laptop("run", "--", "true", text=True)
+        assert done.returncode == 2 and ".gpl.toml:1" in done.stderr and f"Run gpl in {top}," in done.stderr
+    succeeds(laptop, "run", "--no-default", "environment", "--", "true")
+
+
+def test_a_call_shares_a_commands_environment_if_the_project_pins_its_python(laptop):
+    Venv(laptop.work / ".venv")
+    (laptop.work / "calls.py").write_text("import thing\ndef built(): return thing.built")
+    for version, total in ((MINOR, 1), (f"{MINOR}.2", 2), ("3.1", 4)):
+        (laptop.work / ".python-version").write_text(version + "\n")
+        succeeds(laptop, "run", *LOCKED, "--on", "lab1", "--", "show")
+        assert f"--python={MINOR}" in succeeds(laptop, "call", *LOCKED, "--on", "lab1", "calls:built").stdout
+        assert len(builds(laptop)) == total
 
 
 def test_a_job_that_its_lock_file_cannot_serve_is_refused(laptop):

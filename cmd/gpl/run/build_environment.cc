@@ -9,6 +9,7 @@ namespace gpl::cmd {
 namespace {
 
 /// CACHE_DIRECTORY FILE KEY OPTION...
+/// Exits with 127 if the tool is not installed, which sends the waiting jobs to other machines.
 int build_environment(Call& call) {
   const std::vector<std::string>& words = call.options.rest;
   if (words.size() < 3) return exit_usage;
@@ -16,7 +17,8 @@ int build_environment(Call& call) {
       words[0], {words[1], words[2], {words.begin() + 3, words.end()}});
   const Status built =
       environment.build(probe::own_environment_search().folder, probe::own_environment(), false);
-  return built.ok() ? 0 : complain_of(built.error(), 1);
+  if (built.ok()) return 0;
+  return complain_of(built.error(), built.error().code == Code::unsupported ? 127 : 1);
 }
 
 }  // namespace

@@ -27,6 +27,9 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
   std::vector<PeerId> peers = state.peers();
   std::erase_if(peers, [&](PeerId id) {
     const PeerOffer& offer = state.find_peer(id)->offer;
+    if (worker_data_of(job.description->spec).empty() &&
+        (state.find_peer(id)->down_at || !offer.closed.empty()))
+      return true;
     if (has_refused_permanently(job, id) || state.find_peer(id)->is_given_up ||
         (*offer.ephemeral && !job.may_run_on_ephemeral()) ||
         !has_time_for(offer, job.description->spec.time_limit, now))
@@ -39,7 +42,9 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
 
 bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now) {
   const JobDescription& description = *job.description;
-  if (worker_data_of(description.spec).empty()) return false;
+  if (worker_data_of(description.spec).empty())
+    return *description.requirement.locked &&
+           possible_data_holders(state, job, now).size() >= least_peers(description.shape);
   // The next worker of a pool would lack the data too.
   const bool has_tried_pool = std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
     const PeerRecord* peer = state.find_peer(each.peer);
@@ -51,7 +56,8 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
 
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now) {
   const JobSpec& spec = job.description->spec;
-  return (!worker_data_of(spec).empty() || spec.staging == StagingMode::none) &&
+  return (!worker_data_of(spec).empty() || spec.staging == StagingMode::none ||
+          *job.description->requirement.locked) &&
          has_refused_permanently(job, peer) && possible_data_holders(state, job, now).empty();
 }
 

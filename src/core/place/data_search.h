@@ -5,13 +5,15 @@
 
 #include "gpl/core/cluster_state.h"
 
-/// A job with --worker-data finds its data by trial: a peer that lacks it refuses the job.
+/// A job with --worker-data finds its data by trial: a peer that lacks it refuses the job. A job
+/// with a lock file finds uv or pixi in the same way.
 namespace gpl {
 
 /// Returns the names of the peers that have refused a job with --worker-data; "" if there are none.
 std::string peers_without_data(const ClusterState& state, const JobRecord& job);
 
-/// The peers that could run the job and may have its data, even if they are unavailable now.
+/// The peers that could run the job and may have its data. Unavailable peers count only for
+/// --worker-data.
 std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRecord& job,
                                           Instant now);
 

@@ -20,6 +20,8 @@ JobDescription build_for(const JobRecord& record) {
   job.spec.sealed = subject.spec.sealed;
   job.spec.staging = subject.spec.staging;
   job.spec.folder = subject.spec.folder;
+  // A machine that lacks the data refuses the build, and then the job.
+  job.spec.worker_data = subject.spec.worker_data;
   job.spec.time_limit = build_time_limit;
   job.tree = subject.tree;
   job.requirement.locked = subject.requirement.locked;
@@ -38,6 +40,11 @@ JobId find_shared_build(const State& state, const JobRecord& subject, PeerId pee
   for_each_of(state.index.by_peer, peer, [&](AttemptId id) {
     const JobRecord& other = *state.jobs.find(state.placed.find(id)->job);
     const LockedEnvironment* locked = other.description->requirement.locked->get();
+    // A build that may be refused for another job's data must not decide about this job.
+    if (const auto data = worker_data_of(other.description->spec);
+        !data.empty() && !state.placed.find(id)->begun &&
+        !std::ranges::equal(data, worker_data_of(subject.description->spec)))
+      return;
     if (is_build(*other.description) && !other.cancelled && locked != nullptr &&
         locked->key == (*subject.description->requirement.locked)->key &&
         is_same_user(other.submitter, subject.submitter))
@@ -74,7 +81,9 @@ void reset_build_count(State& state, const PlacedTasks& placed, const TasksEnd& 
   const JobRecord* build = state.jobs.find(entry->job);
   if (end.refusal != TasksEnd::Refusal::none) {
     const EndedTasks* ended = run_from(state.ended, entry->job, TaskId{0});
-    if (ended == nullptr || !std::holds_alternative<FailedToStart>(ended->outcome)) return;
+    if (ended == nullptr) return;
+    const bool lacks_tool = ended->outcome == Outcome{Exited{127}};
+    if (!lacks_tool && !std::holds_alternative<FailedToStart>(ended->outcome)) return;
   }
   if (!std::holds_alternative<Array>(job.description->shape) ||
       end.refusal == TasksEnd::Refusal::not_now ||

@@ -270,7 +270,9 @@ void Preparation::use_locked(const Fence& attempt, Starting& starting,
                               deps_.local.identity.name + " (see 'gpl logs " +
                               std::to_string(failure->job.value) +
                               "'): " + (found.error.empty() ? failure->reason : found.error);
-  if (!description.requirement.python) return fail(attempt, FailedToStart{0, 125, message}, true);
+  const bool lacks_tool = outcome == Outcome{Exited{127}};
+  if (!description.requirement.python)
+    return fail(attempt, FailedToStart{0, 125, message}, !lacks_tool);
   starting.fallback_warning = "warning: " + printable(message) + ". The job uses " +
                               description.requirement.python->environment.name;
   *description.requirement.locked = {};
