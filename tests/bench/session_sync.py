@@ -8,7 +8,7 @@ import statistics
 import sys
 import time
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from conftest import binary  # noqa: E402
 from sessions import Session, new_project, session_site, sh  # noqa: E402
 
