@@ -52,7 +52,7 @@ def jail(run):
 
 def left(root):
     return sorted(str(path.relative_to(root)) for path in root.rglob("*")
-                  if path.is_file() and path.name not in ("gpl", "last", "swept", "uptime", "machine"))
+                  if path.is_file() and path.name not in ("gpl", "last", "swept", "uptime", "machine", "exec-test", "trimmed"))
 
 
 def test_it_starts_in_an_empty_folder(jail):
