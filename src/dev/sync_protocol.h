@@ -7,7 +7,7 @@
 
 #include "gpl/core/result.h"
 
-/// What both ends of `gpl dev --sync` share. docs/internals/sessions.md describes the exchange.
+/// The protocol of `gpl dev --sync`. docs/internals/sessions.md describes the exchange.
 namespace gpl::dev {
 
 /// The ssh command that starts the receiver, and the end of its first field.

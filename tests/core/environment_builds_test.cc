@@ -58,6 +58,14 @@ TEST_CASE("jobs wait for one build without a GPU, and spend no attempt") {
   CHECK(lab.state.try_of(array, TaskId{0}) == 1);
 }
 
+TEST_CASE("a job without a lock file also ends if its only suitable machine keeps refusing it") {
+  Lab lab({machine(4, {8}), machine(4)});
+  const JobId job = lab.submit(for_cards(1));
+  for (int refusals = 0; refusals < 5 && lab.assigned(job) > 0; ++refusals)
+    lab.refuse(job, {0, 125, "cannot find the container runtime"});
+  CHECK(lab.record(job).ended_at.has_value());
+}
+
 TEST_CASE("a single task moves to another machine only if its build is lost") {
   Lab lab({machine(4), machine(4)});
   const JobId job = lab.submit(locked(for_cpus(1)));

@@ -8,7 +8,7 @@
 
 namespace gpl::attempt {
 
-/// What a project's files say about its locked environment. The client and the build both read it.
+/// A project's description of its locked environment. The client and the build both read it.
 struct EnvironmentRecipe {
   probe::LockFile lock;
   /// The files that gpl adds, by relative path. They replace editable installs, and import those

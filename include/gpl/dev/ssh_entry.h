@@ -12,7 +12,7 @@
 
 namespace gpl::dev {
 
-/// What a running session reports about itself.
+/// The details that a running session reports for logins.
 struct SessionLogin {
   std::string user;
   std::string host_key;

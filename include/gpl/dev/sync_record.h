@@ -11,7 +11,7 @@
 
 namespace gpl::dev {
 
-/// What this machine has sent to a session and fetched from it. It is kept in the state directory.
+/// The versions that this machine has sent to a session or fetched from it, in the state directory.
 /// Without it, more files count as edited on both sides, and nothing is lost.
 class SyncRecord {
  public:

@@ -55,10 +55,7 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
 }
 
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now) {
-  const JobSpec& spec = job.description->spec;
-  return (!worker_data_of(spec).empty() || spec.staging == StagingMode::none ||
-          *job.description->requirement.locked) &&
-         has_refused_permanently(job, peer) && possible_data_holders(state, job, now).empty();
+  return has_refused_permanently(job, peer) && possible_data_holders(state, job, now).empty();
 }
 
 }  // namespace gpl

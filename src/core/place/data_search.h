@@ -20,7 +20,7 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
 /// Whether the job should wait instead of returning to a peer that has refused it.
 bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now);
 
-/// Whether an assignment to `peer` ends the search. With --no-stage, the data is the directory.
+/// Whether an assignment to `peer` ends the search, whatever the reason for the refusals was.
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now);
 
 }  // namespace gpl

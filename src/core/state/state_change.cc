@@ -502,8 +502,11 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const Outcome cancelled = std::holds_alternative<Exited>(end.outcome)
                                 ? end.outcome
                                 : Outcome{cancelled_by(end.outcome)};
+  const JobDescription& description = *state_.jobs.find(placed.job)->description;
   const bool lacks_data =
-      *placed.allocation.is_last_resort && end.refusal == TasksEnd::Refusal::cannot;
+      *placed.allocation.is_last_resort && end.refusal == TasksEnd::Refusal::cannot &&
+      (*description.spec.worker_data || description.spec.staging == StagingMode::none ||
+       *description.requirement.locked);
   std::vector<TaskRange> others{part.tasks};
   for (const TaskRange& range : common_tasks(placed.cancelled, part.tasks)) {
     this->end({part.placing, range}, cancelled);
