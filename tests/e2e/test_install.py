@@ -19,7 +19,7 @@ PAGES = [
     "gpl-web.1", "gpl-metrics.1",
     "gpl-release.1", "gpl-rerun.1", "gpl-run.1", "gpl-status.1", "gpl-submit.1", "gpl-wait.1",
     "gpl-wal.1", "gpl-wal.5", "gpl-worker.1", "gpl.1", "gpl.toml.5",
-    "gpl-invite.1", "gpl-join.1", "gpl-members.1", "gpl-revoke.1",
+    "gpl-invite.1", "gpl-join.1", "gpl-members.1", "gpl-revoke.1", "gpl-dev.1", "gpl-init.1",
 ]
 SERVICES = ["lib/systemd/user/gpl-worker.service", "lib/systemd/system/gpl-worker.service",
             "lib/systemd/system/gpl-helper@.service", "lib/systemd/system/gpl-helper.socket",
