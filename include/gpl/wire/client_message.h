@@ -195,6 +195,7 @@ struct AskResults {
   Hint<3, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks are wanted
   /// Between peers: respond at once with the files that have a manifest, and with checkpoints.
   Hint<3, bool> only_stored = {};
+  Since<4, bool> source = {};  ///< lists the submitted files instead, at once
 };
 /// Reads part of a file that has no `ResultFile::stored`. Answered with FilePiece.
 struct FetchFile {
@@ -202,7 +203,8 @@ struct FetchFile {
   TaskId task;
   std::string path;
   std::uint64_t offset = 0;
-  std::uint32_t size_bytes = 0;  ///< up to `piece_limit_bytes`
+  std::uint32_t size_bytes = 0;    ///< up to `piece_limit_bytes`
+  Hint<4, bool> only_digest = {};  ///< requests FilePiece::digest in place of the data
 };
 inline constexpr std::uint32_t piece_limit_bytes = 1024 * 1024;
 /// The client has these files on its disk. A peer of gpl 0.1.0 deletes them. A later peer keeps
@@ -275,6 +277,7 @@ struct ResultChunks {
   PeerId holder;                         ///< the peer that is asked relays the request to this one
   std::vector<ChunkLocation> locations;  ///< one for each chunk
   bool verify = false;                   ///< the holder checks each hash before it sends the chunk
+  Since<4, bool> source = {};            ///< the paths are those of the submitted files
 };
 
 /// As many as are one bundle. Answered with ChunksAre, or Refused. A client must set `results`.
@@ -576,6 +579,8 @@ struct ResultFile {
   Fence attempt{};  ///< that made it
   /// Absent if its attempt is still running, or was collected by gpl 0.1.0.
   Hint<3, std::optional<StoredFile>> stored = {};
+  /// An earlier attempt also wrote this path, which the job's checkpoint does not carry over.
+  Hint<4, bool> was_restarted = {};
 };
 struct Results {
   std::vector<ResultFile> files;
@@ -589,6 +594,7 @@ struct FilePiece {
   bool last = false;            ///< the file ends with it
   std::int64_t changed_ns = 0;  ///< the file, as seen after reading: a job may still write it
   std::uint64_t inode = 0;
+  Hint<4, ContentId> digest = {};  ///< of the data, which is then left out
 };
 
 using HealthRow = Finding;
