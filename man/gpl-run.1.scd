@@ -927,14 +927,15 @@ stage the whole repository.
 
 If the job edits a file whose committed content is absent, *diff* reports it as a binary file;
 if it deletes one, *diff* fails. The content of unmodified files is left out while a
-_.gplignore_ withholds a modified one. Git does not notice changes to symbolic links, or to
-tracked files that were not staged.
+_.gplignore_ withholds a modified one. Tracked files that were not staged count as unmodified.
 
-If the job is submitted from a subdirectory of the work tree, git sees a substitute work
-tree. It contains only the modified tracked files, including those outside the
-subdirectory, and *status* prints paths from the top level. Below a _.gplignore_, the
-content of those files and of deleted files is not uploaded, and *diff* fails. Git does not
-see the job's own edits there.
+If the job is submitted from a subdirectory of the work tree, git acts as if it ran at the top
+level: it reads and prints paths from there. It sees a second copy of the job's tracked files,
+which follows the job's edits, and placeholders for untracked ones. Git commands that write files
+change only that copy; *checkout*, *restore*, *reset* and *stash* say so. The copy also has the
+_.gitignore_ files above the subdirectory, and the modified tracked files outside it. Below a
+_.gplignore_, the content of those modified files and of deleted files is not uploaded, and *diff*
+fails.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.
