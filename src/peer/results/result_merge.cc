@@ -134,6 +134,13 @@ class ResultMerger {
            job.description->checkpoint->covers(file.path);
   }
 
+  /// An attempt that resumes finds only the checkpoint directory, and so cannot append elsewhere.
+  bool starts_again(const wire::ResultFile& later, const wire::ResultFile& earlier) const {
+    const auto& checkpoint = query_.job.description->checkpoint;
+    return later.attempt != earlier.attempt && earlier.size_bytes > 0 && checkpoint &&
+           !checkpoint->covers(later.path);
+  }
+
   void add(PeerId peer, const wire::ResultFile& file) {
     const auto [at, is_new] = files_.try_emplace({file.task, file.path}, Candidate{file, peer});
     if (is_new) return;
@@ -145,6 +152,8 @@ class ResultMerger {
     if (rank(kept.file) < rank(other.file)) std::swap(kept, other);
     std::optional<wire::StoredFile>& stored = *kept.file.stored;
     const std::optional<wire::StoredFile>& same = *other.file.stored;
+    if (*other.file.was_restarted || starts_again(kept.file, other.file))
+      kept.file.was_restarted = true;
     if (kept.file.attempt != other.file.attempt || !stored || !same ||
         stored->content != same->content)
       return;

@@ -36,6 +36,18 @@ std::string absence_reason(FilePresence presence, const std::string& peer) {
   return "";
 }
 
+wire::ResultFile listed_entry(const artifact::TreeEntry& entry, PeerId holder) {
+  wire::StoredFile stored;
+  stored.content = entry.link_target;
+  for (const artifact::Digest& chunk : entry.chunks) stored.content += chunk.bytes();
+  stored.holders = {holder};
+  wire::ResultFile file{TaskId{}, entry.path, entry.size_bytes, entry.mode, entry.mtime_ns};
+  file.is_link = entry.type == artifact::EntryType::symlink;
+  file.is_folder = entry.type == artifact::EntryType::directory;
+  file.stored = std::optional(std::move(stored));
+  return file;
+}
+
 /// The saved output files, and the files in the checkpoint directory that differ from the job's
 /// input.
 std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
@@ -54,16 +66,12 @@ std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
     if (const artifact::TreeEntry* given = input.find(entry.path);
         given != nullptr && *given == entry)
       continue;
-    wire::StoredFile stored;
-    stored.content = entry.link_target;
-    for (const artifact::Digest& chunk : entry.chunks) stored.content += chunk.bytes();
-    stored.holders = {self};
-    stored.is_from_checkpoint = true;
-    stored.is_declared = output.has_value();
-    files.push_back({checkpoint.attempt.task, output ? output->path : entry.path, entry.size_bytes,
-                     entry.mode, entry.mtime_ns, entry.type == artifact::EntryType::symlink, false,
-                     output ? output->attempt : checkpoint.attempt,
-                     std::optional(std::move(stored))});
+    wire::ResultFile& file = files.emplace_back(listed_entry(entry, self));
+    file.task = checkpoint.attempt.task;
+    file.attempt = output ? output->attempt : checkpoint.attempt;
+    if (output) file.path = output->path;
+    file.stored->value().is_from_checkpoint = true;
+    file.stored->value().is_declared = output.has_value();
   }
   return files;
 }
@@ -73,7 +81,7 @@ struct ChunkSource {
   artifact::Digest id;
   std::string directory;  ///< of the collected files; empty if the file is not among them
   std::uint64_t file_bytes = 0;
-  ContentId checkpoint;
+  ContentId tree;                ///< a checkpoint, or the submitted files
   bool is_saved_output = false;  ///< it is not in the checkpoint directory
 };
 
@@ -82,9 +90,7 @@ class BundleReading {
  public:
   BundleReading(const artifact::ChunkStore& store, ContentId tree,
                 std::shared_ptr<const artifact::Manifest> manifest)
-      : checkpoint_tree(std::move(tree)),
-        checkpoint_manifest(std::move(manifest)),
-        store_(&store) {}
+      : last_tree(std::move(tree)), last_manifest(std::move(manifest)), store_(&store) {}
 
   Status add(std::uint32_t position, const ChunkSource& source, const wire::ChunkLocation& location,
              bool verify) {
@@ -98,7 +104,7 @@ class BundleReading {
       else
         return std::move(read).error();
     }
-    if (!chunk && !source.checkpoint.empty()) chunk = read_checkpoint(source, location);
+    if (!chunk && !source.tree.empty()) chunk = read_from_tree(source, location);
     if (!chunk)
       unreadable_.push_back(position);
     else if (bundle_.has_room_for(*chunk))
@@ -115,8 +121,8 @@ class BundleReading {
 
   wire::ChunksAre response;
   std::vector<std::uint32_t> damaged;
-  ContentId checkpoint_tree;
-  std::shared_ptr<const artifact::Manifest> checkpoint_manifest;
+  ContentId last_tree;
+  std::shared_ptr<const artifact::Manifest> last_manifest;
 
  private:
   Result<artifact::Chunk> read_collected(const ChunkSource& source,
@@ -137,16 +143,16 @@ class BundleReading {
     return artifact::Chunk::verified(source.id, *std::move(bytes));
   }
 
-  std::optional<artifact::Chunk> read_checkpoint(const ChunkSource& source,
-                                                 const wire::ChunkLocation& location) {
-    if (checkpoint_tree != source.checkpoint) {
-      Result<artifact::Manifest> tree = load_tree(*store_, source.checkpoint);
+  std::optional<artifact::Chunk> read_from_tree(const ChunkSource& source,
+                                                const wire::ChunkLocation& location) {
+    if (last_tree != source.tree) {
+      Result<artifact::Manifest> tree = load_tree(*store_, source.tree);
       if (!tree.ok()) return std::nullopt;
-      checkpoint_tree = source.checkpoint;
-      checkpoint_manifest = std::make_shared<const artifact::Manifest>(std::move(tree).value());
+      last_tree = source.tree;
+      last_manifest = std::make_shared<const artifact::Manifest>(std::move(tree).value());
     }
     // The store also has the chunks of other users' jobs.
-    const artifact::TreeEntry* entry = checkpoint_manifest->find(
+    const artifact::TreeEntry* entry = last_manifest->find(
         source.is_saved_output ? tree_path_of({location.attempt, location.path}) : location.path);
     if (entry == nullptr || location.index >= entry->chunks.size() ||
         entry->chunks[location.index] != source.id)
@@ -218,6 +224,28 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
       std::move(done));
 }
 
+void ResultReader::list_source(const JobRecord& job, const Ticket& guard,
+                               std::function<void(Result<wire::Results>)> done) {
+  const ContentId& id = job.description->tree;
+  const bool is_kept = deps_.trees.is_pinned(id);
+  const Error absence = deps_.trees.is_restored()
+                            ? Error{Code::not_found, "the source is not stored on this peer"}
+                            : Error{Code::busy, "the peer is still starting"};
+  deps_.pool.ask(
+      guard,
+      [&store = deps_.store, id, is_kept, absence,
+       self = deps_.local.identity.peer]() -> Result<wire::Results> {
+        wire::Results listing;
+        if (id.empty()) return listing;
+        const Result<artifact::Manifest> tree = is_kept ? load_tree(store, id) : absence;
+        if (!tree.ok()) return tree.error();
+        for (const artifact::TreeEntry& entry : tree.value().entries)
+          listing.files.push_back(listed_entry(entry, self));
+        return listing;
+      },
+      std::move(done));
+}
+
 void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& guard,
                         std::function<void(Result<wire::ChunksAre>)> done) {
   const auto wanted = std::make_shared<const wire::ResultChunks>(std::move(**request.results));
@@ -247,9 +275,10 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
       source.file_bytes = results->files[*file].size_bytes;
     }
     bytes += source.directory.empty() ? artifact::chunk_size_bytes : source.file_bytes;
+    if (job != nullptr && *wanted->source) source.tree = job->description->tree;
     const command::Checkpoint* saved = job != nullptr ? job->latest_save_of(attempt.task) : nullptr;
-    if (saved == nullptr) continue;
-    source.checkpoint = saved->tree;
+    if (saved == nullptr || *wanted->source) continue;
+    source.tree = saved->tree;
     source.is_saved_output = !job->description->checkpoint->covers(path);
   }
   const auto reading = std::make_shared<BundleReading>(deps_.store, cached_tree_, cached_manifest_);
@@ -264,8 +293,8 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
         return success();
       },
       ticket_.guard([this, reading, wanted, done = std::move(done)](const Status& status) {
-        cached_tree_ = reading->checkpoint_tree;
-        cached_manifest_ = reading->checkpoint_manifest;
+        cached_tree_ = reading->last_tree;
+        cached_manifest_ = reading->last_manifest;
         for (const std::uint32_t i : reading->damaged)
           deps_.results.mark_damaged(wanted->job, wanted->locations[i].attempt,
                                      wanted->locations[i].path);

@@ -39,6 +39,11 @@ class ResultReader {
   void list(JobId job, std::optional<TaskRange> tasks, const Ticket& guard,
             std::function<void(wire::Results)> done);
 
+  /// Lists the files and directories that the job was submitted with. Code::not_found if this peer
+  /// does not keep them, and Code::busy if it does not know yet. `done` is called later.
+  void list_source(const JobRecord& job, const Ticket& guard,
+                   std::function<void(Result<wire::Results>)> done);
+
   /// Answers a request that has `results`. A file that turns out to be missing or damaged is marked
   /// in the store. `done` is never called within the call.
   void read(wire::FetchChunks request, bool compress, const Ticket& guard,
@@ -46,7 +51,7 @@ class ResultReader {
 
  private:
   Dependencies deps_;
-  /// The checkpoint that was read last: a download asks for it once for each bundle.
+  /// The tree that was read last: a download asks for it once for each bundle.
   ContentId cached_tree_;
   std::shared_ptr<const artifact::Manifest> cached_manifest_;
   Ticket ticket_;

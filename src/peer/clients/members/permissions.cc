@@ -112,9 +112,9 @@ bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::
   if (const auto* manifest = std::get_if<wire::FetchManifest>(&request))
     return uses_tree(job, manifest->tree);
   if (const auto* results = std::get_if<wire::AskResults>(&request))
-    return has_input_from(job, results->job);
+    return !*results->source && has_input_from(job, results->job);
   if (const auto* chunks = std::get_if<wire::FetchChunks>(&request))
-    return has_input_from(job, chunks->results->value().job);
+    return !*chunks->results->value().source && has_input_from(job, chunks->results->value().job);
   if (const auto* secrets = std::get_if<wire::AskSecrets>(&request))
     return secrets->request == job.request ||
            secrets->request == source_of_secrets(state, job).request;

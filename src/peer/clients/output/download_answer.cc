@@ -68,7 +68,7 @@ class FileAnswer : public AnsweringWith<DownloadContext> {
     if (const auto peer = far_file(session(), asked_.job, asked_.task, asked_.path))
       return ask(*peer);
     read_job_file(context().loose_files, asked_, ticket(), [this](Result<wire::FilePiece> piece) {
-      if (piece.ok()) return answer(std::move(piece).value());
+      if (piece.ok()) return send(std::move(piece).value());
       if (session().caller().is_peer || piece.error().code != Code::not_found ||
           context().results.newest_with(asked_.job, asked_.task, asked_.path))
         return refuse(piece.error());
@@ -77,6 +77,17 @@ class FileAnswer : public AnsweringWith<DownloadContext> {
   }
 
  private:
+  void send(wire::FilePiece piece) {
+    if (!*asked_.only_digest) return answer(std::move(piece));
+    context().loose_files.pool.ask(
+        ticket(),
+        [piece = std::move(piece)]() mutable {
+          piece.digest = ContentId(artifact::digest_of(std::exchange(piece.data, {})).bytes());
+          return std::move(piece);
+        },
+        [this](wire::FilePiece hashed) { answer(std::move(hashed)); });
+  }
+
   void ask(PeerId peer) {
     asked_there_ = context().far.ask(peer, asked_, [this, peer](Result<wire::Answer> said) {
       if (!said.ok())

@@ -10,6 +10,7 @@
 #include "peer/execution/output/job_end.h"
 #include "peer/results/loose_files.h"
 #include "peer/results/result_search.h"
+#include "peer/results/source_search.h"
 
 namespace gpl::peer {
 namespace {
@@ -77,6 +78,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
 
   void check() {
     if (has_started_) return;
+    if (*request_.source) return list_source();
     if (*request_.only_stored) return list({});
     const ClusterState* state = context().replicated.state();
     if (state == nullptr || !context().attempts.complete()) return;
@@ -128,6 +130,17 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
                           });
   }
 
+  void list_source() {
+    has_started_ = true;
+    const JobRecord* job = session().job_for(question(), request_.job, true);
+    if (job == nullptr) return;
+    source_search_.emplace(context().search, *context().replicated.known_state(), *job,
+                           !session().caller().is_peer, [this](Result<wire::Results> listing) {
+                             listing.ok() ? send(std::move(listing).value())
+                                          : refuse(listing.error());
+                           });
+  }
+
   void found(Result<MergedResults> merged) {
     if (!merged.ok() && merged.error().code == Code::busy)
       return answer(wire::Again{merged.error().message});
@@ -136,7 +149,9 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {
       const wire::ResultFile& file = results.files[i];
-      if (*file.stored && is_current_release()) continue;
+      // A client that has followed a running file also reads its end in pieces.
+      if (*file.stored && is_current_release() && !far_files.contains({file.task, file.path}))
+        continue;
       if (listed_by[i].value_or(context().local.identity.peer) == context().local.identity.peer)
         far_files.erase({file.task, file.path});
       else
@@ -165,6 +180,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
   bool has_started_ = false;
   std::optional<Moment> failing_since_;
   std::optional<ResultSearch> search_;
+  std::optional<SourceSearch> source_search_;
   std::optional<wire::Results> results_;  ///< while pages remain to be sent
   std::size_t sent_ = 0;                  ///< files
 };
