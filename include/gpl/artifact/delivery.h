@@ -42,6 +42,8 @@ struct Sparing {
   LinkRules links = {};
   /// Sorted paths that the job received after `since`, and that have not changed here afterwards.
   std::vector<std::string> replaceable = {};
+  /// A file that is a prefix of its new version is extended instead of replaced (ExtendableFile).
+  bool extends = false;
 };
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,

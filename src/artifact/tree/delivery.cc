@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 
+#include "gpl/artifact/extendable_file.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/name_collisions.h"
@@ -99,6 +100,22 @@ class Delivery {
     ::utimensat(to_.get(), path.c_str(), times, AT_SYMLINK_NOFOLLOW);
   }
 
+  /// Returns the target's file if the entry only adds to it.
+  std::optional<ExtendableFile> find_prefix(const Entry& entry, const std::string& to) const {
+    if (entry.type != EntryType::file) return std::nullopt;
+    std::optional<ExtendableFile> file = ExtendableFile::open(to, entry.path);
+    if (file && !file->is_prefix_of(open_entry(entry).get())) file.reset();
+    return file;
+  }
+
+  Status extend(const ExtendableFile& file, const Entry& entry) {
+    const posix::Fd from = open_entry(entry);
+    if (!from.valid()) return posix::io_error("cannot be read");
+    Status extended = file.append(from.get(), file.entry().size_bytes, entry.mode, entry.mtime_ns);
+    if (extended.ok()) copied_.emplace_back(entry.path, entry.path);
+    return extended;
+  }
+
   Status put(const Entry& entry, const std::string& suffix) {
     const posix::Fd parent = open_parent(to_.get(), entry.path);
     if (!parent.valid()) return refuse_parent();
@@ -135,6 +152,11 @@ class Delivery {
   }
 
  private:
+  posix::Fd open_entry(const Entry& entry) const {
+    return posix::Fd(posix::open_job_path(from_.get(), entry.path,
+                                          O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  }
+
   static Status refuse_parent() {
     if (errno == EXDEV || errno == ELOOP) {
       return Error{
@@ -173,8 +195,7 @@ class Delivery {
   }
 
   Status put_file(const Entry& entry, int parent, const std::string& name) {
-    const posix::Fd from(posix::open_job_path(from_.get(), entry.path,
-                                              O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    const posix::Fd from = open_entry(entry);
     struct stat status;
     if (!from.valid() || ::fstat(from.get(), &status) != 0)
       return posix::io_error("cannot be read");
@@ -223,10 +244,14 @@ Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Ent
   }
   Delivered delivered;
   for (const Entry& entry : entries) {
-    const bool spares = !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing);
+    const auto prefix = sparing.extends ? delivery.find_prefix(entry, to) : std::nullopt;
+    const bool spares =
+        !prefix && !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing);
     Status put = guard ? guard->claim(entry.path) : success();
     if (put.ok() && guard && spares) put = guard->claim(entry.path + sparing.suffix);
-    if (put.ok()) put = delivery.put(entry, spares ? sparing.suffix : "");
+    if (put.ok())
+      put = prefix ? delivery.extend(*prefix, entry)
+                   : delivery.put(entry, spares ? sparing.suffix : "");
     if (put.ok()) {
       delivered.done.push_back(entry);
       if (!spares && sparing.is_provisional && entry.type != EntryType::symlink)
