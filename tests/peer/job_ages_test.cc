@@ -59,29 +59,29 @@ TEST_CASE(
   const JobId runs = *scene.cluster.fine(scene.cluster.submit(one_task())).job;
   const JobId has_files = scene.ended(Instant{5});
   const JobId oldest = scene.ended(Instant{5});
-  for (std::size_t i = 0; i < JobAges::most_remembered; ++i) scene.ended(Instant{5});
+  for (std::size_t i = 0; i < HistoryLimits().jobs; ++i) scene.ended(Instant{5});
   scene.look(0);
-  CHECK(scene.prune({has_files}) == JobAges::most_remembered + 2);
+  CHECK(scene.prune({has_files}) == HistoryLimits().jobs + 2);
   CHECK(scene.cluster.state.find_job(runs) != nullptr);
   CHECK(scene.cluster.state.find_job(has_files) != nullptr);
   CHECK(scene.cluster.state.find_job(oldest) == nullptr);
-  CHECK(scene.prune({has_files}) == JobAges::most_remembered + 2);
+  CHECK(scene.prune({has_files}) == HistoryLimits().jobs + 2);
 }
 
 TEST_CASE("a long queue makes nobody forget what has ended") {
   AgesScene scene;
   scene.ended(Instant{5});
-  for (std::size_t i = 0; i < JobAges::most_remembered; ++i) scene.cluster.add(one_task());
-  CHECK(scene.prune() == JobAges::most_remembered + 1);
+  for (std::size_t i = 0; i < HistoryLimits().jobs; ++i) scene.cluster.add(one_task());
+  CHECK(scene.prune() == HistoryLimits().jobs + 1);
 }
 
 TEST_CASE("a long job that has just ended is the latest, whatever its number and its date") {
   AgesScene scene;
   const JobId longest = scene.cluster.add(one_task());
   const JobId oldest = scene.ended(Instant{5});
-  for (std::size_t i = 1; i < JobAges::most_remembered; ++i) scene.ended(Instant{5});
+  for (std::size_t i = 1; i < HistoryLimits().jobs; ++i) scene.ended(Instant{5});
   scene.cluster.fine(command::Cancel{longest, std::nullopt, Instant{1}});
-  CHECK(scene.prune() == JobAges::most_remembered);
+  CHECK(scene.prune() == HistoryLimits().jobs);
   CHECK(scene.cluster.state.find_job(longest) != nullptr);
   CHECK(scene.cluster.state.find_job(oldest) == nullptr);
 }

@@ -118,6 +118,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {RotateKey{}, "A"},
       {AskAuditTrail{}, "A"},
       {SetQuota{}, "A"},
+      {SetHistoryLimits{}, "A"},
       {AskUsage{}, "AUXOP"},
       {AskPools{}, "AUXOP"},
       {AskStatistics{}, "AUXOP"},

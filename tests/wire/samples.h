@@ -159,6 +159,7 @@ inline std::vector<Command> sample_commands() {
       command::PlaceAhead{peer, fence.placing(), {JobId{13}, JobId{14}}, at},
       command::SetGpuIdleness{
           fence.placing(), {GpuIdleness::Stage::warned, seconds(1), JobId{13}}, at},
+      command::SetHistoryLimits{seconds(7200), 5000, at},
   };
 }
 

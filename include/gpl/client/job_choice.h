@@ -45,6 +45,8 @@ bool is_job_name(const std::string& word);
 
 /// One selector for all of them, which ascend: "3-5,9,14.17".
 std::string selector_of(const std::vector<ChosenJob>& jobs);
+/// The selector of the job or tasks that produce an input.
+std::string selector_of(const JobInput& input);
 
 /// What was waited for, and how it has ended; nothing: not by then.
 struct EndedChoice {
@@ -64,6 +66,9 @@ struct JobScope {
   bool details = false;   ///< with the descriptions
   /// Takes what names no job, and the others are chosen; without it that is an error.
   std::vector<Error>* missing = nullptr;
+  bool records = false;  ///< with `details`: also packages and GPUs, for provenance.h
+  /// For destructive commands: a name that several ended jobs share does not mean the newest.
+  bool needs_unique_name = false;
 };
 
 /// The questions for a selector. A number names a job whosever it is.
@@ -74,7 +79,8 @@ wire::ListJobs ask_about(JobId job);
 
 /// All jobs of some queries, by id, each once.
 Result<std::vector<wire::JobSummary>> list_jobs(Session& session,
-                                                std::vector<wire::JobQuery> queries, bool details);
+                                                std::vector<wire::JobQuery> queries, bool details,
+                                                bool records = false);
 
 /// What is meant by the words of a command line, one selector each ("5", "1-3,8", "5.17", "last",
 /// "all", a name), by id. Code::invalid for what is no selector; Code::not_found when a selector

@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
+#include "gpl/core/run_record.h"
 #include "gpl/core/service_state.h"
 #include "gpl/core/time.h"
 
@@ -95,6 +97,7 @@ struct StoredTasks {
   Hint<4, MoreCopies> more_output = {};  ///< besides `output_copy`
   Hint<4, MoreCopies> more_files = {};   ///< besides `files_copy`
   Hint<4, MoreCopies> all_files = {};  ///< those of the files' copies that have the undeclared ones
+  Hint<4, std::uint32_t> setup = {};   ///< as in PlacedTasks
   friend bool operator==(const StoredTasks&, const StoredTasks&) = default;
 };
 
@@ -152,6 +155,9 @@ struct JobRecord {
   Hint<4, std::vector<PeerId>> input_copies = {};  ///< hold its trees and secrets, besides its home
   Hint<4, std::vector<PeerId>> full_peers = {};    ///< had no room for a copy of its data
   Hint<4, std::vector<EnvironmentBuild>> builds = {};  ///< one for each peer, oldest first
+  /// The distinct setups of its attempts, in order of first use. Read ClusterState::run_record.
+  Hint<4, std::vector<AttemptSetup>> setups = {};
+  Hint<4, Boxed<PackageRecord>> packages = {};
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.
@@ -229,6 +235,9 @@ struct PlacedTasks {
   /// takes over the allocation, `placed_at` becomes that time.
   Hint<4, AttemptId> slot = {};
   Hint<4, GpuIdleness> idleness = {};  ///< the stage `stopping` implies `is_preempted`
+  /// Its position in JobRecord::setups, from 1. 0: it has not started, or has no GPUs and no
+  /// environment of the worker. A position beyond the end is unknown.
+  Hint<4, std::uint32_t> setup = {};
 
   PlacingName slot_name() const { return {name.epoch, slot.is_default() ? name.attempt : *slot}; }
   Fence attempt_at(TaskId task) const { return {name.epoch, name.attempt, task}; }
@@ -264,6 +273,7 @@ struct StateCounters {
   FeatureLevel feature_level = first_feature_level;
   std::uint64_t digest = 0;
   std::vector<RequestId> withdrawn = {};  ///< before their submits came: the latest
+  Since<4, HistoryLimits> history = {};
   friend bool operator==(const StateCounters&, const StateCounters&) = default;
 };
 struct JobsPart {
@@ -440,6 +450,13 @@ class ClusterState {
   std::optional<Instant> ready_at(JobId id) const;
   /// The services that have not ended, by name. During an update, a name has several versions.
   const std::set<std::pair<std::string, JobId>>& services() const;
+
+  // History.
+  const HistoryLimits& history_limits() const;
+  /// Takes time in proportion to the job's assignments.
+  RunRecord run_record(const JobRecord& job) const;
+  /// Returns PackageRecord::list, or "" if no job of this submitter has one with this digest.
+  std::string_view package_list(const Submitter& submitter, const std::string& digest) const;
 
   // Fair share.
   const Accounts& accounts() const;

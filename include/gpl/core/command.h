@@ -51,6 +51,7 @@ struct Submit {
   JobDescription job;
   std::vector<Placing> placings;
   Instant at;
+  Hint<4, std::string> packages = {};  ///< PackageRecord::list, if the state lacks it
   friend bool operator==(const Submit&, const Submit&) = default;
 };
 /// Not of a job that is held, or blocked by a dependency; at most as many placings of an array at a
@@ -337,6 +338,15 @@ struct SetGpuIdleness {
   friend bool operator==(const SetGpuIdleness&, const SetGpuIdleness&) = default;
 };
 
+/// Changes the given members of the cluster's HistoryLimits. The leader applies them with Prune.
+struct SetHistoryLimits {
+  static constexpr FeatureLevel added_in = 4;
+  std::optional<Duration> age;
+  std::optional<std::uint64_t> jobs;
+  Instant at;
+  friend bool operator==(const SetHistoryLimits&, const SetHistoryLimits&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -359,7 +369,7 @@ struct Commands
                    command::SetReadiness, command::ReplaceReplicas, command::Wake,
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
                    command::RecordAction, command::ChangePool, command::PlaceAhead,
-                   command::SetGpuIdleness> {};
+                   command::SetGpuIdleness, command::SetHistoryLimits> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

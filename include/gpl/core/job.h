@@ -45,6 +45,7 @@ struct JobInput {
   JobId job;                                           ///< must be among JobDescription::after
   std::string path;                                    ///< relative to that job's directory
   std::string name;  ///< where it appears, relative to this job's directory
+  Since<4, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks
   friend bool operator==(const JobInput&, const JobInput&) = default;
 };
 

@@ -54,6 +54,7 @@ struct LocalPython {
       sources;  ///< outside of these: of editable installs, and what .pth files add
   std::string
       interpreter;  ///< the installation of a venv's, if it runs wherever it lies (uv's builds)
+  std::string package_list = {};  ///< as in PackageRecord
 };
 /// The one at `path`, a folder or an interpreter. Nothing where there is none that can run.
 std::optional<LocalPython> read_python(const std::string& path, const EnvironmentSearch& search);

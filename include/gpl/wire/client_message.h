@@ -16,6 +16,7 @@
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/requirement.h"
+#include "gpl/core/run_record.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/keeper_message.h"
 #include "gpl/wire/load_message.h"
@@ -70,6 +71,7 @@ struct SubmitJob {
   std::vector<Secret> secrets;
   bool attached = false;
   bool again = false;  ///< it was asked before: what became of it is told, not what would now
+  Hint<4, std::string> packages = {};  ///< PackageRecord::list of its Python environment
 };
 
 /// How much of a task's stream the client has already.
@@ -121,6 +123,7 @@ struct ListJobs {
   std::vector<JobQuery> queries;
   bool details = false;  ///< with the descriptions
   Since<3, Boxed<JobFilter>> filter = {};
+  Hint<4, bool> records = {};  ///< with `details`: also JobSummary::record
 };
 /// Answered with ClusterStatus.
 struct AskCluster {};
@@ -156,6 +159,10 @@ struct RerunJob {
   /// `resumes` are then ignored.
   Since<4, Boxed<JobDescription>> description = {};
   Since<4, std::vector<Secret>> secrets = {};  ///< of `description`
+  /// If set, `description` may also name trees that the client has uploaded. Its `tree` has only
+  /// new files, to which the peer adds those of the original tree that are not under these paths.
+  Since<4, Boxed<std::vector<std::string>>> replaced_paths = {};
+  Hint<4, std::string> packages = {};  ///< as in SubmitJob
 };
 /// To the process group of a task that runs.
 struct SignalTask {
@@ -381,6 +388,13 @@ struct HandOver {
   std::vector<HandedAttempt> attempts;
 };
 
+/// Only for administrators. See command::SetHistoryLimits. Answered with Done or Refused.
+struct SetHistoryLimits {
+  static constexpr FeatureLevel added_in = 4;
+  std::optional<Duration> age;
+  std::optional<std::uint64_t> jobs;
+};
+
 struct Questions
     : Alternatives<Hello, AskChunks, PutChunks, PutManifest, CommitTree, SubmitJob, Follow, Taken,
                    WaitFor, ListJobs, AskCluster, AskExplanation, CancelJob, HoldJob, ReleaseJob,
@@ -392,7 +406,8 @@ struct Questions
                    OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
-                   AskResources, KeepResources, AskStatistics, RecordCheckpoint> {};
+                   AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits> {
+};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -488,7 +503,10 @@ struct JobSummary {
   Hint<3, Boxed<ServiceSummary>> service = {};
   /// The places where it kept failing although it works elsewhere.
   Hint<4, std::vector<FailingPlace>> failing_places = {};
-  Hint<4, JobId> build = {};  ///< the latest job that builds or built its locked environment
+  Hint<4, JobId> build = {};         ///< the latest job that builds or built its locked environment
+  Hint<4, std::string> folder = {};  ///< JobSpec::folder, in a JobList, if the client may read it
+  Hint<4, bool> is_call = {};        ///< of a Python function; in a JobList
+  Hint<4, Boxed<RunRecord>> record = {};  ///< only together with `description`
 };
 struct JobList {
   std::vector<JobSummary> jobs;
@@ -529,6 +547,7 @@ struct ClusterStatus {
   Hint<3, FeatureLevel> feature_level = {};   ///< of the cluster
   Hint<4, std::uint64_t> single_copies = {};  ///< items that should have two holders and have one
   Hint<4, bool> cannot_recover = {};  ///< the client may not run `gpl peers recover` on this peer
+  Hint<4, HistoryLimits> history = {};
 };
 struct Explained {
   Explanation explanation;

@@ -483,6 +483,7 @@ void TransferWatch::stop() {
 wire::SubmitJob Submission::question(bool attached) const {
   wire::SubmitJob question{id_, request_.job, request_.secrets, attached};
   question.job.parent = enclosing_job();
+  if (request_.python) question.packages = request_.python->package_list;
   return question;
 }
 

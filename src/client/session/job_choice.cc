@@ -146,7 +146,8 @@ void prefetch_listings(Session& session, std::span<const std::string> words,
   std::vector<wire::Question> listings;
   for (const std::string& word : words)
     if (const auto number = number_in<std::uint64_t>(word))
-      listings.emplace_back(wire::ListJobs{ask_about(JobId{*number}).queries, scope.details});
+      listings.emplace_back(
+          wire::ListJobs{ask_about(JobId{*number}).queries, scope.details, {}, scope.records});
   session.prefetch(listings);
 }
 
@@ -262,16 +263,24 @@ std::string selector_of(const std::vector<ChosenJob>& jobs) {
   return text;
 }
 
+std::string selector_of(const JobInput& input) {
+  std::vector<ChosenJob> producer(1);
+  producer.front().job.id = input.job;
+  producer.front().tasks = *input.tasks;
+  return selector_of(producer);
+}
+
 wire::ListJobs ask_about(JobId job) { return {{{Which::range, job, job, true}}, false}; }
 
 Result<std::vector<wire::JobSummary>> list_jobs(Session& session,
-                                                std::vector<wire::JobQuery> queries, bool details) {
+                                                std::vector<wire::JobQuery> queries, bool details,
+                                                bool records) {
   std::map<JobId, wire::JobSummary> jobs;
   const auto some =
       queries.begin() + static_cast<std::ptrdiff_t>(std::min(queries.size(), at_a_time));
   std::optional<Error> refused;
   bool complete = false;
-  const wire::ListJobs question{{queries.begin(), some}, details};
+  const wire::ListJobs question{{queries.begin(), some}, details, {}, records};
   const Asked asked = session.ask(
       question,
       [&](wire::Answer&& answer) {
@@ -290,7 +299,7 @@ Result<std::vector<wire::JobSummary>> list_jobs(Session& session,
   if (!waited.ok()) return std::move(waited).error();
   if (refused) return std::move(*refused);
   if (some != queries.end()) {
-    auto rest = list_jobs(session, {some, queries.end()}, details);
+    auto rest = list_jobs(session, {some, queries.end()}, details, records);
     if (!rest.ok()) return rest;
     for (const wire::JobSummary& job : rest.value()) jobs.emplace(job.id, job);
   }
@@ -313,8 +322,8 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     if (!selector.ok()) return std::move(selector).error();
     const bool names_tasks = is_job_name(word) ? selector.value().ranges.front().tasks.has_value()
                                                : word.find('.') != std::string::npos;
-    Result<std::vector<wire::JobSummary>> jobs =
-        list_jobs(session, queries_of(selector.value(), scope), scope.details || names_tasks);
+    Result<std::vector<wire::JobSummary>> jobs = list_jobs(
+        session, queries_of(selector.value(), scope), scope.details || names_tasks, scope.records);
     if (!jobs.ok()) return std::move(jobs).error();
     const std::size_t missed = missing.size();
     // Of a range those that there are; one that was named by its number has to be there.

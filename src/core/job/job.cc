@@ -100,6 +100,9 @@ Status validate_inputs(const JobSpec& spec) {
   if (!inputs.empty() && spec.staging == StagingMode::none)
     return invalid_job("data: the files of another job cannot be staged with --no-stage");
   for (const JobInput& input : inputs) {
+    if (const std::optional<TaskRange>& tasks = *input.tasks;
+        tasks && (tasks->first > tasks->last || tasks->last.value > last_task))
+      return invalid_job("data: invalid range of tasks");
     for (const std::string* path : {&input.path, &input.name}) {
       if (path->size() > JobInput::max_path_bytes)
         return invalid_job("data: a path is longer than " +

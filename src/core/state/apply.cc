@@ -13,6 +13,7 @@
 #include "core/roster/roster_change.h"
 #include "core/state/account_change.h"
 #include "core/state/outcome_text.h"
+#include "core/state/run_records.h"
 #include "core/state/service_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
@@ -318,6 +319,7 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   StateChange change(state, effect.applied, submit.at);
   if (is_service(submit.job)) job.service->emplace().person = person_of_service(state, submit);
   for (const ServiceUse& use : *submit.job.services) job.awaited_services->push_back(use.name);
+  run_records::add_packages(state, job, *submit.packages);
   change.add_job(std::move(job));
   ServiceChange(change).submitted(*effect.applied.job);
   for (const command::Placing& placing : submit.placings) {

@@ -600,7 +600,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged,
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
-                    job.input_copies, job.full_peers, job.builds);
+                    job.input_copies, job.full_peers, job.builds, job.setups, job.packages);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -46,7 +46,7 @@ inline bool alike(const StoredTasks& a, const StoredTasks& b) {
   return a.placing == b.placing && a.worker == b.worker && a.results == b.results &&
          a.output_copy == b.output_copy && a.files_copy == b.files_copy &&
          a.more_output == b.more_output && a.more_files == b.more_files &&
-         a.all_files == b.all_files;
+         a.all_files == b.all_files && a.setup == b.setup;
 }
 inline void absorb(WaitingTasks&, const WaitingTasks&) {}
 inline void absorb(EndedTasks& into, const EndedTasks& other) {
@@ -165,6 +165,8 @@ struct StateIndex {
   std::set<std::pair<std::string, JobId>> services;         ///< that have not ended, by name
   std::set<std::pair<std::string, JobId>> service_waiters;  ///< JobRecord::awaited_services
   std::set<std::string> changed_services;  ///< by the current command; empty between commands
+  /// The jobs with a PackageRecord, by submitter and digest. The first of each set has the list.
+  std::map<std::pair<Submitter, std::string>, std::set<JobId>> package_users;
 
   /// A job that has not ended.
   void add_live(const JobRecord& job);

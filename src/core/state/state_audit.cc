@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "core/state/account_change.h"
+#include "core/state/run_records.h"
 #include "core/state/state_change.h"
 #include "core/state/stored_tasks.h"
 #include "gpl/core/command.h"
@@ -42,6 +43,7 @@ Status audit_counters(const StateCounters& counters) {
                                         ", but this version of gpl supports levels up to " +
                                         std::to_string(newest_feature_level)};
   if (counters.feature_level == 0) return wrong("its feature level is 0");
+  if (!validate(*counters.history).ok()) return wrong("its history limits are out of range");
   if (counters.next_job == JobId{} || counters.next_job.value > last_id ||
       counters.next_attempt == AttemptId{} || counters.next_attempt.value > last_id)
     return wrong("its job and assignment counters are out of range");
@@ -363,6 +365,7 @@ void build_index(State& state) {
     index.loads.emplace(peer->id, PeerLoad{});
   for (const JobRecord* job = state.jobs.first(); job; job = state.jobs.after(job->id)) {
     index.add_live(*job);
+    run_records::index_packages(state, *job);
     job->has_ended() ? index.end(*job) : file_in_queue(state, *job);
   }
   for (const PlacedTasks* placed = state.placed.first(); placed;

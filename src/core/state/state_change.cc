@@ -16,6 +16,7 @@
 #include "core/state/dependencies.h"
 #include "core/state/failure_change.h"
 #include "core/state/outcome_text.h"
+#include "core/state/run_records.h"
 #include "core/state/service_change.h"
 #include "core/state/slot_change.h"
 #include "core/state/stored_tasks.h"
@@ -150,6 +151,8 @@ void StateChange::start(const PlacedTasks& placed, TaskId task, Instant at) {
   const JobId job = placed.job;
   const AttemptId id = placed.name.attempt;
   stored_tasks::record_peer(state_, placed);
+  const std::uint32_t setup = run_records::record_setup(state_, placed);
+  state_.placed.write(id).setup = setup;
   state_.placed.write(id).begun = PlacedTasks::Begun{task, at};
   note_run(job, {task, task}, id);
 }
@@ -664,6 +667,7 @@ void StateChange::forget(JobId job) {
   take_runs(state_.ended, job, tasks);
   take_runs(state_.retried, job, tasks);
   stored_tasks::erase(state_, record);
+  run_records::remove_packages(state_, record);
   auto& fenced = state_.index.fenced;
   for (auto at = fenced.lower_bound({job, TaskId{}, AttemptId{}});
        at != fenced.end() && std::get<JobId>(*at) == job; at = fenced.erase(at))

@@ -5,6 +5,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/state/run_records.h"
 #include "core/state/state_change.h"
 
 namespace gpl {
@@ -120,7 +121,8 @@ void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
   keep_earlier_attempts(state, placed.job,
                         replaces_gang ? tasks_of(job->description->shape) : tasks, placed.name);
   if (replaces_gang) erase(state, *state.jobs.find(placed.job));
-  const StoredTasks row{placed.job, tasks, placed.name, holder, results};
+  StoredTasks row{placed.job, tasks, placed.name, holder, results};
+  row.setup = run_records::record_setup(state, placed);
   replace_rows(state, row);
   index(state, row);
 }

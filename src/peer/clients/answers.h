@@ -128,6 +128,8 @@ void tell_audit_trail(const MembersContext& context, ClientSession& session,
 // usage_answer.cc: quotas and usage.
 void set_quota(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
                const wire::SetQuota& asked);
+void set_history_limits(const UsageContext& context, ClientSession& session,
+                        const OpenQuestion& question, const wire::SetHistoryLimits& asked);
 void report_usage(const UsageContext& context, ClientSession& session,
                   const OpenQuestion& question);
 

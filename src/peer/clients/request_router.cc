@@ -282,6 +282,9 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
                                {{"", own_gang_key(session_context_.mesh.options(), asked.gang)}}});
           },
           [&](const wire::SetQuota& asked) { set_quota(usage_context_, session, question, asked); },
+          [&](const wire::SetHistoryLimits& asked) {
+            set_history_limits(usage_context_, session, question, asked);
+          },
           [&](const wire::AddPool& asked) { add_pool(pools_context_, session, question, asked); },
           [&](const wire::ControlPool& asked) {
             control_pool(pools_context_, session, question, asked);

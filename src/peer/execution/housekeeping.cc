@@ -37,7 +37,7 @@ void Housekeeping::look() {
       if (!deps_.disk.shortage()) made_room_.cancel();
     }));
   }
-  deps_.eviction.check([this](JobId job) { return ages_.is_old(job); });
+  deps_.eviction.check([this](JobId job) { return may_lose_files(job); });
   prune();
 }
 
@@ -74,8 +74,13 @@ void Housekeeping::each_hour() {
       Pool::Length::lengthy);
 }
 
-/// Jobs are remembered for a week after their end, and as long as a peer keeps files of theirs; of
-/// very many the latest. What is passed over is looked at again in the next hour.
+bool Housekeeping::may_lose_files(JobId job) const {
+  const ClusterState* state = deps_.replicated.known_state();
+  return state != nullptr && ages_.is_old(job, file_retention(state->history_limits()));
+}
+
+/// Jobs are kept within the history limits, and for as long as a peer keeps files of theirs. A job
+/// that is skipped is checked again in the next hour.
 void Housekeeping::prune() {
   const ClusterState* state = deps_.replicated.known_state();
   if (state == nullptr || !deps_.replicated.consensus().leads() || pruning_) return;
@@ -102,7 +107,7 @@ void Housekeeping::prune() {
   if (pruning_->awaited == 0) deps_.local.loop.post(ticket_.guard([this] { propose_pruning(); }));
 }
 
-/// Of a peer that does not say: what ran there, for its week.
+/// If the peer does not respond, the jobs that ran there are kept for as long as files would be.
 void Housekeeping::spare_kept(PeerId peer, const Result<wire::Answer>& said) {
   if (const auto* kept = said.ok() ? std::get_if<wire::KeptJobs>(&said.value()) : nullptr) {
     const std::set<JobId> spared(kept->jobs.begin(), kept->jobs.end());
@@ -118,7 +123,7 @@ void Housekeeping::spare_kept(PeerId peer, const Result<wire::Answer>& said) {
           [&](const StoredTasks& row) { return *row.results.holder == peer; });
     };
     return job == nullptr ||
-           (!ages_.is_old(id) &&
+           (!may_lose_files(id) &&
             (job->ran_on == name || has_adopted() || std::ranges::count(job->workers, peer) > 0 ||
              (job->gang && std::ranges::count(job->gang->peers, name) > 0)));
   });

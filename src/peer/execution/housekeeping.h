@@ -54,6 +54,7 @@ class Housekeeping {
 
  private:
   void each_hour();
+  bool may_lose_files(JobId job) const;
   void prune();
   void spare_kept(PeerId peer, const Result<wire::Answer>& said);
   void propose_pruning();

@@ -18,7 +18,6 @@ namespace {
 constexpr const char* ages_file = "ended";
 constexpr std::size_t most_ages_bytes = std::size_t{256} << 20U;
 constexpr std::size_t most_jobs = 10'000'000;  // a damaged file must not take the memory
-constexpr Duration remembered_for = seconds(std::int64_t{7} * 24 * 3600);
 
 }  // namespace
 
@@ -50,10 +49,9 @@ Status JobAges::look(const std::optional<FrozenState>& state, const std::vector<
   return save(folder.value().get());
 }
 
-bool JobAges::is_old(JobId job) const {
+bool JobAges::is_old(JobId job, Duration age) const {
   const auto ended = ended_.find(job);
-  return ended != ended_.end() &&
-         uptime_.count_ms - ended->second.count_ms >= remembered_for.count_ms;
+  return ended != ended_.end() && uptime_.count_ms - ended->second.count_ms >= age.count_ms;
 }
 
 std::vector<JobId> JobAges::forgettable(const ClusterState& state,
@@ -61,10 +59,11 @@ std::vector<JobId> JobAges::forgettable(const ClusterState& state,
                                         const std::function<bool(JobId)>& has_files) const {
   std::vector<JobId> jobs;
   const ClusterState::Ends& ends = state.ends();
+  const HistoryLimits& limits = state.history_limits();
   auto at = ends.upper_bound(after);
   for (std::size_t count = 0; count < command::Prune::most_jobs && at != ends.end(); ++count) {
     const auto& [number, job] = *at;
-    if (ends.rbegin()->first - number < most_remembered && !is_old(job)) break;
+    if (ends.rbegin()->first - number < limits.jobs && !is_old(job, limits.age)) break;
     if (!has_files(job)) jobs.push_back(job);
     after = *at++;
   }

@@ -27,13 +27,12 @@ class JobAges {
   /// passes.
   Status look(const std::optional<FrozenState>& state, const std::vector<JobId>& kept,
               const probe::BootMoment& now = probe::boot_moment());
-  /// It ended a week ago, or earlier.
-  bool is_old(JobId job) const;
-  /// For command::Prune: of the next ends behind `after`, which is moved on, those that are old or
-  /// have `most_remembered` later ones, and no files here. It stays when there are no more.
+  /// Whether it ended at least `age` ago.
+  bool is_old(JobId job, Duration age = HistoryLimits().age) const;
+  /// For command::Prune: the next ended jobs behind `after` that exceed the state's history limits
+  /// and have no files here. Advances `after`, unless there are no more.
   std::vector<JobId> forgettable(const ClusterState& state, ClusterState::Ends::value_type& after,
                                  const std::function<bool(JobId)>& has_files) const;
-  static constexpr std::size_t most_remembered = 20'000;
 
  private:
   Status load(int folder);

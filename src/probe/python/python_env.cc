@@ -54,6 +54,15 @@ std::string packages_of(const SystemRoot& root, const PythonInstallation& instal
   return digest;
 }
 
+std::string list_package_versions(const InstalledPackages& packages,
+                                  const std::vector<CondaRecord>& conda) {
+  std::set<std::string> lines;
+  for (const Distribution& each : packages.distributions)
+    lines.insert(each.name + " " + each.version);
+  for (const CondaRecord& each : conda) lines.insert(each.name + " " + each.version);
+  return joined({lines.begin(), lines.end()}, "\n");
+}
+
 // Triton compiles against the headers of the real interpreter, not those of a venv.
 bool has_headers(const SystemRoot& root, const PythonInstallation& installation) {
   const std::filesystem::path program = root.real_path(installation.python).value_or("");
@@ -177,6 +186,7 @@ class EnvironmentFinder {
     if (!root_.is_file(installation.root + "/pyvenv.cfg"))
       local.kind =
           installation.is_conda ? LocalPython::Kind::conda : LocalPython::Kind::installation;
+    local.package_list = list_package_versions(packages, conda);
     local.sources = sources_of(root_, installation, packages);
     local.sites = std::move(installation.sites);
     // cpython-3.12.4-linux-x86_64-gnu: python-build-standalone, as uv names it.

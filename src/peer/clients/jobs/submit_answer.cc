@@ -191,9 +191,11 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     if (!context().log_keys.seal(*state, std::get<command::Submit>(admitted).job.spec))
       return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
     Command command = std::move(std::get<command::Submit>(admitted));
+    if (lacks_package_list(*state)) std::get<command::Submit>(command).packages = asked_.packages;
     // In the log it is one of a list: a byte more.
     if (wire::encode(command).size() >= raft::entry_limit_bytes) {
-      // The name must not push a job over the limit.
+      // The name and the packages must not push a job over the limit.
+      std::get<command::Submit>(command).packages->clear();
       std::get<command::Submit>(command).job.submitted_by->clear();
       if (const std::size_t bytes = wire::encode(command).size(); bytes >= raft::entry_limit_bytes)
         return refuse(too_long(bytes));
@@ -210,6 +212,12 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
           if (kept.ok() && context.replicated.is_open())
             propose_submit(context, command, [](const auto&) {});
         });
+  }
+
+  bool lacks_package_list(const ClusterState& state) const {
+    const JobPython* python = asked_.job.requirement.python.get();
+    return python != nullptr && asked_.packages->size() <= PackageRecord::max_list_bytes &&
+           state.package_list(session().submitter(), python->environment.packages).empty();
   }
 
   void propose(Command command) {

@@ -42,49 +42,53 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
                       name_of_job(id) + " of " + *job->submitter.person};
   };
   return std::visit(
-      Overloaded{[&](const wire::DrainPeer& drain) { return on_peer("drain", drain); },
-                 [&](const wire::ResumePeer& resume) { return on_peer("resume", resume); },
-                 [&](const wire::ForgetPeer& forget) { return on_cluster("forget", forget.peer); },
-                 [&](const wire::SetQuota& quota) {
-                   return on_cluster("quota", format_quota_change(quota.change));
-                 },
-                 [&](const wire::AddPool& add) {
-                   return add.definition ? on_cluster("add", "pool " + add.definition->name)
-                                         : Event();
-                 },
-                 [&](const wire::ControlPool& control) {
-                   const ClusterState* state = context.replicated.known_state();
-                   const PoolRecord* pool =
-                       state != nullptr ? state->find_pool(control.id) : nullptr;
-                   const auto action = std::min(control.action, wire::ControlPool::Action::remove);
-                   return pool != nullptr ? on_cluster(std::string(enumerator_name(action)),
-                                                       "pool " + pool->definition.name)
-                                          : Event();
-                 },
-                 [&](const wire::RecoverCluster&) { return on_cluster("recover", ""); },
-                 [&](const wire::AskData& data) {
-                   return data.action == wire::AskData::Action::list
-                              ? Event()
-                              : on_cluster(std::string(enumerator_name(data.action)),
-                                           *data.all_unused
-                                               ? "unused data"
-                                               : "data " + hex_of_bytes(data.tree.substr(0, 6)));
-                 },
-                 [&](const wire::CancelJob& cancel) { return on_job("cancel", cancel.job); },
-                 [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },
-                 [&](const wire::ReleaseJob& release) { return on_job("release", release.job); },
-                 [&](const wire::ModifyJob& modify) { return on_job("modify", modify.job); },
-                 [&](const wire::ForgetJob& forget) { return on_job("forget", forget.job); },
-                 [&](const wire::SignalTask& signal) { return on_job("signal", signal.job); },
-                 [&](const wire::ExecInTask& exec) { return on_job("exec", exec.job); },
-                 [&](const wire::RerunJob& rerun) { return on_job("rerun", rerun.job); },
-                 [&](const wire::SubmitJob& submit) {
-                   const ServiceOptions* service = service_of(submit.job);
-                   return service != nullptr && service->updates_any_owner
-                              ? on_cluster("serve", "service " + submit.job.spec.name)
-                              : Event();
-                 },
-                 [](const auto&) { return Event(); }},
+      Overloaded{
+          [&](const wire::DrainPeer& drain) { return on_peer("drain", drain); },
+          [&](const wire::ResumePeer& resume) { return on_peer("resume", resume); },
+          [&](const wire::ForgetPeer& forget) { return on_cluster("forget", forget.peer); },
+          [&](const wire::SetQuota& quota) {
+            return on_cluster("quota", format_quota_change(quota.change));
+          },
+          [&](const wire::SetHistoryLimits& set) {
+            return on_cluster("keep", "history" +
+                                          (set.jobs ? " of " + counted(*set.jobs, "job") : "") +
+                                          (set.age ? " for " + format_duration(*set.age) : ""));
+          },
+          [&](const wire::AddPool& add) {
+            return add.definition ? on_cluster("add", "pool " + add.definition->name) : Event();
+          },
+          [&](const wire::ControlPool& control) {
+            const ClusterState* state = context.replicated.known_state();
+            const PoolRecord* pool = state != nullptr ? state->find_pool(control.id) : nullptr;
+            const auto action = std::min(control.action, wire::ControlPool::Action::remove);
+            return pool != nullptr ? on_cluster(std::string(enumerator_name(action)),
+                                                "pool " + pool->definition.name)
+                                   : Event();
+          },
+          [&](const wire::RecoverCluster&) { return on_cluster("recover", ""); },
+          [&](const wire::AskData& data) {
+            return data.action == wire::AskData::Action::list
+                       ? Event()
+                       : on_cluster(std::string(enumerator_name(data.action)),
+                                    *data.all_unused
+                                        ? "unused data"
+                                        : "data " + hex_of_bytes(data.tree.substr(0, 6)));
+          },
+          [&](const wire::CancelJob& cancel) { return on_job("cancel", cancel.job); },
+          [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },
+          [&](const wire::ReleaseJob& release) { return on_job("release", release.job); },
+          [&](const wire::ModifyJob& modify) { return on_job("modify", modify.job); },
+          [&](const wire::ForgetJob& forget) { return on_job("forget", forget.job); },
+          [&](const wire::SignalTask& signal) { return on_job("signal", signal.job); },
+          [&](const wire::ExecInTask& exec) { return on_job("exec", exec.job); },
+          [&](const wire::RerunJob& rerun) { return on_job("rerun", rerun.job); },
+          [&](const wire::SubmitJob& submit) {
+            const ServiceOptions* service = service_of(submit.job);
+            return service != nullptr && service->updates_any_owner
+                       ? on_cluster("serve", "service " + submit.job.spec.name)
+                       : Event();
+          },
+          [](const auto&) { return Event(); }},
       request);
 }
 

@@ -58,7 +58,7 @@ unsigned audience_of(const T& request) {
   else if constexpr (is_one_of<T, AskData, ForgetPeer, RecoverCluster, AskPoolLog>)
     return audience::admins;
   else if constexpr (is_one_of<T, InviteMember, EnrolMachine, RevokeMember, RotateKey,
-                               AskAuditTrail, SetQuota, AddPool, ControlPool>)
+                               AskAuditTrail, SetQuota, SetHistoryLimits, AddPool, ControlPool>)
     return audience::admin;
   else {
     static_assert(is_one_of<T, RedeemTicket>);

@@ -79,6 +79,10 @@ wire::JobNotes notes_here(const StatusContext& context, JobId job, bool details)
   notes.kept_bytes = usage.bytes;
   notes.stores_files = context.results.has_job(job);
   notes.kept_until = usage.kept_until;
+  // A manifest has the default age, which the history limits can only extend.
+  if (const ClusterState* known = context.replicated.known_state(); known && notes.kept_until)
+    notes.kept_until->since_epoch_ms +=
+        file_retention(known->history_limits()).count_ms - HistoryLimits().age.count_ms;
   notes.unsaved = context.checkpoints.trouble_of(job);
   notes.client_gone = context.watch.is_client_gone(job);
   // Before the keeper has told what there is it may be anything: who asks for it waits for that.
@@ -210,10 +214,11 @@ class NotesAnswer : public AnsweringWith<StatusContext> {
 class ListAnswer : public NotesAnswer {
  public:
   ListAnswer(ClientSession& session, OpenQuestion question, const StatusContext& context,
-             Selection selection, bool details)
+             Selection selection, bool details, bool records)
       : NotesAnswer(session, std::move(question), context),
         selection_(std::move(selection)),
-        details_(details) {}
+        details_(details),
+        records_(records) {}
 
   void begin() override {
     const ClusterState* state = session().state_for(question());
@@ -272,8 +277,15 @@ class ListAnswer : public NotesAnswer {
       if (listing.whole != nullptr && required_level(*listing.whole) > session().level())
         list.jobs.back().description.reset();
       tell_foreseen(context(), state, *job, list.jobs.back());
-      list.jobs.back().is_own = is_own(*job, session().submitter());
-      taken += list.jobs.back().failed_tasks.size() / ranges_like_a_job;
+      wire::JobSummary& summary = list.jobs.back();
+      summary.is_own = is_own(*job, session().submitter());
+      summary.is_call = job->description->spec.calls.has_value();
+      if (summary.is_own || session().has_every_right())
+        summary.folder = job->description->spec.folder;
+      taken += summary.failed_tasks.size() / ranges_like_a_job;
+      if (!records_ || listing.whole == nullptr) continue;
+      *summary.record = state.run_record(*job);
+      taken += summary.tasks / ranges_like_a_job;
     }
     tell_positions(state, list.jobs, posix::wall_clock());
     list.last = jobs_.empty();
@@ -294,6 +306,7 @@ class ListAnswer : public NotesAnswer {
   Selection selection_;
   std::set<JobId>& jobs_ = selection_.found();  ///< that are not told yet
   bool details_;
+  bool records_;
   bool is_close_look_ = false;
   bool is_busy_ = true;  ///< with the selection, or a piece of the list
   int looks_ = 0;
@@ -348,6 +361,7 @@ class ClusterAnswer : public NotesAnswer {
     status.can_lose = consensus.can_lose;
     status.single_copies = context().replicator.single_copies();
     status.cannot_recover = !session().has_every_right();
+    status.history = state->history_limits();
     status.unprotected = consensus.unprotected;
     for (wire::PeerSummary& peer : status.peers) {
       peer.part = part_of(consensus, peer.id);
@@ -386,7 +400,8 @@ void list_jobs(const StatusContext& context, ClientSession& session, const OpenQ
                      "a search is limited to " + counted(wire::JobFilter::max_text_bytes, "byte")});
     selection.narrow(*filter, displayed_user_of(context));
   }
-  session.work_on<ListAnswer>(question, context, std::move(selection), asked.details);
+  session.work_on<ListAnswer>(question, context, std::move(selection), asked.details,
+                              *asked.records);
 }
 
 UserOf displayed_user_of(const StatusContext& context) {

@@ -1,4 +1,4 @@
-// Requests about quotas and usage.
+// Requests about quotas, usage and the limits of history.
 #include <map>
 #include <string>
 #include <utility>
@@ -11,12 +11,12 @@
 namespace gpl::peer {
 namespace {
 
-/// Returns null, after responding, if the cluster keeps no accounts yet.
-const ClusterState* state_with_accounts(const UsageContext& context, ClientSession& session,
-                                        const OpenQuestion& question) {
+/// Returns null, after responding, if the cluster is below the level.
+const ClusterState* state_at_level(const UsageContext& context, ClientSession& session,
+                                   const OpenQuestion& question, FeatureLevel needed) {
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return nullptr;
-  const Status level = check_feature_level(*state, AccountsPart::added_in);
+  const Status level = check_feature_level(*state, needed);
   if (level.ok()) return state;
   if (level.error().code == Code::busy || context.is_settling())
     session.answer(question, wire::Again{level.error().message});
@@ -25,16 +25,11 @@ const ClusterState* state_with_accounts(const UsageContext& context, ClientSessi
   return nullptr;
 }
 
-}  // namespace
-
-void set_quota(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
-               const wire::SetQuota& asked) {
-  if (const Status valid = validate(asked.change); !valid.ok())
-    return session.refuse(question, valid.error());
-  if (state_with_accounts(context, session, question) == nullptr) return;
+void propose_setting(const UsageContext& context, ClientSession& session,
+                     const OpenQuestion& question, Command command) {
+  if (state_at_level(context, session, question, feature_level_of(command)) == nullptr) return;
   context.replicated.propose(
-      command::SetQuota{asked.change, posix::wall_clock()},
-      session.guarded([&session, question](const Result<Applied>& applied) {
+      std::move(command), session.guarded([&session, question](const Result<Applied>& applied) {
         if (!applied.ok() && applied.error().code != Code::busy && !is_final(applied.error()))
           return session.answer(question, wire::Again{applied.error().message});
         if (!applied.ok()) return session.refuse(question, applied.error());
@@ -43,9 +38,24 @@ void set_quota(const UsageContext& context, ClientSession& session, const OpenQu
       }));
 }
 
+}  // namespace
+
+void set_quota(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
+               const wire::SetQuota& asked) {
+  if (const Status valid = validate(asked.change); !valid.ok())
+    return session.refuse(question, valid.error());
+  propose_setting(context, session, question, command::SetQuota{asked.change, posix::wall_clock()});
+}
+
+void set_history_limits(const UsageContext& context, ClientSession& session,
+                        const OpenQuestion& question, const wire::SetHistoryLimits& asked) {
+  propose_setting(context, session, question,
+                  command::SetHistoryLimits{asked.age, asked.jobs, posix::wall_clock()});
+}
+
 void report_usage(const UsageContext& context, ClientSession& session,
                   const OpenQuestion& question) {
-  const ClusterState* state = state_with_accounts(context, session, question);
+  const ClusterState* state = state_at_level(context, session, question, AccountsPart::added_in);
   if (state == nullptr) return;
   const Accounts& accounts = state->accounts();
   std::map<std::string, std::uint64_t> queued;
