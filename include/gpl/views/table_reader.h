@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gpl/core/result.h"
+
+/// Reads CSV, JSON and JSON Lines files as programs, spreadsheets and people save them. gpl(1)
+/// describes the rules.
+namespace gpl::views {
+
+struct TableField {
+  std::size_t column = 0;  ///< an index into Table::columns
+  /// As written, without quotes. A decimal comma has become a point. A JSON array is its source.
+  std::string text;
+  bool is_null = false;  ///< JSON's null, whose text is "null", or an empty CSV cell
+};
+
+struct TableRecord {
+  std::size_t line = 0;            ///< where it starts, from 1
+  std::vector<TableField> fields;  ///< ordered by column; a record may lack columns
+};
+
+struct Table {
+  static constexpr std::size_t max_columns = 4096;
+  std::vector<std::string> columns;  ///< unique, in the order of their first appearance
+  std::vector<TableRecord> records;
+  std::vector<std::string> notes;  ///< on text that was skipped or changed; each follows "FILE: "
+};
+
+struct TableOptions {
+  /// An incomplete last record is skipped with a note. Otherwise it is an error.
+  bool allows_cut_end = false;
+  /// The writer is running or was interrupted, so a CSV row without a line end is incomplete, even
+  /// if it has all its cells. Implies `allows_cut_end`.
+  bool is_growing = false;
+  /// {"val": {"loss": 1}} has the column val.loss. Otherwise a nested object is its source text.
+  bool flattens = true;
+};
+
+/// Detects the format and the encoding from the bytes. An empty file has no records. Returns
+/// Code::invalid with a message that follows "FILE: " and names the line. Time and memory are
+/// linear in the input, which the caller must limit.
+Result<Table> read_table(std::string bytes, const TableOptions& options = {});
+
+/// The decimal number that the whole text is. NaN, Inf and Infinity count, in any case.
+std::optional<double> table_number(std::string_view text);
+
+}  // namespace gpl::views
