@@ -1719,9 +1719,22 @@ caches bytes)
 *single* ()
 	The alternatives of a job's shape are single, array, gang and service.
 
-*array* (tasks, limit?, gaps...)
+*array* (tasks, limit?, gaps..., grid?@4)
 	_Gaps_ are up to 1,000 ascending ranges within _tasks_ that contain no tasks. Each
 	gap has a task before and after it.
+
+*grid* (axes...)
+	Task N has the values of point N of the product of the axes. The last axis varies
+	fastest.
+
+*grid axis* (names..., values..., range?, attached rows)
+	Exactly one of the last three is set. _Values_ are listed row by row. The first axis
+	may instead have _attached rows_ in the file *.gpl/grid* of the job's tree, which has
+	the format of *.gpl/lines*. NUL bytes separate the values of a row.
+
+*grid range* (first, step, count, decimals, width)
+	Value I is _first_ plus I times _step_, with a point before the last _decimals_ digits.
+	Zeros pad its integer part to _width_ digits.
 
 *gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?, has newer
 launcher@3, detects newer launchers@3)
@@ -1937,9 +1950,11 @@ data..., awaits gpus@4)
 
 *remedy* (change, now, effort)
 
-*result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?@3) _(+)_
+*result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?@3,
+directory@4) _(+)_
 	_Mtime_ is in nanoseconds since 1970. If two files have the same path, the one
 	from the later attempt is used. _Stored_ is nil for a file without a manifest.
+	A client downloads the files of a grid's task into _directory_.
 
 *stored file* (content, holders..., use, is declared, is from checkpoint, unavailable)
 	_Content_ is the concatenated IDs of the file's chunks, or a link's target. Uses:

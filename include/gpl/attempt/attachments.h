@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gpl/attempt/task_lines.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/job.h"
 
 /// Attachments are the parts of a job's description that are too large for the log. They are files
@@ -14,6 +15,8 @@
 namespace gpl::attempt {
 
 inline constexpr std::string_view script_path = ".gpl/script";
+/// The rows of a large --grid-file, encoded as lines. NUL bytes separate the values of a row.
+inline constexpr std::string_view grid_path = ".gpl/grid";
 /// Each argument is followed by a NUL byte.
 inline constexpr std::string_view command_path = ".gpl/command";
 /// Not an attachment: the client adds it for each submission. See JobPython::has_import_hook.
@@ -30,6 +33,8 @@ inline std::vector<std::string_view> attachments_of(const JobDescription& job) {
   if (job.has_lines) paths.push_back(lines_path);
   if (job.spec.batch->has_value()) paths.push_back(script_path);
   if (*job.spec.has_long_command) paths.push_back(command_path);
+  if (const Grid* grid = grid_of(job); grid != nullptr && has_attached_rows(*grid))
+    paths.push_back(grid_path);
   return paths;
 }
 

@@ -184,12 +184,42 @@ struct Submitter {
 struct Single {
   friend bool operator==(const Single&, const Single&) = default;
 };
+/// Evenly spaced decimal numbers, in units of their last decimal place.
+struct GridRange {
+  static constexpr std::uint32_t max_digits = 18;
+  static constexpr std::int64_t max_magnitude = 999'999'999'999'999'999;
+  std::int64_t first = 0;
+  std::int64_t step = 1;
+  std::uint64_t count = 1;
+  std::uint32_t decimals = 0;
+  std::uint32_t width = 0;  ///< zeros pad the integer part to this many digits
+  friend bool operator==(const GridRange&, const GridRange&) = default;
+};
+/// One --grid, or the table of --grid-file. It has either values, a range or attached rows.
+struct GridAxis {
+  std::vector<std::string> names;
+  std::vector<std::string> values = {};  ///< row by row, one for each name
+  std::optional<GridRange> range = {};
+  /// The number of rows, if they are too large for the log and are in the job's tree instead. Only
+  /// the first axis can have them.
+  std::uint64_t attached_rows = 0;
+  friend bool operator==(const GridAxis&, const GridAxis&) = default;
+};
+/// Task N is point N of the product of the axes. The last axis varies fastest. See grid.h.
+struct Grid {
+  static constexpr std::size_t max_parameters = 128;
+  static constexpr std::size_t max_name_bytes = 64;
+  static constexpr std::size_t max_bytes = std::size_t{32} * 1024;
+  std::vector<GridAxis> axes;
+  friend bool operator==(const Grid&, const Grid&) = default;
+};
 /// A task for every number of a range but for its gaps; at most `limit` of them at a time.
 struct Array {
   static constexpr std::size_t most_gaps = 1000;  ///< they have to fit an entry of the log
   TaskRange tasks;
   std::optional<std::uint64_t> limit;
   std::vector<TaskRange> gaps = {};  ///< ascending, with a task before and behind each
+  Since<4, Boxed<Grid>> grid = {};
   friend bool operator==(const Array&, const Array&) = default;
 };
 /// How a program that starts ranks is told of its gang: gpl-launcher(5).

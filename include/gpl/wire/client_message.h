@@ -600,6 +600,11 @@ struct ResultFile {
   Hint<3, std::optional<StoredFile>> stored = {};
   /// An earlier attempt also wrote this path, which the job's checkpoint does not carry over.
   Hint<4, bool> was_restarted = {};
+  /// For clients: the `task_directory` of a grid's task. Requests still name the file by `path`.
+  Hint<4, std::string> directory = {};
+
+  /// Where a download puts the file, relative to its target.
+  std::string local_path() const { return directory->empty() ? path : *directory + "/" + path; }
 };
 struct Results {
   std::vector<ResultFile> files;

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "gpl/core/grid.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -461,6 +462,7 @@ Status validate(const JobDescription& job) {
   Status shape = std::visit(Shapes{}, job.shape);
   if (!shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);
+  if (Status points = validate_grid_job(job); !points.ok()) return points;
   if (Status served = validate_service_options(job); !served.ok()) return served;
   if (Status kept = validate_checkpoint(job); !kept.ok()) return kept;
   // A node survives only these: HUP, INT, QUIT, USR1 and USR2.
@@ -538,7 +540,9 @@ Status narrow_to(JobDescription& job, const std::vector<TaskRange>& tasks) {
   for (const EnvironmentVariable& whole : slurm_variables_of(*array))
     if (std::ranges::count(job.spec.env, whole.name, &EnvironmentVariable::name) == 0)
       job.spec.env.push_back(whole);
-  *array = array_with(std::move(own), array->limit);
+  Array narrowed = array_with(std::move(own), array->limit);
+  narrowed.grid = std::move(array->grid);
+  *array = std::move(narrowed);
   return success();
 }
 
