@@ -80,7 +80,7 @@ struct Command {
 std::span<const Command* const> commands();
 
 extern const Command invite_command, join_command, members_command, revoke_command, pool_command;
-extern const Command init_command, service_step_command;
+extern const Command ls_command, init_command, service_step_command;
 extern const Command docker_command, container_init_command;
 extern const Command dev_command, session_process_command;
 extern const Command ssh_relay_command, web_command, metrics_command;

@@ -53,6 +53,7 @@ constexpr const Command* command_table[] = {
     &forward_command, &status_command, &top_command, &web_command, &metrics_command,
     &explain_command, &wait_command, &logs_command, &attach_command, &cancel_command, &hold_command,
     &release_command, &modify_command, &exec_command, &rsh_command, &rerun_command, &get_command,
+    &ls_command,
     &forget_command, &history_command, &data_command, &init_command, &worker_command,
     &coordinator_command, &peers_command, &pool_command, &leave_command, &key_command,
     &invite_command, &join_command, &members_command, &revoke_command, &usage_command,
@@ -80,7 +81,7 @@ constexpr std::pair<const Command*, const char*> command_groups[] = {
 /// What people say who come from docker, Slurm, kubectl or a shell.
 constexpr std::pair<const char*, const char*> other_words[] = {
     {"stop kill abort scancel qdel terminate", "cancel"},
-    {"ps ls list jobs queue squeue sacct qstat show info", "status"},
+    {"ps list jobs queue squeue sacct qstat show info", "status"},
     {"rm remove delete clean prune gc", "forget"},
     {"tail cat output", "logs"},
     {"fetch pull download cp results", "get"},

@@ -17,6 +17,8 @@
 #include "gpl/artifact/entry.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/client/fetch.h"
+#include "gpl/client/job_mirror.h"
+#include "gpl/client/job_source.h"
 #include "gpl/client/kept_run_delivery.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/client/run_folders.h"
@@ -36,6 +38,12 @@ namespace {
 
 constexpr OptionRow get_rows[] = {
     {"into", Kind::value, "DIR", "Options:", "download into DIR (default: the current directory)"},
+    {"follow", Kind::flag, "", "Options:", "keep the files up to date until the job ends"},
+    {"in-place", Kind::flag, "",
+     "Options:", "append to files that only grew, so that their readers keep reading"},
+    {"per-task", Kind::flag, "", "Options:", "give each task of an array its own directory"},
+    {"source", Kind::flag, "",
+     "Options:", "restore the submitted directory instead, by default into job-N-source"},
     {"force", Kind::flag, "", "Options:",
      "overwrite local files that changed after the job was submitted. By default the job's version "
      "is saved beside yours, as in model.pt.gpl-12 for job 12"},
@@ -54,6 +62,7 @@ constexpr const char* get_help_head =
   gpl get last
   gpl get 12 'ckpt/*' --into results
   gpl get 14.17                     only task 17 of array job 14
+  gpl get --follow 12 runs          for a local TensorBoard
 
 Usage: gpl get [OPTIONS] JOB... [PATTERN...]
 
@@ -100,6 +109,10 @@ void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files,
            (job.runs ? "; the job has not ended" : ""));
 }
 
+std::string kept_beside(const std::string& path, const std::string& beside) {
+  return path + " exists with other content, so the job's version is saved as " + beside;
+}
+
 /// What is wanted of one job after the other, brought to where it is wanted.
 class Getting {
  public:
@@ -109,6 +122,11 @@ class Getting {
   bool quiet() const { return options_.has("quiet"); }
   bool has_target() const { return options_.has("into"); }
   bool has_patterns() const { return !patterns_.empty(); }
+  const std::vector<std::string>& patterns() const { return patterns_; }
+  bool is_per_task() const { return options_.has("per-task"); }
+  bool follows() const { return options_.has("follow"); }
+  bool extends() const { return follows() || options_.has("in-place"); }
+  bool is_source() const { return options_.has("source"); }
   void fail(const Error& error) {
     (void)complain_for("get", error, 1);
     failed_ = true;
@@ -130,15 +148,33 @@ class Getting {
     return wanted;
   }
 
-  /// `several`: its files go below a folder with its number.
-  void get(const KeptJob& job, bool several) {
+  /// With `several` jobs, each has a subdirectory.
+  std::string target_of(const std::string& job, bool several) const {
     std::string target = options_.last("into");
+    if (target.empty() && is_source()) return "job-" + job + "-source";
     if (target.empty()) target = ".";
-    if (several) target += "/" + job.name;
+    return several ? target + "/" + job : target;
+  }
+
+  artifact::Sparing sparing_for(JobId job, Instant taken_at, bool runs,
+                                const std::vector<std::string>& own_outputs) const {
+    artifact::Sparing sparing = client::sparing_of(
+        job, options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : taken_at);
+    if (is_source()) sparing.suffix += "-source";
+    sparing.is_provisional = runs;
+    sparing.extends = extends();
+    sparing.links = {options_.has("follow-links"), patterns_, "add --follow-links"};
+    std::ranges::copy(own_outputs, std::back_inserter(sparing.links.own_patterns));
+    return sparing;
+  }
+
+  void get(const KeptJob& job, bool several) {
+    const std::string target = target_of(job.name, several);
     last_ = job.name;
     some_runs_ = some_runs_ || job.runs;
     std::set<std::string> omitted;
-    const std::vector<artifact::Entry> wanted = select(job.files, omitted);
+    const std::vector<artifact::Entry> wanted =
+        is_source() ? job.files : select(job.files, omitted);
     client::report_environments(omitted, job.name, client::Voice(quiet()));
     std::vector<artifact::Entry> done;
     if (!wanted.empty()) done = bring(job, wanted, target);
@@ -168,12 +204,7 @@ class Getting {
  private:
   std::vector<artifact::Entry> bring(const KeptJob& job, const std::vector<artifact::Entry>& wanted,
                                      const std::string& target) {
-    artifact::Sparing sparing = client::sparing_of(
-        job.job,
-        options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : job.taken_at);
-    sparing.is_provisional = job.runs;
-    sparing.links = {options_.has("follow-links"), patterns_, "add --follow-links"};
-    std::ranges::copy(job.own_outputs, std::back_inserter(sparing.links.own_patterns));
+    const artifact::Sparing sparing = sparing_for(job.job, job.taken_at, job.runs, job.own_outputs);
     const Status made = posix::make_folders(target, 0777);
     Result<artifact::Delivered> delivered =
         made.ok() ? job.bring(wanted, target, sparing) : Result<artifact::Delivered>(made.error());
@@ -185,7 +216,8 @@ class Getting {
       fail({Code::io, undelivered.entry.path + " " + undelivered.reason});
     for (const auto& [path, beside] : delivered.value().spared)
       fail({Code::busy,
-            client::spared_words(path, beside) + ". Use --force to overwrite the local file"});
+            (is_source() ? kept_beside(path, beside) : client::spared_words(path, beside)) +
+                ". Use --force to overwrite the local file"});
     return std::move(delivered.value().done);
   }
 
@@ -208,13 +240,16 @@ struct ListedJob {
   std::size_t skipped = 0;           ///< files that --out has delivered
 };
 
-wire::AskResults results_request(const client::ChosenJob& chosen) {
-  const auto& [job, tasks] = chosen;
-  wire::AskResults request{
-      job.id, tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt, false,
-      true};
-  request.tasks = tasks;
-  return request;
+std::optional<JobSpec> find_job_spec(client::Session& session, JobId job) {
+  const auto found = client::list_jobs(session, client::ask_about(job).queries, true);
+  if (!found.ok() || found.value().empty() || !found.value().front().description)
+    return std::nullopt;
+  return found.value().front().description->spec;
+}
+
+dev::SyncRecord sync_record_of(const wire::JobSummary& job) {
+  static const std::string state = config::user_folders().value_or({}).state;
+  return {state, job};
 }
 
 /// One round trip lists the files of all jobs, and finds the descriptions that some of them need.
@@ -225,21 +260,21 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
   };
   std::vector<wire::Question> requests;
   for (const client::ChosenJob& chosen : jobs) {
-    requests.emplace_back(results_request(chosen));
+    requests.emplace_back(client::results_so_far(chosen));
     requests.emplace_back(details_of(chosen.job.id));
   }
   session.prefetch(requests);
   std::vector<ListedJob> all;
   all.reserve(jobs.size());
   for (const client::ChosenJob& chosen : jobs) {
-    ListedJob& listed = all.emplace_back(
-        ListedJob{chosen, client::JobFiles::ask(session, results_request(chosen), chosen.tasks)});
-    if (!listed.files.ok() || !listed.files.value().has_declared()) continue;
+    ListedJob& listed = all.emplace_back(ListedJob{
+        chosen, client::JobFiles::ask(session, client::results_so_far(chosen), chosen.tasks)});
+    if (!listed.files.ok()) continue;
     client::JobFiles& files = listed.files.value();
-    if (const auto found = client::list_jobs(session, details_of(chosen.job.id).queries, true);
-        found.ok() && !found.value().empty() && found.value().front().description)
-      listed.spec = found.value().front().description->spec;
-    if (getting.has_patterns() || !files.has_delivered()) continue;
+    if (getting.is_per_task()) files.separate_tasks();
+    if (!files.has_declared()) continue;
+    listed.spec = find_job_spec(session, chosen.job.id);
+    if (getting.has_patterns() || getting.follows() || !files.has_delivered()) continue;
     const std::size_t before = files.entries().size();
     files.exclude_delivered(listed.spec ? listed.spec->folder : ".");
     listed.skipped = before - files.entries().size();
@@ -253,7 +288,7 @@ void prefetch_small_jobs(client::Session& session, const std::vector<ListedJob>&
   constexpr std::uint64_t max_job_bytes = std::uint64_t{1} << 20U;
   std::vector<wire::Question> requests;
   for (const ListedJob& job : jobs) {
-    if (jobs.size() == 1 || !job.files.ok()) continue;
+    if (jobs.size() == 1 || getting.extends() || !job.files.ok()) continue;
     std::set<std::string> omitted;
     const std::vector<artifact::Entry> wanted =
         getting.select(job.files.value().entries(), omitted);
@@ -273,8 +308,7 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
   if (skipped > 0 && getting.has_target() && !getting.quiet())
     complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
              printable(spec ? spec->folder : ".") + ". Add the pattern '**' to download all files");
-  static const std::string state = config::user_folders().value_or({}).state;
-  dev::SyncRecord synced(state, job);
+  dev::SyncRecord synced = sync_record_of(job);
   std::vector<artifact::Entry> entries = files.value().entries();
   if (synced.load() && !getting.has_patterns())
     std::erase_if(entries,
@@ -322,6 +356,82 @@ void get_jobs(client::Session& session, std::span<const client::ChosenJob> jobs,
   (void)client::send_reports(session, std::move(reports));
 }
 
+void get_source(client::Session& session, const wire::JobSummary& job, bool several,
+                Getting& getting) {
+  Result<client::JobSource> listed = client::list_source(session, job.id);
+  if (!listed.ok()) return getting.fail(listed.error());
+  client::JobSource& source = listed.value();
+  source.files.keep_only(
+      [&](const wire::ResultFile& file) { return source.selects(getting.patterns(), file.path); });
+  if (source.files.listed().empty())
+    return getting.fail({Code::not_found, name_of_job(job.id) + " has no " +
+                                              (getting.has_patterns() ? "matching " : "") +
+                                              "source files"});
+  const client::Voice voice(getting.quiet());
+  const auto bring = [&](const auto& wanted, const std::string& target,
+                         const artifact::Sparing& sparing) {
+    auto delivered = source.files.bring(wanted, target, voice.shows_progress(), sparing);
+    artifact::DestinationLinks links(target, sparing.links);
+    for (const std::string& path : source.files.directories()) {
+      if (!lies_in_a_folder(path) || !source.selects(getting.patterns(), path) ||
+          links.on_way_to(path + "/"))
+        continue;
+      if (Status made = posix::make_folders(joined({target, path}, "/"), 0777); !made.ok())
+        getting.fail(made.error());
+    }
+    return delivered;
+  };
+  // Every existing file counts as the user's, however old it is.
+  getting.get({job.id, std::to_string(job.id.value), false, job.command, Instant{-1},
+               source.files.entries(), bring},
+              several);
+  for (const std::string& warning : source.files.take_warnings()) complain(warning);
+  if (!getting.has_patterns() && !source.data.empty())
+    voice.say("--data is left out unless a PATTERN names it: " + shell_words(source.data));
+}
+
+/// Mirrors the jobs until they end, and marks them as ended. Returns an interrupting signal, or 0.
+Result<int> follow_files(Call& call, std::vector<client::ChosenJob>& jobs, bool several,
+                         Getting& getting) {
+  std::vector<client::MirroredJob> mirrored;
+  for (client::ChosenJob& chosen : jobs) {
+    wire::JobSummary& job = chosen.job;
+    if (job.ended_at) continue;
+    const JobSpec spec = find_job_spec(*call.session, job.id).value_or(JobSpec());
+    if (spec.staging == StagingMode::none)
+      return Error{
+          Code::not_found,
+          name_of_job(job.id) + " uses --no-stage, so it writes directly to " + spec.folder};
+    // A refusal would otherwise be retried until the job ends.
+    if (!job.is_own)
+      if (auto files = client::JobFiles::ask(*call.session, client::results_so_far(chosen));
+          !files.ok())
+        return files.error();
+    const auto select = [&job, &getting](std::vector<artifact::Entry> files) {
+      if (dev::SyncRecord synced = sync_record_of(job); synced.load())
+        std::erase_if(files, [&](const auto& file) { return synced.is_synced_copy(file); });
+      std::set<std::string> omitted;
+      return getting.select(files, omitted);
+    };
+    mirrored.push_back({chosen, getting.target_of(client::selector_of({chosen}), several),
+                        getting.sparing_for(job.id, sync_record_of(job).selected_at(), true,
+                                            job.is_own ? spec.outputs : std::vector<std::string>()),
+                        getting.is_per_task(), select});
+    job.ended_at = posix::wall_clock();
+  }
+  if (mirrored.empty()) return 0;
+  call.voice.say("following the files of job " + client::selector_of(jobs) +
+                 ". Ctrl-C stops only the download");
+  return client::mirror_jobs(*call.session, mirrored, call.voice);
+}
+
+std::string get_fault(const ParsedOptions& options) {
+  for (const char* other : {"follow", "in-place", "per-task"})
+    if (options.has("source") && options.has(other))
+      return std::string("--source cannot be combined with --") + other;
+  return "";
+}
+
 int get(Call& call) {
   const std::vector<std::string>& words = call.options.rest;
   if (words.empty())
@@ -329,11 +439,27 @@ int get(Call& call) {
                        "missing JOB: a number, a name, 'last' or 'all'. Run 'gpl status' or 'gpl "
                        "history' to list jobs");
   const auto patterns = std::find_if_not(words.begin() + 1, words.end(), names_jobs_or_runs);
-  const Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.begin(), patterns});
+  Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.begin(), patterns});
   if (!meant.ok()) return complain_for("get", meant.error(), 1);
-  const auto& [jobs, runs, folders] = meant.value();
+  auto& [jobs, runs, folders] = meant.value();
   const bool several = jobs.size() + runs.size() > 1;
   Getting getting(call.options, {patterns, words.end()});
+  if (getting.is_source()) {
+    for (const client::ChosenJob& chosen : jobs)
+      get_source(*call.session, chosen.job, several, getting);
+    for (const client::KeptRun& run : runs) getting.fail(no_source_error(run));
+    return getting.finish();
+  }
+  if (getting.follows()) {
+    for (const client::KeptRun& run : runs)
+      if (run.outcome.empty())
+        return usage_error("get", "--follow is for queued jobs. Read the files of local run " +
+                                      client::local_name(run.job) + " directly, in " +
+                                      run.files_path);
+    const Result<int> signal = follow_files(call, jobs, several, getting);
+    if (!signal.ok()) return complain_for("get", signal.error(), 1);
+    if (signal.value() != 0) return 128 + signal.value();
+  }
   constexpr std::size_t together = transfer::FetchScheduler::max_window;
   for (std::size_t at = 0; at < jobs.size(); at += together)
     get_jobs(*call.session, std::span(jobs).subspan(at, std::min(together, jobs.size() - at)),
@@ -358,6 +484,7 @@ const Command get_command = {.name = "get",
                              .run = get,
                              .options = get_rows,
                              .help = get_help_head,
-                             .takes = Takes::kept_job};
+                             .takes = Takes::kept_job,
+                             .fault = get_fault};
 
 }  // namespace gpl::cmd

@@ -16,6 +16,11 @@ struct JobsAndRuns {
   std::optional<client::RunFolders> folders;  ///< of the runs
 };
 
+inline Error no_source_error(const client::KeptRun& run) {
+  return {Code::not_found, "the source of local run " + client::local_name(run.job) +
+                               " was not stored. Only a worker stores sources: see 'gpl worker'"};
+}
+
 bool names_jobs_or_runs(const std::string& word);
 
 /// "L3" is always a local run; without a cluster every word is. Opens the call's session if it

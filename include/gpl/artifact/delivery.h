@@ -44,6 +44,9 @@ struct Sparing {
   std::vector<std::string> replaceable = {};
   /// A file that is a prefix of its new version is extended instead of replaced (ExtendableFile).
   bool extends = false;
+
+  /// Whether the local file at `path` counts as changed by the user.
+  bool protects(const std::string& path, const Entry& local) const;
 };
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,

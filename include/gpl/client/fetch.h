@@ -2,6 +2,7 @@
 
 #include <sys/types.h>
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 
 #include "gpl/artifact/delivery.h"
 #include "gpl/artifact/entry.h"
+#include "gpl/client/job_choice.h"
 #include "gpl/client/session.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/id.h"
@@ -21,7 +23,11 @@ namespace gpl::client {
 /// Sends what JobFiles::take_reports has returned, many at a time.
 Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports);
 
-/// The output files of a job, as its cluster lists them. The session must outlive the object.
+/// The request for the files that a job has now, even if it has not ended.
+wire::AskResults results_so_far(const ChosenJob& chosen);
+
+/// The output files or the source of a job, as its cluster lists them. The session must outlive the
+/// object.
 class JobFiles {
  public:
   /// Lists the files. With `tasks`, only those of these tasks.
@@ -30,6 +36,15 @@ class JobFiles {
 
   /// The files and links, by their paths in the job's directory.
   std::vector<artifact::Entry> entries() const;
+  const std::vector<wire::ResultFile>& listed() const { return results_.files; }
+  /// Only the listing of a source has directories.
+  const std::vector<std::string>& directories() const { return directories_; }
+  /// Removes the other files from the list. `is_kept` sees each file once, in order.
+  void keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept);
+
+  /// Gives each task a ResultFile::directory such as `12.3`, unless it has one from its grid.
+  void separate_tasks();
+
   /// Why the list may be incomplete, for a person. Empty if it is complete.
   const std::string& lacking() const { return results_.lacking; }
   /// The tasks whose files are missing. Empty if the peer is gpl 0.1.0.
@@ -45,13 +60,19 @@ class JobFiles {
   /// Downloads `wanted` below the directory `target`, with modes and times. Each file is verified,
   /// appears in one step, and is on disk when this returns. Files that were not downloaded are
   /// returned with the reason, also after SIGINT, SIGTERM or SIGHUP. Fails only if nothing can be
-  /// written to `target`.
+  /// written to `target`. `wanted` has paths in the job's directory, and the result has local
+  /// paths.
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
                                     const std::string& target, bool shows_progress = false,
                                     const artifact::Sparing& sparing = {});
 
   /// Returns and clears the warnings of earlier downloads.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
+
+  /// The last download's warning about logs that a later attempt started again, or "".
+  const std::string& restart_warning() const { return restart_warning_; }
+  /// The signal that interrupted a download, or 0.
+  int caught_signal() const { return caught_signal_; }
 
   /// Reports the files downloaded since the last call to the peers that hold them.
   Status report_use(wire::FileUse use) { return send_reports(session_, take_reports(use)); }
@@ -73,12 +94,17 @@ class JobFiles {
       : session_(session), job_(job), results_(std::move(results)) {}
 
   Selection select(const std::vector<artifact::Entry>& wanted) const;
+  void warn_of_restarted_logs(const Selection& selection);
   void record_downloaded(const Selection& selection, const artifact::Delivered& delivered);
   void remove_damaged(const std::string& target, const std::vector<artifact::Entry>& arrived);
 
   Session& session_;
   JobId job_;
   wire::Results results_;
+  bool is_source_ = false;
+  std::vector<std::string> directories_;
+  int caught_signal_ = 0;
+  std::string restart_warning_;
   std::map<std::string, FileId> damaged_;  ///< delivered files that may be overwritten
   std::vector<Downloaded> downloaded_;
   std::vector<std::string> warnings_;

@@ -88,10 +88,9 @@ class Delivery {
     // The time of a link holds its mark, so it cannot be a provisional one.
     if (S_ISLNK(status.st_mode) && entry.type == EntryType::symlink && is_downloaded_link(status))
       return false;
-    const std::int64_t mtime_ns = posix::mtime_ns(status);
-    return posix::ctime_ns(status) / 1'000'000 > sparing.since.since_epoch_ms &&
-           mtime_ns != sparing.provisional(mtime_ns) &&
-           !std::ranges::binary_search(sparing.replaceable, entry.path) &&
+    Entry local = entry_of("", status);
+    local.ctime_ns = posix::ctime_ns(status);
+    return sparing.protects(entry.path, local) &&
            !has_same_content(from_.get(), to_.get(), entry.path);
   }
 
@@ -244,9 +243,8 @@ Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Ent
   }
   Delivered delivered;
   for (const Entry& entry : entries) {
-    const auto prefix = sparing.extends ? delivery.find_prefix(entry, to) : std::nullopt;
-    const bool spares =
-        !prefix && !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing);
+    const bool spares = !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing);
+    const auto prefix = sparing.extends && !spares ? delivery.find_prefix(entry, to) : std::nullopt;
     Status put = guard ? guard->claim(entry.path) : success();
     if (put.ok() && guard && spares) put = guard->claim(entry.path + sparing.suffix);
     if (put.ok())
@@ -279,6 +277,12 @@ void add_below(const std::string& link, Delivered part, Delivered& all) {
 }
 
 }  // namespace
+
+bool Sparing::protects(const std::string& path, const Entry& local) const {
+  return !suffix.empty() && local.ctime_ns / 1'000'000 > since.since_epoch_ms &&
+         local.mtime_ns != provisional(local.mtime_ns) &&
+         !std::ranges::binary_search(replaceable, path);
+}
 
 std::int64_t Sparing::provisional(std::int64_t mtime_ns) const {
   constexpr std::int64_t second_ns = 1'000'000'000;

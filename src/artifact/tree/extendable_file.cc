@@ -36,6 +36,16 @@ bool may_extend(const struct stat& status) {
   return S_ISREG(status.st_mode) && status.st_nlink == 1 && status.st_uid == ::geteuid();
 }
 
+Status copy_to_end(int from, int to) {
+  for (;;) {
+    const std::optional<std::string> bytes = posix::read_bytes(from, extension_block_bytes);
+    if (!bytes) return posix::io_error("cannot be read");
+    if (bytes->empty()) return success();
+    if (Status written = posix::write_all(to, *bytes); !written.ok())
+      return Error{Code::io, "cannot be written: " + written.error().message};
+  }
+}
+
 }  // namespace
 
 std::optional<std::string> read_exactly(int file, std::uint64_t offset, std::uint64_t size_bytes) {
@@ -80,17 +90,13 @@ Status ExtendableFile::append(int source, std::uint64_t offset, std::uint32_t mo
   if (::lseek(file_.get(), static_cast<off_t>(entry_.size_bytes), SEEK_SET) < 0 ||
       (source >= 0 && ::lseek(source, static_cast<off_t>(offset), SEEK_SET) < 0))
     return posix::io_error("cannot be written");
-  while (source >= 0) {
-    const std::optional<std::string> bytes = posix::read_bytes(source, extension_block_bytes);
-    if (!bytes) return posix::io_error("cannot be read");
-    if (bytes->empty()) break;
-    if (Status written = posix::write_all(file_.get(), *bytes); !written.ok())
-      return Error{Code::io, "cannot be written: " + written.error().message};
-  }
-  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(mtime_ns)};
-  if (::fchmod(file_.get(), mode & 0777U) != 0 || ::futimens(file_.get(), times) != 0)
+  Status copied = source >= 0 ? copy_to_end(source, file_.get()) : success();
+  // After a failure, the earlier time shows the next download that the user made no change.
+  const timespec times[] = {{0, UTIME_OMIT},
+                            posix::to_timespec(copied.ok() ? mtime_ns : entry_.mtime_ns)};
+  if (::futimens(file_.get(), times) != 0 || ::fchmod(file_.get(), mode & 0777U) != 0)
     return posix::io_error("cannot be written");
-  return success();
+  return copied;
 }
 
 }  // namespace gpl::artifact

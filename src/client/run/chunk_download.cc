@@ -18,10 +18,10 @@
 
 namespace gpl::client {
 
-transfer::Failures download_chunks(Session& session, JobId job, transfer::Files files,
-                                   const Landing& landing, TransferLine& line,
-                                   const bool& interrupted) {
-  const std::size_t count = files.size();
+transfer::Failures download_chunks(Session& session, JobId job, bool is_source,
+                                   std::span<const WantedFile> wanted, const Landing& landing,
+                                   TransferLine& line, const bool& interrupted) {
+  const std::size_t count = wanted.size();
   const auto fail_all = [count](Code code, const std::string& reason) {
     return transfer::Failures(count, Error{code, reason});
   };
@@ -30,7 +30,12 @@ transfer::Failures download_chunks(Session& session, JobId job, transfer::Files 
   if (!root.ok()) return fail_all(Code::io, "cannot be written: " + root.error().message);
   std::vector<std::string> paths;
   paths.reserve(count);
-  for (const wire::ResultFile& file : files) paths.push_back(file.path);
+  transfer::Files files;
+  files.reserve(count);
+  for (const WantedFile& file : wanted) {
+    paths.push_back(file.path);
+    files.push_back(*file.listed);
+  }
 
   std::list<std::future<void>> threads;  // joined when this function returns
   const auto offload = [&](transfer::Download::Task work, transfer::Download::Task done) {
@@ -46,6 +51,7 @@ transfer::Failures download_chunks(Session& session, JobId job, transfer::Files 
   };
   std::list<Asked> requests;
   const auto request = [&](wire::FetchChunks fetch, transfer::Download::Response respond) {
+    fetch.results->value().source = is_source;
     requests.push_back(
         session.ask(std::move(fetch), [respond = std::move(respond)](wire::Answer&& answer) {
           auto* chunks = std::get_if<wire::ChunksAre>(&answer);

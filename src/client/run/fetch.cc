@@ -15,7 +15,9 @@
 #include "client/run/chunk_download.h"
 #include "client/run/landing.h"
 #include "client/run/piece_download.h"
+#include "client/run/tail_download.h"
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
@@ -29,9 +31,9 @@ namespace {
 constexpr std::size_t max_paths_per_report = 2000;  // of up to 4 KiB each, in one frame
 constexpr std::size_t max_open_reports = 64;
 
-artifact::Entry entry_of(const wire::ResultFile& file) {
+artifact::Entry entry_of(const wire::ResultFile& file, const std::string& path) {
   artifact::Entry entry;
-  entry.path = file.path;
+  entry.path = path;
   entry.type = file.is_link ? artifact::EntryType::symlink : artifact::EntryType::file;
   entry.mode = file.mode & 0777U;
   entry.size_bytes = file.size_bytes;
@@ -52,11 +54,27 @@ std::optional<std::string> file_above(const std::map<std::string, const wire::Re
   return std::nullopt;
 }
 
+/// Rewriting other files, such as a model, is what a resumed attempt is meant to do.
+bool is_named_like_a_log(const std::string& path) {
+  static const artifact::PathPatterns logs(
+      {"**/*.csv", "**/*.tsv", "**/*.jsonl", "**/*.ndjson", "**/*.log", "**/*log*.txt"});
+  return logs.matches(path);
+}
+
 }  // namespace
+
+wire::AskResults results_so_far(const ChosenJob& chosen) {
+  const auto& [job, tasks] = chosen;
+  wire::AskResults request{
+      job.id, tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt, false,
+      true};
+  request.tasks = tasks;
+  return request;
+}
 
 /// The files to download, each path once.
 struct JobFiles::Selection {
-  std::vector<const wire::ResultFile*> files;
+  std::vector<WantedFile> files;
   std::multimap<std::string, const wire::ResultFile*> duplicates;  ///< equal files of other tasks
   std::vector<artifact::Undelivered> conflicts;
 };
@@ -81,18 +99,35 @@ Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
     return std::move(waited).error();
   auto* results = std::get_if<wire::Results>(&*last);
   if (results == nullptr) return Session::unexpected(*last);
+  std::vector<std::string> directories;
+  for (const wire::ResultFile& file : files)
+    if (file.is_folder && *request.source) directories.push_back(file.path);
   // Directories are created with the files in them.
   std::erase_if(files, [&](const wire::ResultFile& file) {
     return file.is_folder || (tasks && !tasks->contains(file.task));
   });
   results->files = std::move(files);
-  return JobFiles(session, request.job, std::move(*results));
+  JobFiles listing(session, request.job, std::move(*results));
+  listing.is_source_ = *request.source;
+  listing.directories_ = std::move(directories);
+  return listing;
+}
+
+void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept) {
+  for (wire::ResultFile& file : std::exchange(results_.files, {}))
+    if (is_kept(file)) results_.files.push_back(std::move(file));
+}
+
+void JobFiles::separate_tasks() {
+  for (wire::ResultFile& file : results_.files)
+    if (file.directory->empty())
+      file.directory = std::to_string(job_.value) + "." + std::to_string(file.task.value);
 }
 
 std::vector<artifact::Entry> JobFiles::entries() const {
   std::vector<artifact::Entry> entries;
   entries.reserve(results_.files.size());
-  for (const wire::ResultFile& file : results_.files) entries.push_back(entry_of(file));
+  for (const wire::ResultFile& file : results_.files) entries.push_back(entry_of(file, file.path));
   return entries;
 }
 
@@ -111,11 +146,12 @@ bool JobFiles::has_delivered() const {
 void JobFiles::exclude_delivered(const std::string& directory) {
   std::erase_if(results_.files, [&](const wire::ResultFile& file) {
     const std::optional<wire::StoredFile>& stored = *file.stored;
+    const std::string path = file.local_path();
     struct stat status = {};
-    if (!stored || stored->use != wire::FileUse::delivered || !lies_in_a_folder(file.path) ||
-        ::lstat((directory + "/" + file.path).c_str(), &status) != 0)
+    if (!stored || stored->use != wire::FileUse::delivered || !lies_in_a_folder(path) ||
+        ::lstat((directory + "/" + path).c_str(), &status) != 0)
       return false;
-    const artifact::Entry local = artifact::entry_of(file.path, status);
+    const artifact::Entry local = artifact::entry_of(path, status);
     const bool has_shape = file.is_link
                                ? S_ISLNK(status.st_mode)
                                : S_ISREG(status.st_mode) && local.size_bytes == file.size_bytes;
@@ -125,7 +161,7 @@ void JobFiles::exclude_delivered(const std::string& directory) {
     }
     // An edit changes the modification time. Damage does not, or it leaves nothing worth keeping.
     if (S_ISREG(status.st_mode) && (local.mtime_ns == file.mtime_ns || local.size_bytes == 0))
-      damaged_[file.path] = {status.st_dev, status.st_ino};
+      damaged_[path] = {status.st_dev, status.st_ino};
     return false;
   });
 }
@@ -141,12 +177,19 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
     for (const std::string& root : environments.roots())
       if (file.path.starts_with(root + "/")) pattern = " " + shell_words({"./" + root});
     selection.conflicts.push_back(
-        {entry_of(file), reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) +
-                             "." + std::to_string(file.task.value) + pattern + " --into DIR'"});
+        {entry_of(file, file.local_path()),
+         reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) + "." +
+             std::to_string(file.task.value) + pattern + " --into DIR'" +
+             (file.directory->empty() ? ", or all with --per-task" : "")});
   };
   for (const wire::ResultFile& file : results_.files) {
     if (!paths.contains(file.path)) continue;
-    const auto [first, is_new] = by_path.try_emplace(file.path, &file);
+    if (!lies_in_a_folder(file.local_path())) {
+      selection.conflicts.push_back(
+          {entry_of(file, file.local_path()), "has a path that leads out of the target directory"});
+      continue;
+    }
+    const auto [first, is_new] = by_path.try_emplace(file.local_path(), &file);
     if (is_new) continue;
     if (!have_same_content(*first->second, file)) {
       conflict(file, "was also written by task " + std::to_string(first->second->task.value));
@@ -159,7 +202,7 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
     if (const std::optional<std::string> above = file_above(by_path, path))
       conflict(*file, "is below " + *above + ", which the job also wrote as a file or link");
     else
-      selection.files.push_back(file);
+      selection.files.push_back({file, path});
   }
   return selection;
 }
@@ -183,31 +226,38 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
                                             const artifact::Sparing& sparing) {
   Selection selection = select(wanted);
   bool interrupted = false;
-  const Result<posix::Signals> signals = posix::Signals::create(
-      session_.loop(), {SIGINT, SIGTERM, SIGHUP}, [&](int) { interrupted = true; });
+  const Result<posix::Signals> signals =
+      posix::Signals::create(session_.loop(), {SIGINT, SIGTERM, SIGHUP}, [&](int number) {
+        interrupted = true;
+        caught_signal_ = number;
+      });
   if (!signals.ok()) return signals.error();
 
-  const auto first_unverified =
-      std::stable_partition(selection.files.begin(), selection.files.end(),
-                            [](const wire::ResultFile* file) { return file->stored->has_value(); });
-  const std::vector<const wire::ResultFile*> unverified(first_unverified, selection.files.end());
-  transfer::Files verified;
   std::set<std::string> paths;
-  for (const wire::ResultFile* file : selection.files) {
-    if (*file->stored) verified.push_back(*file);
-    paths.insert(file->path);
-  }
+  for (const WantedFile& file : selection.files) paths.insert(file.path);
   Result<Landing> landing = Landing::open(target, job_, paths, sparing.links);
   if (!landing.ok()) return std::move(landing).error();
 
   TransferLine line(shows_progress);
+  std::vector<WantedFile> files = selection.files;
+  const Result<std::vector<WantedFile>> extended =
+      sparing.extends
+          ? download_tails(
+                {session_, job_, target, landing.value().path(), sparing, line, interrupted}, files)
+          : std::vector<WantedFile>();
+  if (!extended.ok()) return extended.error();
+  const auto first_unverified = std::stable_partition(
+      files.begin(), files.end(),
+      [](const WantedFile& file) { return file.listed->stored->has_value(); });
   transfer::Failures failures =
-      download_chunks(session_, job_, std::move(verified), landing.value(), line, interrupted);
+      download_chunks(session_, job_, is_source_, {files.begin(), first_unverified},
+                      landing.value(), line, interrupted);
+  const std::span<const WantedFile> unverified(first_unverified, files.end());
   PieceDownload pieces(session_, job_, unverified, line, interrupted);
-  for (const wire::ResultFile* file : unverified) {
-    Status brought = pieces.bring(*file, landing.value().path());
+  for (const WantedFile& file : unverified) {
+    Status brought = pieces.bring(file, landing.value().path());
     if (brought.ok() && pieces.was_changing())
-      warnings_.push_back(file->path + " changed during the download and may be incomplete");
+      warnings_.push_back(file.path + " changed during the download and may be incomplete");
     failures.push_back(brought.ok() ? std::nullopt : std::optional(std::move(brought).error()));
   }
 
@@ -215,27 +265,47 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   std::vector<std::string> failed_paths;
   std::vector<artifact::Undelivered> failed = std::move(selection.conflicts);
   bool may_resume = false;
-  for (std::size_t i = 0; i < selection.files.size(); ++i) {
-    const wire::ResultFile& file = *selection.files[i];
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    const artifact::Entry file = entry_of(*files[i].listed, files[i].path);
     if (!failures[i]) {
-      arrived.push_back(entry_of(file));
+      arrived.push_back(file);
       continue;
     }
-    failed.push_back({entry_of(file), failures[i]->message});
+    failed.push_back({file, failures[i]->message});
     failed_paths.push_back(file.path);
     may_resume = may_resume || failures[i]->code == Code::busy;
   }
   remove_damaged(target, arrived);
   Result<artifact::Delivered> delivered = landing.value().deliver(arrived, failed_paths, sparing);
   if (!delivered.ok()) return delivered;
+  for (const WantedFile& file : extended.value())
+    delivered.value().done.push_back(entry_of(*file.listed, file.path));
+  std::ranges::stable_sort(delivered.value().done, {}, &artifact::Entry::path);
   record_downloaded(selection, delivered.value());
+  warn_of_restarted_logs(selection);
   std::ranges::move(failed, std::back_inserter(delivered.value().failed));
   if (may_resume && landing.value().keep_for_resuming())
     warnings_.push_back("the partial download is kept in " + landing.value().path() +
-                        ". Run 'gpl get " + std::to_string(job_.value) +
+                        ". Run 'gpl get " + (is_source_ ? "--source " : "") +
+                        std::to_string(job_.value) +
                         "' with the same target directory to resume it, or delete it");
 
   return delivered;
+}
+
+void JobFiles::warn_of_restarted_logs(const Selection& selection) {
+  std::set<std::string> logs;
+  for (const WantedFile& file : selection.files)
+    if (*file.listed->was_restarted && is_named_like_a_log(file.path))
+      logs.insert(file.listed->path);
+  restart_warning_.clear();
+  if (logs.empty()) return;
+  restart_warning_ =
+      "warning: " + *logs.begin() +
+      (logs.size() == 1 ? " has" : " and " + counted(logs.size() - 1, "other file") + " have") +
+      " only what the last attempt wrote. To append across attempts, keep a log inside the "
+      "--checkpoint directory";
+  warnings_.push_back(restart_warning_);
 }
 
 void JobFiles::record_downloaded(const Selection& selection, const artifact::Delivered& delivered) {
@@ -244,18 +314,18 @@ void JobFiles::record_downloaded(const Selection& selection, const artifact::Del
   for (const auto& [path, beside] : delivered.spared) in_place.erase(beside);
   const auto record = [&](const wire::ResultFile& file) {
     const bool is_from_checkpoint = *file.stored && file.stored->value().is_from_checkpoint;
-    if (in_place.contains(file.path) && !is_from_checkpoint)
+    if (in_place.contains(file.local_path()) && !is_from_checkpoint)
       downloaded_.push_back({file.task, file.attempt, file.path, file.stored->has_value()});
   };
-  for (const wire::ResultFile* file : selection.files) record(*file);
+  for (const WantedFile& file : selection.files) record(*file.listed);
   for (const auto& [path, file] : selection.duplicates) record(*file);
 }
 
 std::optional<wire::FetchChunks> JobFiles::sole_request(
     const std::vector<artifact::Entry>& wanted) const {
   transfer::Files verified;
-  for (const wire::ResultFile* file : select(wanted).files)
-    if (*file->stored) verified.push_back(*file);
+  for (const WantedFile& file : select(wanted).files)
+    if (*file.listed->stored) verified.push_back(*file.listed);
   return transfer::Download::sole_request(job_, verified);
 }
 

@@ -28,21 +28,16 @@ Error changes_too_fast() {
 
 }  // namespace
 
-PieceDownload::PieceDownload(Session& session, JobId job,
-                             std::vector<const wire::ResultFile*> files, TransferLine& line,
-                             const bool& interrupted)
-    : session_(session),
-      job_(job),
-      files_(std::move(files)),
-      line_(line),
-      interrupted_(interrupted) {
-  for (const wire::ResultFile* file : files_) all_bytes_ += file->size_bytes;
+PieceDownload::PieceDownload(Session& session, JobId job, std::span<const WantedFile> files,
+                             TransferLine& line, const bool& interrupted)
+    : session_(session), job_(job), files_(files), line_(line), interrupted_(interrupted) {
+  for (const WantedFile& file : files_) all_bytes_ += file.listed->size_bytes - file.offset;
 }
 
 void PieceDownload::send(Request& request) {
   request.asked = session_.ask(
-      wire::FetchFile{job_, request.file->task, request.file->path, request.offset,
-                      request.size_bytes},
+      wire::FetchFile{job_, request.file->listed->task, request.file->listed->path,
+                      request.file->offset + request.offset, request.size_bytes},
       [&request](wire::Answer&& answer) { request.response.emplace(std::move(answer)); });
 }
 
@@ -50,34 +45,34 @@ void PieceDownload::request_ahead() {
   // A peer below level 4 disconnects when too many of its responses wait.
   const std::uint64_t window = session_.level() >= 4 ? piece_window_bytes : piece_window_bytes / 4;
   while (next_file_ < files_.size() && ahead_bytes_ < window && !interrupted_) {
-    const wire::ResultFile& file = *files_[next_file_];
-    const auto size = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
-        file.size_bytes - next_offset_, min_piece_bytes, wire::piece_limit_bytes));
+    const WantedFile& file = files_[next_file_];
+    const std::uint64_t bytes = file.listed->size_bytes - file.offset;
+    const auto size = static_cast<std::uint32_t>(
+        std::clamp<std::uint64_t>(bytes - next_offset_, min_piece_bytes, wire::piece_limit_bytes));
     send(ahead_.emplace_back(Request{&file, next_offset_, size}));
     ahead_bytes_ += size;
     next_offset_ += size;
-    if (next_offset_ < file.size_bytes) continue;
+    if (next_offset_ < bytes) continue;
     ++next_file_;
     next_offset_ = 0;
   }
 }
 
-void PieceDownload::drop_requests_of(const wire::ResultFile& file) {
+void PieceDownload::drop_requests_of(const WantedFile& file) {
   for (; !ahead_.empty() && ahead_.front().file == &file; ahead_.pop_front())
     ahead_bytes_ -= ahead_.front().size_bytes;
-  if (next_file_ == files_.size() || files_[next_file_] != &file) return;
+  if (next_file_ == files_.size() || &files_[next_file_] != &file) return;
   ++next_file_;
   next_offset_ = 0;
 }
 
-Status PieceDownload::bring(const wire::ResultFile& file, const std::string& directory) {
+Status PieceDownload::bring(const WantedFile& file, const std::string& directory) {
   Status brought = bring_with_retries(file, directory);
   drop_requests_of(file);
   return brought;
 }
 
-Status PieceDownload::bring_with_retries(const wire::ResultFile& file,
-                                         const std::string& directory) {
+Status PieceDownload::bring_with_retries(const WantedFile& file, const std::string& directory) {
   if (!lies_in_a_folder(file.path))
     return Error{Code::denied, "has a path that leads out of the target directory"};
   const std::string path = directory + "/" + file.path;
@@ -85,7 +80,7 @@ Status PieceDownload::bring_with_retries(const wire::ResultFile& file,
     return made;
   was_changing_ = false;
   ::unlink(path.c_str());
-  Status brought = file.is_link ? bring_link(file, path) : bring_file(file, path);
+  Status brought = file.listed->is_link ? bring_link(file, path) : bring_file(file, path);
   for (int again = 0; again < 2 && !brought.ok() && was_changing_ && !interrupted_; ++again) {
     ::unlink(path.c_str());
     brought = bring_file(file, path);
@@ -94,7 +89,7 @@ Status PieceDownload::bring_with_retries(const wire::ResultFile& file,
   return brought;
 }
 
-Result<wire::FilePiece> PieceDownload::piece(const wire::ResultFile& file, std::uint64_t offset) {
+Result<wire::FilePiece> PieceDownload::piece(const WantedFile& file, std::uint64_t offset) {
   request_ahead();
   std::list<Request> taken;
   if (!ahead_.empty() && ahead_.front().file == &file && ahead_.front().offset == offset) {
@@ -115,7 +110,7 @@ Result<wire::FilePiece> PieceDownload::piece(const wire::ResultFile& file, std::
   return Error{Code::io, "cannot be downloaded: unexpected response from the peer"};
 }
 
-Status PieceDownload::bring_link(const wire::ResultFile& file, const std::string& path) {
+Status PieceDownload::bring_link(const WantedFile& file, const std::string& path) {
   Result<wire::FilePiece> target = piece(file, 0);
   if (!target.ok()) return std::move(target).error();
   if (::symlink(target.value().data.c_str(), path.c_str()) != 0)
@@ -123,7 +118,7 @@ Status PieceDownload::bring_link(const wire::ResultFile& file, const std::string
   return success();
 }
 
-Status PieceDownload::bring_file(const wire::ResultFile& file, const std::string& path) {
+Status PieceDownload::bring_file(const WantedFile& file, const std::string& path) {
   const posix::Fd to(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!to.valid()) return posix::io_error("cannot be written");
@@ -143,13 +138,13 @@ Status PieceDownload::bring_file(const wire::ResultFile& file, const std::string
       return Error{put.error().code, "cannot be written: " + put.error().message};
     offset += got.value().data.size();
     here_bytes_ += got.value().data.size();
-    line_.show(file.path, here_bytes_, all_bytes_);
+    line_.show(file.listed->path, here_bytes_, all_bytes_);
   }
   if (was_changing_)
     if (const auto now = piece(file, 0); !now.ok() || !now.value().data.starts_with(first.data))
       return changes_too_fast();
-  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.mtime_ns)};
-  if (::fchmod(to.get(), file.mode & 0777U) != 0 || ::futimens(to.get(), times) != 0)
+  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.listed->mtime_ns)};
+  if (::fchmod(to.get(), file.listed->mode & 0777U) != 0 || ::futimens(to.get(), times) != 0)
     return posix::io_error("cannot be written");
   return success();
 }

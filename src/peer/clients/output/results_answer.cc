@@ -136,6 +136,8 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (job == nullptr) return;
     source_search_.emplace(context().search, *context().replicated.known_state(), *job,
                            !session().caller().is_peer, [this](Result<wire::Results> listing) {
+                             if (!listing.ok() && listing.error().code == Code::busy)
+                               return answer(wire::Again{listing.error().message});
                              listing.ok() ? send(std::move(listing).value())
                                           : refuse(listing.error());
                            });

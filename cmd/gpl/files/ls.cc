@@ -1,0 +1,161 @@
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "commands.h"
+#include "files/jobs_and_runs.h"
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/client/fetch.h"
+#include "gpl/client/job_source.h"
+#include "gpl/client/job_words.h"
+#include "gpl/client/text_table.h"
+#include "gpl/core/text.h"
+#include "gpl/views/json.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow ls_rows[] = {
+    {"source", Kind::flag, "", "Options:", "list the files that the job was submitted with"},
+    everyone_row,
+    {"local", Kind::flag, "",
+     "Options:", "select a local run (see 'gpl history') instead of a cluster job"},
+    {"json", Kind::flag, "", "Options:", "print the list as JSON"},
+    peers_row,
+};
+
+constexpr const char* ls_help =
+    R"(List the files that a job has created or changed, without downloading them.
+
+  gpl ls last
+  gpl ls 12 ckpt                    only the files below ckpt
+  gpl ls 14.17 '*.json'             only task 17 of array job 14
+
+Usage: gpl ls [OPTIONS] JOB [PATH...]
+
+JOB is a job number, a job name, 'last' or a local run such as L3. It may still
+be running. PATH is a file, a directory or a glob, as for 'gpl get'.
+)";
+
+struct FileListing {
+  JobId job;
+  std::string name;
+  bool has_ended = false;
+  bool has_tasks = false;
+  std::vector<wire::ResultFile> files = {};
+  std::string lacking = {};
+};
+
+FileListing listing_of_run(const client::KeptRun& run) {
+  FileListing listing{run.job, client::local_name(run.job), !run.outcome.empty()};
+  for (const artifact::Entry& file : run.files)
+    listing.files.push_back({TaskId{}, file.path, file.size_bytes, file.mode, file.mtime_ns,
+                             file.type == artifact::EntryType::symlink});
+  listing.lacking = joined(run.left_out, "\n");
+  if (!run.warning.empty()) complain(run.warning);
+  return listing;
+}
+
+Result<FileListing> listing_of_job(Call& call, const client::ChosenJob& chosen,
+                                   const std::vector<std::string>& paths) {
+  FileListing listing{chosen.job.id, client::selector_of({chosen}),
+                      chosen.job.ended_at.has_value()};
+  if (call.options.has("source")) {
+    const Result<client::JobSource> source = client::list_source(*call.session, chosen.job.id);
+    if (!source.ok()) return source.error();
+    for (const wire::ResultFile& file : source.value().files.listed())
+      if (source.value().selects(paths, file.path)) listing.files.push_back(file);
+    return listing;
+  }
+  const auto files =
+      client::JobFiles::ask(*call.session, client::results_so_far(chosen), chosen.tasks);
+  if (!files.ok()) return files.error();
+  listing.files = files.value().listed();
+  listing.has_tasks = chosen.job.tasks > 1;
+  listing.lacking = files.value().lacking();
+  return listing;
+}
+
+std::string why_unavailable(const wire::ResultFile& file) {
+  return *file.stored ? file.stored->value().unavailable : "";
+}
+
+std::string file_listing_json(const FileListing& listing) {
+  const auto row = [](const wire::ResultFile& file) -> Json {
+    const std::string reason = why_unavailable(file);
+    return {{"task", file.task.value},
+            {"path", file.path},
+            {"local_path", file.local_path()},
+            {"bytes", file.is_link ? Json(nullptr) : Json(file.size_bytes)},
+            {"modified_ms", file.mtime_ns / 1'000'000},
+            {"unavailable", reason.empty() ? Json(nullptr) : Json(reason)}};
+  };
+  return to_text(Json{{"schema", 1},
+                      {"job", listing.job},
+                      {"ended", listing.has_ended},
+                      {"complete", listing.lacking.empty()},
+                      {"files", list_of(listing.files, row)}});
+}
+
+std::string file_listing_table(const FileListing& listing) {
+  if (listing.files.empty()) return "";
+  client::TextTable table{{"SIZE", "MODIFIED", "PATH"}, {}};
+  if (listing.has_tasks) table.header.insert(table.header.begin(), "TASK");
+  for (const wire::ResultFile& file : listing.files) {
+    std::vector<std::string> cells = {
+        file.is_link ? "link" : format_file_size(file.size_bytes),
+        file.mtime_ns == 0 ? "-" : client::local_time(Instant{file.mtime_ns / 1'000'000}),
+        printable(file.path)};
+    if (listing.has_tasks)
+      cells.insert(cells.begin(),
+                   std::to_string(listing.job.value) + "." + std::to_string(file.task.value));
+    table.rows.push_back({std::move(cells), printable(why_unavailable(file))});
+  }
+  return client::to_text(table, std::nullopt);
+}
+
+int list_job_files(Call& call) {
+  const std::vector<std::string>& words = call.options.rest;
+  if (words.empty())
+    return usage_error("ls",
+                       "missing JOB, whose files to list. To list jobs, did you mean 'status'?");
+  const Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.front()});
+  if (!meant.ok()) return complain_for("ls", meant.error(), 1);
+  const auto& [jobs, runs, folders] = meant.value();
+  if (jobs.size() + runs.size() != 1)
+    return usage_error("ls", in_quotes(words.front()) + " must select exactly one job");
+  const bool is_source = call.options.has("source");
+  if (is_source && jobs.empty()) return complain_for("ls", no_source_error(runs.front()), 1);
+  const std::vector<std::string> paths(words.begin() + 1, words.end());
+  Result<FileListing> found =
+      jobs.empty() ? listing_of_run(runs.front()) : listing_of_job(call, jobs.front(), paths);
+  if (!found.ok()) return complain_for("ls", found.error(), 1);
+  FileListing& listing = found.value();
+  const artifact::PathPatterns patterns(paths);
+  if (!paths.empty())
+    std::erase_if(listing.files, [&](const auto& file) { return !patterns.matches(file.path); });
+  if (const int code = print(call.options.has("json") ? file_listing_json(listing)
+                                                      : file_listing_table(listing));
+      code != 0)
+    return code;
+  if (!listing.lacking.empty()) return complain_for("ls", {Code::not_found, listing.lacking}, 1);
+  if (!listing.files.empty()) return 0;
+  complain("job " + listing.name + (paths.empty() ? " has no" : " has no matching") +
+           (is_source           ? " source files"
+            : listing.has_ended ? " output files"
+                                : " output files yet"));
+  return paths.empty() ? 0 : 1;
+}
+
+}  // namespace
+
+const Command ls_command = {.name = "ls",
+                            .summary = "list a job's output files",
+                            .run = list_job_files,
+                            .options = ls_rows,
+                            .help = ls_help,
+                            .takes = Takes::kept_job};
+
+}  // namespace gpl::cmd

@@ -1,0 +1,27 @@
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "gpl/client/fetch.h"
+#include "gpl/client/job_choice.h"
+
+namespace gpl::client {
+
+/// A job whose output files are kept up to date in a local directory.
+struct MirroredJob {
+  ChosenJob chosen;
+  std::string target;
+  artifact::Sparing sparing;
+  bool separates_tasks = false;
+  /// Returns the wanted ones among all listed files.
+  std::function<std::vector<artifact::Entry>(std::vector<artifact::Entry>)> select;
+};
+
+/// Downloads the changes to the jobs' files until all have ended, and reconnects without a time
+/// limit. Problems with files are only warnings, so the caller must follow this with a whole
+/// download. Returns the signal that interrupted a transfer, or 0.
+Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs, const Voice& voice);
+
+}  // namespace gpl::client

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gpl/client/fetch.h"
+
+namespace gpl::client {
+
+/// The files that a job was submitted with.
+struct JobSource {
+  JobFiles files;
+  std::vector<std::string> data;  ///< the paths that `--data` added
+
+  /// Returns the `--data`, `.git` or `.gpl` that contains the path, or "" for the user's code.
+  std::string addition_at(const std::string& path) const;
+  /// Whether the patterns, if any, match the path. An addition must be named without wildcards.
+  bool selects(const std::vector<std::string>& patterns, const std::string& path) const;
+};
+
+/// Fails if the job used `--no-stage`, or its source has expired or may not be read.
+Result<JobSource> list_source(Session& session, JobId job);
+
+}  // namespace gpl::client

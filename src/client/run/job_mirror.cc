@@ -1,0 +1,222 @@
+#include "gpl/client/job_mirror.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <variant>
+
+#include "gpl/client/run_report.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::client {
+namespace {
+
+/// Polls one job. It must not move, because a request refers to it.
+class JobMirror {
+ public:
+  JobMirror(Session& session, const MirroredJob& job, const Voice& voice)
+      : session_(session),
+        job_(job),
+        voice_(voice),
+        end_(session.ask(wire::WaitFor{{job.chosen.job.id}, job.chosen.tasks},
+                         [this](wire::Answer&& response) {
+                           if (std::holds_alternative<wire::Refused>(response))
+                             refusal_ = Session::unexpected(response);
+                           has_ended_ = true;
+                         })) {}
+
+  bool has_ended() const { return has_ended_; }
+  std::size_t listed_files() const { return listed_files_; }
+
+  /// Returns the signal that interrupted it, or 0.
+  Result<int> poll() {
+    if (refusal_) return *refusal_;
+    ++polls_;
+    wire::AskResults request = results_so_far(job_.chosen);
+    request.attached = has_ended_;
+    Result<JobFiles> listing = JobFiles::ask(session_, request, job_.chosen.tasks);
+    if (!listing.ok() && !session_.connected()) return listing.error();
+    warn_once(listing.ok() ? listing.value().lacking() : listing.error().message);
+    if (!listing.ok()) return 0;
+    JobFiles& files = listing.value();
+    listed_files_ = files.listed().size();
+    if (job_.separates_tasks) files.separate_tasks();
+    remove_deleted(files);
+    keep_changed(files);
+    if (!files.listed().empty()) download(files);
+    return files.caught_signal();
+  }
+
+ private:
+  using Version = std::tuple<std::uint64_t, std::int64_t, std::uint32_t>;
+  struct Copy {
+    Fence attempt = {};
+    std::optional<Version> version = {};
+    bool is_live = false;                       ///< it was read while its attempt ran
+    std::optional<artifact::Entry> local = {};  ///< as the download left it
+    unsigned failures = 0;                      ///< in a row
+    std::uint64_t next_poll = 0;
+  };
+
+  static Version version_of(const wire::ResultFile& file) {
+    return {file.size_bytes, file.mtime_ns, file.mode};
+  }
+  static bool is_from_checkpoint(const wire::ResultFile& file) {
+    return *file.stored && file.stored->value().is_from_checkpoint;
+  }
+  static std::string parent_of(const std::string& path) {
+    const std::size_t slash = path.rfind('/');
+    return path.substr(0, slash == std::string::npos ? 0 : slash);
+  }
+
+  std::string in_target(const std::string& path) const { return job_.target + "/" + path; }
+
+  std::optional<artifact::Entry> local_entry(const std::string& path) const {
+    struct stat status = {};
+    if (::lstat(in_target(path).c_str(), &status) != 0) return std::nullopt;
+    return artifact::entry_of("", status);
+  }
+
+  /// The caller's download reports what is still wrong at the end.
+  void warn_once(const std::string& message) {
+    if (has_ended_ || message.empty() || !warnings_.insert(message).second) return;
+    for (const std::string_view line : split(message, '\n')) voice_.complain(line);
+  }
+
+  /// A file that is missing with its whole attempt may be lost, and this may be its only copy.
+  void remove_deleted(const JobFiles& files) {
+    if (!files.missing().empty() || !files.lacking().empty()) return;
+    std::set<std::string> paths;
+    std::set<Fence> attempts;
+    for (const wire::ResultFile& file : files.listed()) {
+      paths.insert(file.local_path());
+      if (!is_from_checkpoint(file)) attempts.insert(file.attempt);
+    }
+    std::erase_if(copies_, [&](const auto& each) {
+      const auto& [path, copy] = each;
+      if (paths.contains(path) || (copy.local && !attempts.contains(copy.attempt))) return false;
+      if (created_.erase(path) == 0 || !copy.local || local_entry(path) != copy.local) return true;
+      ::unlink(in_target(path).c_str());
+      for (std::string above = parent_of(path);
+           created_.contains(above) && ::rmdir(in_target(above).c_str()) == 0;
+           above = parent_of(above))
+        created_.erase(above);
+      return true;
+    });
+  }
+
+  void keep_changed(JobFiles& files) {
+    std::set<std::string> wanted;
+    for (artifact::Entry& entry : job_.select(files.entries()))
+      wanted.insert(std::move(entry.path));
+    std::set<std::string> taken;
+    files.keep_only([&](const wire::ResultFile& file) {
+      if (!wanted.contains(file.path)) return false;
+      const std::string path = file.local_path();
+      if (!taken.insert(path).second) {
+        warn_once(
+            "several tasks write the same path, and only one of them is followed. Add "
+            "--per-task to give each task a directory");
+        return false;
+      }
+      const Copy& copy = copies_[path];
+      if (polls_ < copy.next_poll) return false;
+      // While a worker is unreachable, the listing has older versions of its files.
+      if (file.attempt != copy.attempt) return copy.attempt < file.attempt;
+      return copy.version != version_of(file) && !(copy.is_live && is_from_checkpoint(file));
+    });
+  }
+
+  void download(JobFiles& files) {
+    for (const wire::ResultFile& file : files.listed())
+      for (std::string path = file.local_path(); !path.empty() && !local_entry(path);
+           path = parent_of(path))
+        created_.insert(path);
+    const Status made = posix::make_folders(job_.target, 0777);
+    const Result<artifact::Delivered> delivered =
+        made.ok() ? files.bring(files.entries(), job_.target, false, job_.sparing) : made.error();
+    if (files.caught_signal() != 0) return;
+    if (!delivered.ok()) return warn_once(delivered.error().message);
+    warn_once(files.restart_warning());
+    std::map<std::string, std::string> problems;
+    for (const artifact::Undelivered& failed : delivered.value().failed)
+      problems[failed.entry.path] = failed.entry.path + " " + failed.reason;
+    for (const auto& [path, beside] : delivered.value().spared)
+      problems[path] = spared_words(path, beside);
+    for (const wire::ResultFile& file : files.listed()) {
+      const std::string path = file.local_path();
+      if (const auto problem = problems.find(path); problem != problems.end())
+        postpone(copies_[path], problem->second);
+      else
+        copies_[path] = {file.attempt, version_of(file), !*file.stored, local_entry(path)};
+    }
+  }
+
+  void postpone(Copy& copy, const std::string& problem) {
+    constexpr unsigned max_doublings = 6;
+    // One failure is normal for a temporary file.
+    if (copy.failures > 0) warn_once(problem);
+    copy.next_poll = polls_ + (std::uint64_t{1} << std::min(copy.failures++, max_doublings));
+  }
+
+  Session& session_;
+  const MirroredJob& job_;
+  const Voice& voice_;
+  std::map<std::string, Copy> copies_;  ///< by local path
+  std::set<std::string> created_;       ///< files and directories that did not exist before
+  std::set<std::string> warnings_;
+  std::uint64_t polls_ = 0;
+  std::size_t listed_files_ = 0;
+  bool has_ended_ = false;
+  std::optional<Error> refusal_;
+  Asked end_;
+};
+
+/// Each poll lists all files and hashes the changed ones, so costly polls are made less often.
+Duration pause_after_poll(Duration busy, std::size_t files) {
+  const std::int64_t pause_ms = std::max(4 * busy.count_ms, static_cast<std::int64_t>(files));
+  return std::clamp(milliseconds(pause_ms), seconds(1), seconds(30));
+}
+
+}  // namespace
+
+Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs,
+                        const Voice& voice) {
+  session.reconnect_forever();
+  std::list<JobMirror> mirrors;
+  for (const MirroredJob& job : jobs) {
+    if (Status made = posix::make_folders(job.target, 0777); !made.ok()) return made.error();
+    mirrors.emplace_back(session, job, voice);
+  }
+  Duration last_busy;
+  while (!mirrors.empty()) {
+    const Moment start = session.loop().now();
+    std::size_t files = 0;
+    for (auto mirror = mirrors.begin(); mirror != mirrors.end();) {
+      const bool is_last_poll = mirror->has_ended();
+      if (Result<int> signal = mirror->poll(); !signal.ok() || signal.value() != 0) return signal;
+      files += mirror->listed_files();
+      mirror = is_last_poll ? mirrors.erase(mirror) : std::next(mirror);
+    }
+    // One slow poll, such as the first or one during an outage, says little about the next.
+    const Duration busy = session.loop().now() - start;
+    const Duration pause = pause_after_poll(std::min(busy, std::exchange(last_busy, busy)), files);
+    bool is_due = false;
+    const posix::Timer timer = session.loop().after(pause, [&] { is_due = true; });
+    const Status waited = session.run_until(
+        [&] { return is_due || std::ranges::all_of(mirrors, &JobMirror::has_ended); });
+    if (!waited.ok()) return waited.error();
+  }
+  return 0;
+}
+
+}  // namespace gpl::client
