@@ -156,7 +156,7 @@ Result<ParsedOptions> parse_options(std::span<const OptionRow> table,
     return ParsedOptions{{}, words};
   CLI::App app;
   app.set_help_flag();
-  if (place == OptionPlace::anywhere) {
+  if (place != OptionPlace::before_words) {
     app.allow_extras();
   } else {
     app.prefix_command();

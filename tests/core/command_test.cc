@@ -53,7 +53,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "record action",
                                           "change pool",
                                           "place ahead",
-                                          "set gpu idleness"};
+                                          "set gpu idleness",
+                                          "set history limits"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -48,8 +48,9 @@ std::vector<OptionRow> with_help(std::span<const OptionRow> table);
 
 /// Where options may stand.
 enum class OptionPlace {
-  anywhere,     ///< until a `--`, which is dropped
-  before_words  ///< all from the first other word on, or from a `--`, is `rest`
+  anywhere,       ///< until a `--`, which is dropped
+  before_dashes,  ///< the same, but `rest` keeps the `--`
+  before_words    ///< all from the first other word on, or from a `--`, is `rest`
 };
 
 /// Takes `words` apart, by these rows and --help. Code::invalid names an unknown option with the

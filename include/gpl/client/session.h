@@ -72,6 +72,7 @@ class Session {
   /// Code::denied when the peer refuses this caller or its key, Code::unsupported when the two
   /// share no protocol; each with the address. `voice` outlives the session.
   static Result<std::unique_ptr<Session>> connect(PeerPlace place, const Voice& voice);
+  const Voice& voice() const { return voice_; }
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 

@@ -34,7 +34,7 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
 
 /// A job that is to be submitted to a peer.
 struct SubmissionRequest {
-  JobDescription job;                 ///< but its tree; job 0 in `after` is the last one
+  JobDescription job;                 ///< but its tree; see `after_names`
   std::vector<wire::Secret> secrets;  ///< of job.spec.secrets
   std::vector<DataWish> data;
   attempt::Attachments attachments;
@@ -51,6 +51,10 @@ struct SubmissionRequest {
   /// The command line up to its --, without --environment. Empty if it cannot be repeated that way.
   std::vector<std::string> invocation;
   bool follows_links = false;  ///< when a local run delivers its --out files
+  /// For each dependency on job 0, in order: a name, a glob of names, or "last".
+  std::vector<std::string> after_names;
+  /// A rerun with the original files: only `data`, `attachments` and `python` are uploaded.
+  bool skips_directory = false;
   // Set by PreparedCalls:
   std::optional<Instant> selected_at;  ///< when the files were read
   std::uint32_t connection = 0;        ///< on which they were uploaded; it keeps them stored

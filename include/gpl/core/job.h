@@ -335,7 +335,11 @@ struct JobChange {
   std::optional<std::int32_t> priority;
   std::optional<Duration> time_limit;  ///< 0: none
   std::optional<std::string> name;
-  Since<3, std::optional<std::uint32_t>> replicas = {};  ///< only for a service
+  Since<3, std::optional<std::uint32_t>> replicas = {};    ///< only for a service
+  Since<4, std::optional<std::uint64_t>> task_limit = {};  ///< Array::limit; 0: none
+  // Only for a held job with GPUs, of which no task is assigned:
+  Since<4, std::optional<int>> gpus = {};
+  Since<4, std::optional<std::uint64_t>> gpu_memory_bytes = {};
 
   friend bool operator==(const JobChange&, const JobChange&) = default;
 };

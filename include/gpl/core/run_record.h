@@ -53,7 +53,7 @@ struct HistoryLimits {
   static constexpr Duration min_age = seconds(3600);
   static constexpr Duration max_age = seconds(std::int64_t{3650} * 86400);
   static constexpr std::uint64_t min_jobs = 1000;
-  static constexpr std::uint64_t max_jobs = 1'000'000;
+  static constexpr std::uint64_t max_jobs = 200'000;
   Duration age = seconds(std::int64_t{7} * 86400);
   std::uint64_t jobs = 20'000;  ///< the number of jobs that ended later
   friend bool operator==(const HistoryLimits&, const HistoryLimits&) = default;

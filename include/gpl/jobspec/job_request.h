@@ -22,7 +22,7 @@ extern const std::span<const cli::OptionRow> run_options;
 extern const std::span<const cli::OptionRow> submit_options;
 /// And for `gpl call` and `gpl map`.
 extern const std::span<const cli::OptionRow> call_options, map_options;
-extern const std::span<const cli::OptionRow> serve_options, dev_options;
+extern const std::span<const cli::OptionRow> serve_options, dev_options, rerun_options;
 
 /// What this process knows besides what it was asked.
 struct Surroundings {
@@ -50,6 +50,7 @@ struct JobRequest {
   std::optional<net::PeerAddress> forward;
   std::vector<std::string> invocation;  ///< see SubmissionRequest
   std::vector<OptionOrigin> origins = {};
+  std::vector<std::string> after_names = {};  ///< see SubmissionRequest
 };
 
 /// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`

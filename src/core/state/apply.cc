@@ -379,10 +379,40 @@ Status apply(State& state, const command::Release& release, Effect& effect) {
   return set_held(state, release.job, false, release.at, effect);
 }
 
+static Status change_resources(const JobRecord& record, const JobChange& change,
+                               JobDescription& job) {
+  const std::string subject = name_of_job(record.id);
+  if (const std::optional<std::uint64_t>& limit = *change.task_limit) {
+    auto* array = std::get_if<Array>(&job.shape);
+    if (array == nullptr) return Error{Code::invalid, subject + " is not an array"};
+    if (record.feature_level() < decltype(JobChange::task_limit)::added_in)
+      return Error{
+          Code::invalid,
+          subject + " was submitted before the cluster was upgraded, so its limit is fixed"};
+    array->limit = *limit == 0 ? std::nullopt : limit;
+  }
+  if (!*change.gpus && !*change.gpu_memory_bytes) return success();
+  // A job without GPUs may have variables that hide them. The hold rules out an assignment that the
+  // leader has planned for the old requirement.
+  if (job.requirement.gpus == 0 || change.gpus->value_or(1) < 1 || is_service(job) ||
+      *job.spec.batch || !record.held || record.under_way_count > 0)
+    return Error{Code::invalid,
+                 "the GPUs of " + subject +
+                     " cannot be changed: it must be waiting for GPUs, and be neither a service "
+                     "nor a batch script. Cancel it and use 'gpl rerun'"};
+  job.requirement.gpus = change.gpus->value_or(job.requirement.gpus);
+  if (*change.gpu_memory_bytes) job.requirement.gpu_memory_bytes = *change.gpu_memory_bytes;
+  return success();
+}
+
 Status apply(State& state, const command::Modify& modify, Effect& effect) {
-  if (Status live = check_live(state, modify.job); !live.ok()) return live;
+  const auto& [priority, limit, name, replicas, task_limit, gpus, gpu_memory] = modify.change;
+  const JobRecord* record = state.jobs.find(modify.job);
+  const bool renames_ended = record != nullptr && record->has_ended() && name &&
+                             modify.change == JobChange{{}, {}, name} &&
+                             state.counters.feature_level >= decltype(JobChange::gpus)::added_in;
+  if (Status live = check_live(state, modify.job); !live.ok() && !renames_ended) return live;
   const JobDescription& before = *state.jobs.find(modify.job)->description;
-  const auto& [priority, limit, name, replicas] = modify.change;
   if (limit && is_notification(before))
     return Error{Code::invalid, "the time limit of a notification cannot be changed"};
   JobDescription job = before;
@@ -399,9 +429,17 @@ Status apply(State& state, const command::Modify& modify, Effect& effect) {
     return Error{Code::invalid,
                  name_of_job(modify.job) + " is not a service, so it has no replicas"};
   }
+  if (Status changed = change_resources(*state.jobs.find(modify.job), modify.change, job);
+      !changed.ok())
+    return changed;
   if (Status valid = validate(job); !valid.ok()) return valid;
   effect.changed = job != before;
   if (!effect.changed) return success();
+  if (renames_ended) {
+    state.jobs.write(modify.job).description =
+        std::make_shared<const JobDescription>(std::move(job));
+    return success();
+  }
   StateChange change(state, effect.applied, modify.at);
   change.describe_anew(modify.job, std::move(job));
   if (*replicas) ServiceChange(change).resized(modify.job);

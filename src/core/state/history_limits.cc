@@ -8,7 +8,7 @@ Status validate(const HistoryLimits& limits) {
   if (limits.age < HistoryLimits::min_age || limits.age > HistoryLimits::max_age)
     return Error{Code::invalid, "--keep must be from 1h to 3650d"};
   if (limits.jobs < HistoryLimits::min_jobs || limits.jobs > HistoryLimits::max_jobs)
-    return Error{Code::invalid, "--keep-jobs must be a number from 1000 to 1000000"};
+    return Error{Code::invalid, "--keep-jobs must be a number from 1000 to 200000"};
   return success();
 }
 

@@ -248,7 +248,9 @@ Status audit_allocation(const PlacedTasks& placed, const JobRecord& job, Held& h
   const std::string name = name_of_placing(placed.name.attempt);
   if (placed.allocation.cpus < 0) return wrong(name + " has a negative number of CPUs");
   const auto limit = limit_of(*job.description);
-  if (limit && ++held.counts[job.id] > *limit)
+  // A limit that was lowered leaves running tasks alone.
+  if (limit && ++held.counts[job.id] > *limit &&
+      job.feature_level() < decltype(JobChange::task_limit)::added_in)
     return wrong(name + " exceeds its array's limit of " + counted(*limit, "concurrent task"));
   PeerLoad& load = held.loads[placed.peer];
   for (const DeviceClaim& claim : placed.allocation.devices) {

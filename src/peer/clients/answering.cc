@@ -47,6 +47,10 @@ void Answering::read_descriptions(const std::vector<JobId>& jobs,
             ++at;
           else
             at = whole.erase(at);
+        // A job can be renamed after its description has moved to the history.
+        for (auto& [id, description] : whole)
+          if (const JobRecord* job = context.replicated.known_job(id))
+            description.spec.name = job->description->spec.name;
         told(std::move(whole));
       }));
 }
