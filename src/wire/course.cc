@@ -65,6 +65,7 @@ bool Course::is_last(const Answer& answer) const {
                                [](const JobResources&) { return true; },
                                [](const QueueStatistics&) { return true; },
                                [](const UsageReport&) { return true; },
+                               [](const TaskReport&) { return true; },
                                [](const JobNotes&) { return true; },
                                [](const SecretsAre&) { return true; }},
                     answer);

@@ -79,6 +79,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {about_job<Follow>(job), "AUP"},
       {about_job<AskResults>(job), "AUP"},
       {about_job<FetchFile>(job), "AUP"},
+      {about_job<AskTasks>(job), "AUP"},
       {results, "AUP"},
       {about_job<ForgetFiles>(job), "AUP"},
       {about_job<ForgetJob>(job), "AUP"},

@@ -23,6 +23,7 @@
 #include "gpl/wire/member_message.h"
 #include "gpl/wire/pool_message.h"
 #include "gpl/wire/service_message.h"
+#include "gpl/wire/task_message.h"
 #include "gpl/wire/usage_message.h"
 
 /// What a command line and a peer say to each other, one message a frame. The client asks, each
@@ -406,8 +407,8 @@ struct Questions
                    OpenTunnel, TunnelData, InviteMember, RedeemTicket, EnrolMachine, RevokeMember,
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
-                   AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits> {
-};
+                   AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits,
+                   AskTasks> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -714,13 +715,22 @@ struct HandingOver {
   std::vector<std::string> lost;  ///< what they could not copy, and is deleted next
 };
 
+struct TaskReport {
+  static constexpr FeatureLevel added_in = 4;
+  /// For a client, one for each task, ascending. For a peer, one for each file that was read, and
+  /// one with `is_running` for each attempt that has started.
+  std::vector<TaskRow> rows;
+  Boxed<Results> listing = {};  ///< for a peer: the matching files, and one other of each attempt
+};
+
 struct Answers
     : Alternatives<Hello, Done, Refused, ChunksMissing, TreeKept, Submitted, Output, TaskEnded,
                    JobEnded, JobList, ClusterStatus, Explained, InputTaken, ExecEnded, Results,
                    FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
                    SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs, Routes,
                    TunnelData, Invited, Members, AuditTrail, TrustedMachines, UsageReport, Pools,
-                   PoolText, ClusterLoad, JobResources, QueueStatistics, HandingOver> {};
+                   PoolText, ClusterLoad, JobResources, QueueStatistics, HandingOver, TaskReport> {
+};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

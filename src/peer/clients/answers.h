@@ -57,6 +57,10 @@ void tell_results(const ResultsContext& context, ClientSession& session,
 void tell_kept_jobs(const ResultsContext& context, ClientSession& session,
                     const OpenQuestion& question, wire::AskKeptJobs& asked);
 
+// tasks_answer.cc: the state and metrics of each task.
+void report_tasks(const ResultsContext& context, ClientSession& session,
+                  const OpenQuestion& question, wire::AskTasks& asked);
+
 // handover_answer.cc: the results of ephemeral workers.
 void adopt_results(const HandoverContext& context, ClientSession& session,
                    const OpenQuestion& question, const wire::HandOver& asked);

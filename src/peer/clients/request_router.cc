@@ -239,6 +239,7 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](wire::AskResults& asked) {
             tell_results(results_context_, session, question, asked);
           },
+          [&](wire::AskTasks& asked) { report_tasks(results_context_, session, question, asked); },
           [&](wire::FetchFile& asked) { fetch_file(download_context_, session, question, asked); },
           [&](wire::ForgetFiles& asked) {
             forget_files(forget_context_, session, question, asked);

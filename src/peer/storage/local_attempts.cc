@@ -51,6 +51,8 @@ void LocalAttempts::take(const wire::from_keeper::Ended& ended) {
   attempt.running = false;
   attempt.outcome = ended.attempt.outcome;
   attempt.started_at = ended.attempt.started_at;
+  if (attempt.started_at && *attempt.started_at <= ended.attempt.at)
+    attempt.run_time = ended.attempt.at - *attempt.started_at;
   if (ended.left_nothing) attempt.collected = attempt.made_nothing = attempt.output_complete = true;
   if (ended.forgotten) attempt.outcome_taken = true;
   live_.erase(attempt.fence);

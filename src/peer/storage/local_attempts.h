@@ -37,6 +37,7 @@ struct LocalAttempt {
   Missing missing = Missing::nothing;
   std::optional<Outcome> outcome;
   std::optional<Instant> started_at;  ///< known once it has ended
+  std::optional<Duration> run_time;   ///< the same, but unknown for a copy
   /// What it made has been found and put away.
   bool collected = false;
   bool made_nothing = false;           ///< as far as is known

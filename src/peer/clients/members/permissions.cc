@@ -38,7 +38,7 @@ unsigned audience_of(const T& request) {
                                AskTransfers, FindEnvironment, SubmitJob, RerunJob, WithdrawJob,
                                CancelJob, HoldJob, ReleaseJob, ModifyJob, ForgetJob, Follow,
                                WaitFor, SignalTask, SendInput, ExecInTask, FetchFile, ForgetFiles,
-                               WatchRoutes, WakeService>)
+                               WatchRoutes, WakeService, AskTasks>)
     return audience::users;
   else if constexpr (is_one_of<T, AskResults>)
     return audience::users | audience::worker;

@@ -1,0 +1,194 @@
+#include "peer/results/task_metrics.h"
+
+#include <algorithm>
+#include <iterator>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/attempt/attempt_folder.h"
+#include "gpl/posix/file.h"
+#include "gpl/views/metrics_file.h"
+
+namespace gpl::peer {
+namespace {
+
+bool is_checkpoint_file(const wire::ResultFile& file) {
+  return *file.stored && file.stored->value().is_from_checkpoint;
+}
+
+/// Reads a checkpoint's file from the chunk store, which verifies it.
+wire::TaskMetrics read_saved_metrics(const artifact::ChunkStore& store, views::MetricsSource source,
+                                     const std::string& hash, std::uint32_t points) {
+  std::optional<std::uint64_t> cached_index;
+  std::string cached;
+  source.read = [&](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
+    const Error unreadable{Code::io, "its checkpoint is damaged, or has just been replaced"};
+    std::string bytes;
+    while (bytes.size() < count) {
+      const std::uint64_t index = (offset + bytes.size()) / artifact::chunk_size_bytes;
+      const std::uint64_t start = (offset + bytes.size()) % artifact::chunk_size_bytes;
+      if (index != cached_index) {
+        const auto read =
+            store.chunk(artifact::chunk_id_at(hash, index).value_or(artifact::Digest()));
+        if (!read.ok()) return unreadable;
+        cached = read.value().chunk.bytes();
+        cached_index = index;
+      }
+      if (start >= cached.size()) return unreadable;
+      bytes.append(cached, start, count - bytes.size());
+    }
+    return bytes;
+  };
+  return views::read_metrics(source, points);
+}
+
+/// Reads the metrics of one request, on the pool.
+struct MetricsBatch {
+  const artifact::ChunkStore& store;
+  wire::AskTasks request;
+  wire::Results listing;
+  std::map<Fence, std::string> directories = {};
+
+  wire::TaskReport operator()() {
+    wire::TaskReport report;
+    for (const auto& [task, file] : reduce_listing()) {
+      report.rows.push_back({.attempt = file.attempt, .metrics = read(file)});
+      report.rows.back().metrics.mtime_ns = file.mtime_ns;
+    }
+    report.listing = std::move(listing);
+    return report;
+  }
+
+  /// Keeps two matches of each attempt, which show an ambiguity, and one other file, which shows
+  /// that the attempt is stored. Returns each task's newest match that this peer has.
+  std::map<TaskId, wire::ResultFile> reduce_listing() {
+    const auto rank = [](const wire::ResultFile& file) {
+      return std::tuple(file.attempt, !is_checkpoint_file(file), file.mtime_ns);
+    };
+    const artifact::PathPatterns pattern({request.metrics});
+    std::map<std::tuple<Fence, bool, bool>, int> counts;
+    std::map<TaskId, wire::ResultFile> newest;
+    for (wire::ResultFile& file : std::exchange(listing.files, {})) {
+      const bool matches = !file.is_folder && pattern.matches(file.path);
+      if (!request.tasks.contains(file.task) ||
+          ++counts[{file.attempt, is_checkpoint_file(file), matches}] > (matches ? 2 : 1))
+        continue;
+      if (matches && (!*file.stored || !file.stored->value().holders.empty())) {
+        wire::ResultFile& kept = newest.try_emplace(file.task, file).first->second;
+        if (rank(kept) < rank(file)) kept = file;
+      }
+      if (!matches && *file.stored) (*file.stored)->content.clear();
+      listing.files.push_back(std::move(file));
+    }
+    return newest;
+  }
+
+  wire::TaskMetrics read(const wire::ResultFile& file) const {
+    if (file.is_link)
+      return {.path = file.path, .problem = file.path + " is a symbolic link. Name its target"};
+    const views::MetricsSource source{
+        file.path, file.size_bytes, {}, !has_task(request.succeeded, file.task)};
+    const std::string hash = *file.stored ? file.stored->value().content : "";
+    if (is_checkpoint_file(file)) return read_saved_metrics(store, source, hash, request.points);
+    const Result<posix::Fd> directory = posix::open_folder(directories.at(file.attempt));
+    posix::Fd opened;
+    // Collection moves a file from the first place to the second.
+    if (directory.ok() && !*file.stored)
+      opened = artifact::open_own_file(directory.value().get(), "work/" + file.path);
+    if (directory.ok() && !opened.valid())
+      opened = artifact::open_own_file(directory.value().get(), "files/" + file.path);
+    return views::read_metrics_file(opened.get(), source, hash, request.points);
+  }
+};
+
+void start_metrics_batch(const LooseFileSources& sources, MetricsBatch batch, const Ticket& guard,
+                         const std::function<void(Result<wire::TaskReport>)>& done) {
+  for (const wire::ResultFile& file : batch.listing.files) {
+    const auto [at, is_new] = batch.directories.try_emplace(file.attempt);
+    if (!is_new) continue;
+    const AttemptResults* stored = sources.results.find(batch.request.job, file.attempt);
+    at->second = stored != nullptr ? sources.results.directory_of(*stored)
+                                   : attempt::AttemptFolder::path_of(
+                                         sources.local.attempts_folder(), file.attempt);
+  }
+  sources.pool.ask(guard, std::move(batch), done, Pool::Length::lengthy);
+}
+
+using MetricReadings = std::multimap<Fence, wire::TaskMetrics*>;
+
+/// Prefers a holder that could read the file, because another one's may be damaged.
+wire::TaskMetrics take_reading(const MetricReadings& readings, const wire::ResultFile& file) {
+  if (*file.stored && file.stored->value().holders.empty())
+    return {.path = file.path, .problem = file.path + " " + file.stored->value().unavailable};
+  wire::TaskMetrics* best = nullptr;
+  for (auto [at, end] = readings.equal_range(file.attempt); at != end; ++at)
+    if (at->second->path == file.path && at->second->mtime_ns == file.mtime_ns &&
+        (best == nullptr || !best->problem.empty()))
+      best = at->second;
+  if (best != nullptr) return std::move(*best);
+  return {.path = file.path,
+          .problem = file.path + " has conflicting versions. Download it with 'gpl get'"};
+}
+
+}  // namespace
+
+void read_own_metrics(const LooseFileSources& sources, ResultReader& reader,
+                      const wire::AskTasks& request, const Ticket& guard,
+                      const std::function<void(Result<wire::TaskReport>)>& done) {
+  const auto list_stored = [&sources, &reader, request, &guard,
+                            done](const Result<std::vector<wire::ResultFile>>& running) {
+    if (!running.ok()) return done(running.error());
+    reader.list(
+        request.job, request.tasks, guard,
+        [&sources, request, &guard, done, files = running.value()](wire::Results listing) {
+          std::ranges::copy(files, std::back_inserter(listing.files));
+          start_metrics_batch(sources, {sources.store, request, std::move(listing)}, guard, done);
+        });
+  };
+  // Listing the files of running attempts walks their directories.
+  if (std::ranges::any_of(sources.attempts.of(request.job), [&](const Fence& fence) {
+        return request.tasks.contains(fence.task) && !sources.attempts.find(fence)->collected;
+      }))
+    return list_uncollected_files(sources, request.job, guard, list_stored);
+  list_stored(std::vector<wire::ResultFile>());
+}
+
+void select_metrics(const ResultQuery& query, const std::string& pattern,
+                    std::map<PeerId, wire::TaskReport>& reports,
+                    std::map<TaskId, wire::TaskRow>& rows) {
+  ResultListings listings;
+  MetricReadings readings;
+  for (auto& [peer, report] : reports) {
+    if (report.listing) listings.emplace(peer, std::move(*report.listing));
+    for (wire::TaskRow& row : report.rows) readings.emplace(row.attempt, &row.metrics);
+  }
+  const wire::Results merged = merge_results(query, listings).results;
+
+  const artifact::PathPatterns patterns({pattern});
+  std::map<TaskId, std::vector<const wire::ResultFile*>> matches;
+  for (const wire::ResultFile& file : merged.files) {
+    if (file.is_folder || !rows.contains(file.task) || !patterns.matches(file.path)) continue;
+    std::vector<const wire::ResultFile*>& newest = matches[file.task];
+    if (!newest.empty() && newest.front()->attempt < file.attempt) newest.clear();
+    if (newest.empty() || newest.front()->attempt == file.attempt) newest.push_back(&file);
+  }
+  std::set<TaskId> current;
+  for (const auto& [task, files] : matches) {
+    wire::TaskRow& row = rows.at(task);
+    if (files.size() > 1)
+      row.metrics.problem = views::format_ambiguous_metrics(files[0]->path, files[1]->path);
+    else
+      row.metrics = take_reading(readings, *files[0]);
+    if (files[0]->attempt == row.attempt && !is_checkpoint_file(*files[0])) current.insert(task);
+  }
+  for (const wire::MissingFiles& missing : *merged.missing)
+    for (auto& [task, row] : rows)
+      if (row.metrics.problem.empty() && (missing.tasks.empty() || has_task(missing.tasks, task)) &&
+          (!current.contains(task) || missing.cause == wire::MissingFiles::Cause::unverified))
+        row.metrics.problem = missing.message;
+}
+
+}  // namespace gpl::peer

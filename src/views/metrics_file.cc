@@ -1,0 +1,193 @@
+#include "gpl/views/metrics_file.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "gpl/artifact/extendable_file.h"
+#include "gpl/artifact/file_hashes.h"
+#include "gpl/core/text.h"
+#include "gpl/core/user_text.h"
+#include "gpl/views/table_reader.h"
+
+namespace gpl::views {
+namespace {
+
+constexpr std::uint64_t first_window_bytes = 2048;
+constexpr std::uint64_t max_window_bytes = 1U << 20U;
+constexpr std::uint64_t max_whole_file_bytes = 16U << 20U;
+constexpr std::uint64_t max_verified_bytes = 256U << 10U;
+constexpr std::size_t max_metric_record_bytes = 32U << 10U;
+constexpr std::size_t max_metric_text_bytes = 200;
+constexpr std::size_t max_merged_records = 8;
+
+const TableField* find_step(const Table& table, const TableRecord& record) {
+  for (const TableField& field : record.fields)
+    if (!field.is_null && table.columns[field.column] == "step") return &field;
+  return nullptr;
+}
+
+/// Loggers such as Lightning's write the training and validation metrics of one step as separate
+/// records. Returns the position of the first record of the last step. Requires a record.
+std::size_t start_of_last_step(const Table& table) {
+  std::size_t first = table.records.size() - 1;
+  const TableField* step = find_step(table, table.records.back());
+  for (; step != nullptr && first > 0 && table.records.size() - first < max_merged_records;
+       --first) {
+    const TableField* earlier = find_step(table, table.records[first - 1]);
+    if (earlier == nullptr || earlier->text != step->text) break;
+  }
+  return first;
+}
+
+std::string_view through_last_line_end(std::string_view text) {
+  return text.substr(0, text.rfind('\n') + 1);
+}
+
+std::string_view after_first_line_end(std::string_view text) {
+  const std::size_t end = text.find('\n');
+  return end == std::string_view::npos ? std::string_view() : text.substr(end + 1);
+}
+
+/// Whether no record continues over a line end, so that any lines can be left out.
+bool has_one_record_per_line(std::string_view text) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  if (is_utf16(text) || trimmed(text).starts_with('[')) return false;
+  return std::ranges::all_of(split_lines(through_last_line_end(text)), [](std::string_view line) {
+    line = trimmed(line);
+    return line.starts_with('{') ? line.ends_with('}') : std::ranges::count(line, '"') % 2 == 0;
+  });
+}
+
+TableOptions metrics_table_options(const MetricsSource& source) {
+  return {.allows_cut_end = true, .is_growing = source.is_growing};
+}
+
+/// Parses the lines in evenly spaced windows, of which the first and the last are at the ends of
+/// the file. Returns nothing if they do not certainly have the header and the last step.
+std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t count,
+                                  std::uint64_t window_bytes) {
+  const std::uint64_t last_offset = source.size_bytes - window_bytes;
+  std::string text;
+  for (std::uint64_t i = 0; i + 1 < count; ++i) {
+    const Result<std::string> bytes = source.read(last_offset / (count - 1) * i, window_bytes);
+    if (!bytes.ok()) return std::nullopt;
+    text += through_last_line_end(i == 0 ? bytes.value() : after_first_line_end(bytes.value()));
+    if (i > 0) continue;
+    const Result<Table> head = read_table(text, metrics_table_options(source));
+    if (!head.ok() || head.value().records.size() < 2) return std::nullopt;
+  }
+  const auto lines_before_tail = static_cast<std::size_t>(std::ranges::count(text, '\n'));
+  const Result<std::string> tail = source.read(last_offset, window_bytes);
+  if (!tail.ok()) return std::nullopt;
+  text += after_first_line_end(tail.value());
+  if (!has_one_record_per_line(text)) return std::nullopt;
+  Result<Table> read = read_table(std::move(text), metrics_table_options(source));
+  if (!read.ok() || read.value().records.empty()) return std::nullopt;
+  Table& table = read.value();
+  const std::size_t first = start_of_last_step(table);
+  if (first == 0 || table.records[first - 1].line <= lines_before_tail) return std::nullopt;
+  // The notes have the line numbers of the excerpt.
+  if (!table.notes.empty()) table.notes = {"some lines were skipped or converted"};
+  return std::move(table);
+}
+
+Result<Table> read_needed_records(const MetricsSource& source, std::uint32_t points) {
+  const std::uint64_t count = std::max(points, 2U);
+  for (std::uint64_t bytes = first_window_bytes;
+       bytes <= max_window_bytes &&
+       2 * count * bytes < std::min(source.size_bytes, 2 * max_whole_file_bytes);
+       bytes *= 8)
+    if (std::optional<Table> table = read_windows(source, count, bytes)) return *std::move(table);
+  if (source.size_bytes > max_whole_file_bytes)
+    return Error{Code::too_large,
+                 "a file over 16 MiB must be readable UTF-8 with one valid record on each line"};
+  Result<std::string> bytes = source.read(0, source.size_bytes);
+  if (!bytes.ok()) return std::move(bytes).error();
+  return read_table(std::move(bytes).value(), metrics_table_options(source));
+}
+
+/// Combines the records from `first` to before `end`. A later value replaces an earlier one.
+Result<wire::MetricRecord> merge_records(const Table& table, std::size_t first, std::size_t end) {
+  std::map<std::size_t, std::string_view> texts;
+  for (std::size_t i = first; i < end; ++i)
+    for (const TableField& field : table.records[i].fields)
+      if (!field.is_null) texts[field.column] = field.text;
+  wire::MetricRecord record;
+  record.reserve(texts.size());
+  std::size_t bytes = 0;
+  for (const auto& [column, text] : texts) {
+    record.push_back({table.columns[column], std::string(text.substr(0, max_metric_text_bytes))});
+    if (text.size() > max_metric_text_bytes) record.back().text += "...";
+    bytes += record.back().name.size() + record.back().text.size();
+  }
+  if (bytes > max_metric_record_bytes)
+    return Error{Code::too_large, "the names and values of a record exceed 32 KiB"};
+  return record;
+}
+
+wire::TaskMetrics unreadable_metrics(const MetricsSource& source, const std::string& reason) {
+  return {.path = source.path, .problem = source.path + ": " + reason};
+}
+
+}  // namespace
+
+wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points) {
+  const Result<Table> read = read_needed_records(source, points);
+  if (!read.ok()) return unreadable_metrics(source, read.error().message);
+  const Table& table = read.value();
+  wire::TaskMetrics metrics{.path = source.path};
+  if (!source.is_growing && !table.notes.empty())
+    metrics.note = source.path + ": " + table.notes.back();
+  const std::size_t total = table.records.size();
+  const std::size_t count = std::min<std::size_t>(std::max(points, 1U), total);
+  for (std::size_t i = 0; i < count; ++i) {
+    // Each point merges its share of the records, so that a rarely logged metric is not skipped.
+    Result<wire::MetricRecord> record =
+        merge_records(table, points == 0 ? start_of_last_step(table) : total * i / count,
+                      total * (i + 1) / count);
+    if (!record.ok()) return unreadable_metrics(source, record.error().message);
+    if (points > 0)
+      std::erase_if(record.value(),
+                    [](const wire::MetricValue& value) { return !table_number(value.text); });
+    metrics.records.push_back(std::move(record).value());
+  }
+  return metrics;
+}
+
+wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::string& hash,
+                                    std::uint32_t points) {
+  struct stat status = {};
+  if (::fstat(file, &status) != 0 || !S_ISREG(status.st_mode))
+    return unreadable_metrics(source, "it is missing, unreadable or not a regular file");
+  const auto size_bytes = static_cast<std::uint64_t>(status.st_size);
+  bool is_intact = hash.empty() || size_bytes == source.size_bytes;
+  if (is_intact && !hash.empty() && size_bytes <= max_verified_bytes) {
+    const std::optional<std::string> bytes = artifact::read_exactly(file, 0, size_bytes);
+    is_intact = bytes && artifact::digest_of(*bytes) == artifact::chunk_id_at(hash, 0);
+  }
+  if (!is_intact) return unreadable_metrics(source, "the stored file is damaged");
+  source.size_bytes = size_bytes;
+  source.read = [file](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
+    if (auto bytes = artifact::read_exactly(file, offset, count)) return *std::move(bytes);
+    return Error{Code::io, "the read failed, or the file was truncated meanwhile"};
+  };
+  return read_metrics(source, points);
+}
+
+Status validate_metrics_pattern(const std::string& pattern) {
+  if (pattern.size() > wire::AskTasks::max_pattern_bytes)
+    return Error{Code::invalid, "the name of the metrics file exceeds 1024 bytes"};
+  if (pattern.starts_with('/') || std::ranges::count(split(pattern, '/'), "..") > 0)
+    return Error{Code::invalid, "the metrics file " + in_quotes(pattern) +
+                                    " must be a relative path inside the job's directory"};
+  return success();
+}
+
+std::string format_ambiguous_metrics(const std::string& one, const std::string& other) {
+  return "several files match, such as " + one + " and " + other + ". Name only one";
+}
+
+}  // namespace gpl::views
