@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "attempt/grid_launch.h"
 #include "attempt/rendezvous_port.h"
 #include "attempt/uv_stand_in.h"
 #include "gpl/attempt/attachments.h"
@@ -402,6 +403,14 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     for (const char* name : {"PORT", "GPL_PORT"})
       source.asked.push_back({name, std::to_string(port)});
   }
+  Result<std::vector<std::string>> whole = whole_command(spec, staged_files);
+  if (!whole.ok()) return std::move(whole).error();
+  std::vector<std::string> words = std::move(whole).value();
+  if (const Grid* grid = grid_of(order.description))
+    if (Status applied =
+            apply_grid_values(*grid, order.fence.task, staged_files, words, source.asked);
+        !applied.ok())
+      return applied.error();
   for (const wire::Secret& secret : secrets) source.asked.push_back({secret.name, secret.value});
   static const probe::User user = probe::current_user();
   source.user = account ? probe::User{account->uid, account->name, account->home, "/bin/sh"} : user;
@@ -414,9 +423,6 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.peer = offer.name;
   const JobDescription& job = order.description;
   source.array = std::get_if<Array>(&job.shape);
-  Result<std::vector<std::string>> whole = whole_command(spec, staged_files);
-  if (!whole.ok()) return std::move(whole).error();
-  std::vector<std::string> words = std::move(whole).value();
   if (port != 0)
     for (std::string& word : words) word = with_port(word, port);
   const std::vector<EnvironmentVariable> of_slurm =

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "gpl/core/grid.h"
 #include "gpl/jobspec/job_request.h"
 
 namespace gpl::dev {
@@ -50,6 +51,8 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   job.has_lines = old.has_lines && !old.spec.calls;
   // The task keeps its number, and with it its line and its checkpoint.
   if (origin.tasks) job.shape = Array{*origin.tasks, std::nullopt};
+  if (const Grid* grid = grid_of(old); grid != nullptr && origin.tasks)
+    std::get<Array>(job.shape).grid = Boxed(*grid);
   if (const auto* array = std::get_if<Array>(&old.shape))
     for (const EnvironmentVariable& whole : slurm_variables_of(*array))
       spec.env.insert(spec.env.begin(), whole);

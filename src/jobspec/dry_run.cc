@@ -5,7 +5,9 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/client/callers_python.h"
+#include "gpl/client/job_grid.h"
 #include "gpl/client/text_table.h"
+#include "gpl/views/grid_json.h"
 #include "gpl/views/json.h"
 #include "jobspec/job_options.h"
 
@@ -113,9 +115,43 @@ void prepare_for_display(std::vector<OptionOrigin>& origins) {
   std::ranges::stable_sort(origins, {}, &OptionOrigin::option);
 }
 
+/// The first tasks of a grid, in both forms of output.
+struct PlannedTasks {
+  std::string text = {};
+  Json json = Json::array();
+};
+
+Result<PlannedTasks> plan_grid_tasks(const client::SubmissionRequest& request) {
+  const JobDescription& job = request.job;
+  PlannedTasks plan;
+  const Grid* stored = grid_of(job);
+  if (stored == nullptr) return plan;
+  Grid grid = *stored;
+  if (const auto rows = request.attachments.find(attempt::grid_path);
+      rows != request.attachments.end())
+    if (Status loaded = client::decode_grid_rows(rows->second, grid); !loaded.ok())
+      return loaded.error();
+  client::TextTable table{{"TASK", "COMMAND"}, {}};
+  for (const TaskId task :
+       views::first_tasks(job.shape, {tasks_of(job.shape)}, views::max_listed_tasks)) {
+    const GridValues values = task_values(grid, task);
+    const Result<std::vector<std::string>> command = task_command(job.spec.command, values);
+    if (!command.ok()) return command.error();
+    table.rows.push_back({{std::to_string(task.value), printable(shell_words(command.value()))}});
+    plan.json.push_back(views::grid_task_json(grid, task, values));
+    plan.json.back()["command"] = command.value();
+  }
+  plan.text = client::to_text(table, std::nullopt);
+  if (const std::uint64_t more = count_tasks(job.shape) - table.rows.size(); more > 0)
+    plan.text += "and " + counted(more, "more task") + ". Select them with --array FIRST-LAST\n";
+  plan.text += '\n';
+  return plan;
+}
+
 std::string travel_text(const JobDescription& job, artifact::Selection selection,
                         const std::vector<artifact::Entry>& python,
-                        const std::vector<OptionOrigin>& origins, bool as_json) {
+                        const std::vector<OptionOrigin>& origins, const PlannedTasks& tasks,
+                        bool as_json) {
   const Boxed<JobPython>& own = job.requirement.python;
   const SizeTree packages = sizes_of(python);
   if (as_json) {
@@ -126,6 +162,8 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
         {{"schema", 1},
          {"files", list_of(selection.entries, views::file_json)},
          {"options", list_of(origins, origin_json)},
+         {"task_count", count_tasks(job.shape)},
+         {"tasks", tasks.json},
          {"inputs",
           list_of(*job.spec.inputs,
                   [](const JobInput& input) {
@@ -151,7 +189,7 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
     add_size_rows(packages, "",
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),
                   packages.bytes, table);
-  return client::to_text(table, std::nullopt) + inputs_text(*job.spec.inputs) +
+  return tasks.text + client::to_text(table, std::nullopt) + inputs_text(*job.spec.inputs) +
          ignored_text(selection.ignored) + origins_text(origins);
 }
 
@@ -175,13 +213,15 @@ Result<std::string> dry_run_text(client::Session* session, client::SubmissionReq
                                  std::vector<OptionOrigin> origins, bool as_json,
                                  const client::Voice& voice) {
   prepare_for_display(origins);
+  const Result<PlannedTasks> tasks = plan_grid_tasks(request);
+  if (!tasks.ok()) return tasks.error();
   if (session != nullptr) {
     const Result<client::Submission> made =
         client::Submission::begin(*session, std::move(request), voice);
     if (!made.ok()) return made.error();
     client::say_notes(made.value().selection().notes, voice);
     return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
-                       origins, as_json);
+                       origins, tasks.value(), as_json);
   }
   Result<artifact::Selection> selection = client::select_for_job(request, voice);
   if (!selection.ok()) return selection.error();
@@ -189,7 +229,8 @@ Result<std::string> dry_run_text(client::Session* session, client::SubmissionReq
     if (Status added = client::add_data(selection.value(), wish.path, wish.name); !added.ok())
       return added.error();
   client::say_notes(selection.value().notes, voice);
-  return travel_text(request.job, std::move(selection).value(), {}, origins, as_json);
+  return travel_text(request.job, std::move(selection).value(), {}, origins, tasks.value(),
+                     as_json);
 }
 
 }  // namespace gpl::jobspec

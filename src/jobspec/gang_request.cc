@@ -75,7 +75,7 @@ Status read_gang(const cli::ParsedOptions& options, JobDescription& job, std::st
       if (options.has(option)) return refused(option, "requires --nodes");
     return success();
   }
-  for (const char* option : {"array", "each-line", "max-failures", "stdin"})
+  for (const char* option : {"array", "each-line", "grid", "grid-file", "max-failures", "stdin"})
     if (options.has(option)) return refused(option, "cannot be combined with --nodes");
   const std::string range = options.last("nodes");
   const std::string no_count = " is not a number from 1 to " + std::to_string(Gang::most_of_any);

@@ -80,6 +80,10 @@ void read_key(probe::TomlTable& table, const JobOption& option, cli::ParsedOptio
   }
   if (option.type == Type::variables) {
     values = read_env(table);
+  } else if (key == "grid" && table.holds_table(key)) {
+    if (const auto axes = table.string_table(key, R"(write the values as one string, "0.1,0.01")"))
+      for (const auto& [name, list] : *axes)
+        values.push_back(std::string(name).append("=").append(list));
   } else if (option.row.kind == cli::Kind::list) {
     values =
         table.strings(key, "write [\"...\"] with quotes, even for a single value").value_or(values);

@@ -407,6 +407,18 @@ constexpr JobOption declared_options[] = {
      Type::path,
      in_run | in_submit | in_file,
      Requires::cluster},
+    {{"grid", Kind::list, "NAME=A,B", arrays_group,
+      "run one task per value, which replaces {NAME} in the command. Repeat it for all "
+      "combinations. 1:10 and 0:1:0.25 are ranges. Each task's output files get their own "
+      "directory"},
+     Type::text,
+     in_run | in_submit | in_file,
+     Requires::cluster},
+    {{"grid-file", Kind::value, "FILE", arrays_group,
+      "like --grid, with one task per row of a CSV or JSON Lines file (- for standard input)"},
+     Type::path,
+     in_run | in_submit | in_file,
+     Requires::cluster},
     {{"max-failures", Kind::value, "N", arrays_group,
       "cancel the remaining tasks once N have failed (default: no limit)"},
      Type::integer,

@@ -27,6 +27,7 @@
 #include "gpl/probe/toml_table.h"
 #include "jobspec/gang_request.h"
 #include "jobspec/gpu_option_warnings.h"
+#include "jobspec/grid_request.h"
 #include "jobspec/image_request.h"
 #include "jobspec/job_options.h"
 #include "jobspec/task_request.h"
@@ -243,6 +244,7 @@ Result<JobRequest> read_job_request(const std::string& command,
     options = std::move(job).value();
     flags.add(more.value());
     if (Status read = inline_env_files(flags); !read.ok()) return usage(read.error().message);
+    drop_overridden_axes(options, flags);
     options.add(flags);
   } else if (is_marked_as_service(given) && (!words.empty() || given.rest.size() < 2)) {
     return usage(

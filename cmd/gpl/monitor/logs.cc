@@ -3,6 +3,7 @@
 #include <csignal>
 
 #include "commands.h"
+#include "gpl/client/job_grid.h"
 #include "gpl/client/job_log.h"
 #include "gpl/client/job_output.h"
 #include "gpl/client/left_behind.h"
@@ -13,6 +14,8 @@ namespace {
 constexpr OptionRow logs_rows[] = {
     {"follow", Kind::flag, "", "Options:", "stream new output until the job ends (-f)", 'f'},
     {"tail", Kind::value, "N", "Options:", "print only the last N lines (-n)", 'n'},
+    {"per-task", Kind::flag, "",
+     "Options:", "apply --tail to each task of an array, in the order of the tasks"},
     {"since", Kind::value, "WHEN", "Options:",
      "print only lines written since WHEN. It is an age such as 10m, or a local time such as "
      "'2026-03-01 14:00'"},
@@ -46,6 +49,7 @@ std::string logs_fault(const ParsedOptions& options) {
     return "--rank must be an integer of 0 or more";
   if (options.has("tail") && !number_in<std::size_t>(options.last("tail")))
     return "--tail must be a number of lines";
+  if (options.has("per-task") && !options.has("tail")) return "--per-task requires --tail N";
   if (const auto since = since_of(options); !since.ok()) return since.error().message;
   const bool both = options.has("stdout") && options.has("stderr");
   return both ? "--stdout and --stderr cannot be combined. Omit both to print both streams" : "";
@@ -59,6 +63,7 @@ client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
   wish.tasks = tasks;
   wish.follow = options.has("follow");
   wish.tail = number_in<std::size_t>(options.last("tail"));
+  wish.is_per_task = options.has("per-task");
   wish.since = since_of(options).value();
   wish.timestamps = options.has("timestamps");
   wish.names_job = call.jobs.size() > 1;
@@ -82,8 +87,14 @@ client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
 int print_logs(Call& call) {
   ::signal(SIGPIPE, SIG_IGN);
   std::vector<client::LogWish> wishes;
-  for (const client::ChosenJob& job : call.jobs) {
+  std::map<JobId, std::shared_ptr<Grid>> grids;
+  for (client::ChosenJob& job : call.jobs) {
     wishes.push_back(wish_of(job, call));
+    std::shared_ptr<Grid>& shared = grids[job.job.id];
+    if (!shared && wishes.back().targets.tags_tasks)
+      if (const Grid* grid = client::grid_for_display(*call.session, job.job))
+        shared = std::make_shared<Grid>(*grid);
+    wishes.back().targets.grid = shared;
     if (call.options.has("rank") && !wishes.back().targets.of_gang)
       return usage_error("logs",
                          "--rank: " + name_of_job(job.job.id) + " was not run with --nodes");

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "commands.h"
+#include "gpl/client/grid_status.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/left_behind.h"
 #include "gpl/client/submission.h"
@@ -81,6 +82,8 @@ int wait(Call& call) {
     if (const Outcome& outcome = *ends.front().outcome;
         std::holds_alternative<Lost>(outcome) || std::holds_alternative<FailedToStart>(outcome))
       call.voice.say(name_of_job(failed.front().job.id) + ": " + client::outcome_words(outcome));
+  if (!failed.empty() && !failed.front().tasks)
+    client::report_failed_values(*call.session, failed.front().job.id, call.voice);
   if (!failed.empty()) client::say_left_behind(*call.session, failed.front().job.id, call.voice);
   if (left == 0) return client::exit_status(ends);
   complain("wait: timed out after " + format_duration(*at_most) + ". " +

@@ -7,6 +7,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/left_behind.h"
@@ -153,6 +154,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.task_folder = options.last("output-dir");
   attachment.targets.tags_tasks =
       attachment.array || (is_service(job) && count_tasks(job.shape) > 1);
+  if (const Grid* grid = grid_of(job)) attachment.targets.grid = std::make_shared<Grid>(*grid);
   attachment.targets.of_gang = is_gang(job);
   attachment.shows_progress =
       attachment.array && attachment.on_terminal &&
@@ -285,8 +287,12 @@ int run(Call& call) {
   if (!found.ok()) return complain_of(found.error(), exit_failed);
   client::Session* session = found.value().get();
   if (session == nullptr) jobspec::drop_queue_defaults(read.value());
+  const bool lists_grid = asked.options.has("dry-run") && grid_of(asked.job) != nullptr &&
+                          std::ranges::all_of(asked.data, [](const client::DataWish& wish) {
+                            return wish.job.empty();
+                          });
   if (const std::string option = jobspec::needing_cluster(asked);
-      session == nullptr && !option.empty())
+      session == nullptr && !option.empty() && !lists_grid)
     return usage_error("run", option + needs_cluster_message);
   Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
@@ -307,7 +313,11 @@ int run(Call& call) {
     voice.say(
         "this command has no terminal and its standard input is empty. For an interactive session, "
         "use 'gpl run -t'");
-  const client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
+  client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
+  if (const auto rows = asked.attachments.find(attempt::grid_path); rows != asked.attachments.end())
+    if (Status loaded = client::decode_grid_rows(rows->second, *attachment.targets.grid);
+        !loaded.ok())
+      return complain_of(loaded.error(), exit_failed);
   if (const std::string& folder = attachment.targets.task_folder; !folder.empty())
     if (Status made = posix::make_folders(folder, 0777); !made.ok())
       return complain_of(made.error(), exit_failed);
@@ -332,7 +342,8 @@ int submit(Call& call) {
 int attach(Call& call) {
   Result<std::string> here = current_folder();
   if (!here.ok()) return complain_for("attach", here.error(), exit_failed);
-  const wire::JobSummary& job = call.jobs.front().job;
+  wire::JobSummary& job = call.jobs.front().job;
+  (void)client::load_grid_rows(*call.session, job);  // they only label the output
   client::Attachment attachment = attachment_of(job.description.value_or(JobDescription()),
                                                 std::move(here).value(), call, call.options);
   attachment.taken_at = job.submitted_at;

@@ -17,6 +17,9 @@ Status load_grid_rows(Session& session, wire::JobSummary& job);
 /// job has no grid or cannot be read.
 std::optional<Grid> find_grid(Session& session, JobId job);
 
+/// Returns the grid in the job's description, with its rows if they are still stored, or null.
+const Grid* grid_for_display(Session& session, wire::JobSummary& job);
+
 /// Loads attached rows from the contents of attempt::grid_path.
 Status decode_grid_rows(std::string_view bytes, Grid& grid);
 

@@ -19,7 +19,8 @@ struct LogWish {
   std::optional<std::size_t> tail = {};
   std::optional<Instant> since = {};
   bool timestamps = false;
-  bool names_job = false;  ///< in front of each line: it is one of several
+  bool names_job = false;    ///< in front of each line: it is one of several
+  bool is_per_task = false;  ///< `tail` counts for each task, and the lines are ordered by task
 };
 
 /// Writes jobs' output to this process's own, and says where some of it was left out. Returns 0;

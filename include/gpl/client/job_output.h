@@ -99,6 +99,7 @@ class JobOutput {
 
   posix::Loop& loop_;
   bool tags_tasks_;
+  std::shared_ptr<const Grid> grid_;
   std::string task_folder_;
   bool of_gang_;
   bool is_one_target_;  ///< both streams go to it: by one queue, or one would overtake the other

@@ -183,7 +183,8 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
              (file.directory->empty() ? ", or all with --per-task" : "")});
   };
   for (const wire::ResultFile& file : results_.files) {
-    if (!paths.contains(file.path)) continue;
+    // A download that is repeated names its files by the paths that `bring` returned.
+    if (!paths.contains(file.path) && !paths.contains(file.local_path())) continue;
     if (!lies_in_a_folder(file.local_path())) {
       selection.conflicts.push_back(
           {entry_of(file, file.local_path()), "has a path that leads out of the target directory"});

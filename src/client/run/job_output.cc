@@ -9,6 +9,7 @@
 #include <csignal>
 #include <utility>
 
+#include "gpl/client/job_grid.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
@@ -42,6 +43,7 @@ JobOutput::JobOutput(posix::Loop& loop, const OutputTargets& targets,
                      std::optional<wire::OutputStream> only, Told told)
     : loop_(loop),
       tags_tasks_(targets.tags_tasks),
+      grid_(targets.grid),
       task_folder_(targets.task_folder),
       of_gang_(targets.of_gang),
       is_one_target_(is_one_target(targets)),
@@ -109,7 +111,7 @@ void JobOutput::add_lines(const wire::Position& at, const std::string& data) {
 
 void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
   if (of_gang_) return queue_of(at.stream).add_words(at, sort_ranks(lines), lines.size());
-  const std::string tag = "[" + std::to_string(at.task.value) + "] ";
+  const std::string tag = "[" + task_label(grid_.get(), at.task) + "] ";
   std::string words;
   const std::size_t bytes = lines.size();
   while (!lines.empty()) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "gpl/client/job_grid.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/python_hints.h"
 #include "gpl/core/text.h"
@@ -63,7 +64,7 @@ std::optional<std::string> LogLines::shown(const Stream& stream) const {
   TextCursor line(stream.open);
   std::vector<std::string> tag;
   if (wish_.names_job) tag.push_back(std::to_string(wish_.job.value));
-  if (wish_.targets.tags_tasks) tag.push_back(std::to_string(stream.at.task.value));
+  if (wish_.targets.tags_tasks) tag.push_back(task_label(wish_.targets.grid.get(), stream.at.task));
   if (const std::string& rank = wish_.targets.only_rank; !rank.empty()) {
     if (!line.take("[" + rank + "] ")) return std::nullopt;
   } else if (wish_.targets.of_gang && line.take('[')) {
@@ -75,12 +76,13 @@ std::optional<std::string> LogLines::shown(const Stream& stream) const {
 }
 
 void LogLines::end_line(Stream& stream) {
+  HeldLines& lines = lines_[wish_.is_per_task ? stream.at.task : TaskId{}];
   if (const std::optional<std::string> line = shown(stream)) {
-    lines_.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
+    lines.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
     ++stream.lines;
   }
   stream.open.clear();
-  if (holds_ && lines_.size() > *wish_.tail) lines_.erase(lines_.begin());
+  if (holds_ && lines.size() > *wish_.tail) lines.erase(lines.begin());
 }
 
 std::vector<wire::Position> LogLines::positions() const {
@@ -97,11 +99,16 @@ bool LogLines::has_tail() const {
 
 void LogLines::release() {
   holds_ = false;
-  while (!lines_.empty() && error_ == 0) {
-    const wire::OutputStream which = lines_.begin()->second.first;
+  for (auto& [task, lines] : lines_) write(lines);
+  lines_.clear();
+}
+
+void LogLines::write(HeldLines& lines) {
+  while (!lines.empty() && error_ == 0) {
+    const wire::OutputStream which = lines.begin()->second.first;
     std::string text;
-    for (; !lines_.empty() && lines_.begin()->second.first == which; lines_.erase(lines_.begin()))
-      text += lines_.begin()->second.second;
+    for (; !lines.empty() && lines.begin()->second.first == which; lines.erase(lines.begin()))
+      text += lines.begin()->second.second;
     bar_.clear();
     const int target = which == wire::OutputStream::out ? wish_.targets.out : wish_.targets.err;
     if (!wish_.targets.source_directory.empty() && ::isatty(target) != 0)

@@ -38,6 +38,10 @@ class LogLines {
     std::uint64_t piece = 0;  ///< the number of its last one
   };
 
+  /// By piece.
+  using HeldLines = std::multimap<std::uint64_t, std::pair<wire::OutputStream, std::string>>;
+
+  void write(HeldLines& lines);
   std::optional<std::string> shown(const Stream& stream) const;
   void end_line(Stream& stream);
 
@@ -46,7 +50,7 @@ class LogLines {
   const Voice& voice_;
   bool holds_;
   std::map<std::tuple<TaskId, AttemptId, wire::OutputStream>, Stream> streams_;
-  std::multimap<std::uint64_t, std::pair<wire::OutputStream, std::string>> lines_;  ///< by piece
+  std::map<TaskId, HeldLines> lines_;  ///< all under task 0, unless the tail is per task
   std::uint64_t pieces_ = 0;
   int error_ = 0;
 };

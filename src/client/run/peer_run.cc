@@ -13,6 +13,7 @@
 #include "client/run/input_feed.h"
 #include "gpl/client/build_watch.h"
 #include "gpl/client/fetch.h"
+#include "gpl/client/grid_status.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_output.h"
 #include "gpl/client/job_words.h"
@@ -94,6 +95,8 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
+  if (attachment.targets.grid && report.exit_status != 0 && !report.interrupted)
+    report_failed_values(session, report.job, voice);
   if (attachment.array && attachment.array->tasks.count() > 1)
     say_failed_tasks(session, report, attachment.is_retried, voice);
   else

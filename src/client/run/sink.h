@@ -116,6 +116,7 @@ struct OutputTargets {
   bool of_gang = false;          ///< lines have their tags already, and files go by those
   std::string only_rank = {};    ///< its lines alone, without the tag
   std::string source_directory = {};  ///< see OutputQueue::show_sources_in
+  std::shared_ptr<Grid> grid = {};    ///< adds the values to each tag: "[17 lr=0.1] ..."
 };
 
 }  // namespace gpl::client

@@ -40,11 +40,13 @@ Status load_grid_rows(Session& session, wire::JobSummary& job) {
 std::optional<Grid> find_grid(Session& session, JobId job) {
   auto listed = list_jobs(session, ask_about(job).queries, true);
   if (!listed.ok() || listed.value().empty()) return std::nullopt;
-  wire::JobSummary& summary = listed.value().front();
-  const Grid* grid = summary.description ? grid_of(*summary.description) : nullptr;
-  if (grid == nullptr) return std::nullopt;
-  (void)load_grid_rows(session, summary);  // tasks are then shown by their numbers
-  return *grid;
+  const Grid* grid = grid_for_display(session, listed.value().front());
+  return grid != nullptr ? std::optional(*grid) : std::nullopt;
+}
+
+const Grid* grid_for_display(Session& session, wire::JobSummary& job) {
+  (void)load_grid_rows(session, job);  // without the rows, tasks are shown by their numbers
+  return job.description ? grid_of(*job.description) : nullptr;
 }
 
 std::string task_label(const Grid* grid, TaskId task) {

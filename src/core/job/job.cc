@@ -366,7 +366,8 @@ Result<Array> parse_array(std::string_view text, std::optional<TaskRange> unless
     return wrong("needs a positive number of concurrent tasks after '%', as in 0-999%64");
   if (percent == 0 && unless_named) return Array{*unless_named, limit};
   if (percent == 0)
-    return wrong("has no task numbers. Use 0-999" + std::string(text) + ", or add --each-line");
+    return wrong("has no task numbers. Use 0-999" + std::string(text) +
+                 ", or add --each-line or --grid");
   std::vector<TaskRange> ranges;
   for (const std::string_view each : split(text.substr(0, percent), ',')) {
     if (is_reversed_range(each))

@@ -73,7 +73,7 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   options.rest = {file};
   options.rest.insert(options.rest.end(), arguments.begin(), arguments.end());
   // The translation depends on these, so only the script and the flags can set them.
-  options.values["no-default"].emplace_back("array,each-line,nodes,no-stage,tty");
+  options.values["no-default"].emplace_back("array,each-line,grid,grid-file,nodes,no-stage,tty");
   const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
   if (!defaults.ok()) return defaults.error();
   Result<JobRequest> asked = defaults.value().read_job_with(options);

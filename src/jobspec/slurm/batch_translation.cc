@@ -285,8 +285,8 @@ class BatchTranslation {
 
   void settle_files() {
     BatchScript& batch = result_.batch;
-    const bool is_array =
-        result_.options.has("array") || flags_.has("array") || flags_.has("each-line");
+    const bool is_array = result_.options.has("array") || flags_.has("array") ||
+                          flags_.has("each-line") || flags_.has("grid") || flags_.has("grid-file");
     const std::string directory = expand_home(text_of("chdir").value_or("."));
     const std::filesystem::path base =
         (std::filesystem::path(here_) / directory).lexically_normal();

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/text.h"
 #include "peer/storage/checkpoint_tree.h"
 
@@ -147,6 +148,53 @@ artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path
   return entry;
 }
 
+/// Adds the files, which are at or below `root`, with `name` in its place.
+Status add_input_files(const JobInput& input, const std::vector<const wire::ResultFile*>& found,
+                       const std::string& root, const std::string& name, SelectedInput& selected) {
+  FilesByPath files;
+  for (const wire::ResultFile* file : found)
+    if (const auto [first, is_new] = files.try_emplace(file->path, file);
+        !is_new && !have_same_content(*first->second, *file))
+      return task_conflict(input, *first->second, *file);
+  for (const auto& [path, file] : files) {
+    if (const auto below = files.lower_bound(path + '/');
+        !file->is_folder && below != files.end() && is_at_or_below(below->first, path))
+      return task_conflict(input, *file, *below->second);
+    selected.entries.push_back(tree_entry_of(*file, name + path.substr(root.size())));
+    if (!file->is_folder && !file->is_link) selected.files.push_back(*file);
+  }
+  return success();
+}
+
+/// Stages each task's files as NAME/DIRECTORY/PATH, the layout of `gpl get --into NAME`.
+Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& producer,
+                                        const Grid& grid, const wire::Results& results) {
+  std::map<TaskId, std::vector<wire::ResultFile>> by_task;
+  for (const wire::ResultFile& file : results.files) by_task[file.task].push_back(file);
+  std::map<TaskId, std::pair<std::string, std::vector<const wire::ResultFile*>>> parts;
+  std::vector<const wire::ResultFile*> all;
+  for (const auto& [task, files] : by_task) {
+    auto& [root, found] = parts[task];
+    root = follow_links(input.path, files);
+    for (const wire::ResultFile& file : files)
+      if (is_at_or_below(file.path, root)) found.push_back(&file);
+    all.insert(all.end(), found.begin(), found.end());
+  }
+  // As in a directory, the missing files of any task could belong to the input.
+  if (Status complete = check_complete(input, "", producer, results, all); !complete.ok())
+    return complete.error();
+  if (all.empty())
+    return input_error(Code::invalid, input,
+                       "no such output file. " + hint_for(input.path, results));
+  SelectedInput selected{input.name, {}, {}};
+  for (const auto& [task, part] : parts) {
+    const std::string name = joined({input.name, task_directory(grid, task), input.path}, "/");
+    if (Status added = add_input_files(input, part.second, part.first, name, selected); !added.ok())
+      return added.error();
+  }
+  return selected;
+}
+
 }  // namespace
 
 Error input_error(Code code, const JobInput& input, const std::string& reason) {
@@ -172,6 +220,9 @@ void await_copies(wire::Results& results, const std::vector<TaskRange>& tasks) {
 
 Result<SelectedInput> select_input(const JobInput& input, const JobRecord& producer,
                                    const wire::Results& results) {
+  const bool is_one_task = *input.tasks && (*input.tasks)->count() == 1;
+  if (const Grid* grid = grid_of(*producer.description); grid != nullptr && !is_one_task)
+    return select_grid_input(input, producer, *grid, results);
   const std::string root = follow_links(input.path, results.files);
   std::vector<const wire::ResultFile*> found;
   for (const wire::ResultFile& file : results.files)
@@ -181,19 +232,9 @@ Result<SelectedInput> select_input(const JobInput& input, const JobRecord& produ
   if (found.empty())
     return input_error(Code::invalid, input, "no such output file. " + hint_for(root, results));
 
-  FilesByPath files;
-  for (const wire::ResultFile* file : found)
-    if (const auto [first, is_new] = files.try_emplace(file->path, file);
-        !is_new && !have_same_content(*first->second, *file))
-      return task_conflict(input, *first->second, *file);
   SelectedInput selected{input.name, {}, {}};
-  for (const auto& [path, file] : files) {
-    if (const auto below = files.lower_bound(path + '/');
-        !file->is_folder && below != files.end() && is_at_or_below(below->first, path))
-      return task_conflict(input, *file, *below->second);
-    selected.entries.push_back(tree_entry_of(*file, input.name + path.substr(root.size())));
-    if (!file->is_folder && !file->is_link) selected.files.push_back(*file);
-  }
+  if (Status added = add_input_files(input, found, root, input.name, selected); !added.ok())
+    return added.error();
   return selected;
 }
 

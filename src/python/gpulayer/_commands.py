@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
-from typing import Any, Mapping, Sequence
+from typing import Any, Iterable, Mapping, Sequence
 
 from ._errors import Error
 
@@ -35,6 +35,16 @@ def variables() -> dict[str, str]:
     return found
 
 
+def _grid_values(values: Any) -> str:
+    """Return the VALUES of --grid. A string is in that syntax already, and the elements of a collection are literal."""
+    if isinstance(values, range) and values:
+        return f"{values[0]}:{values[-1]}:{values.step}"
+    if isinstance(values, str):
+        return values
+    return ",".join(str(value).replace("\\", r"\\").replace(",", r"\,").replace(":", r"\:")
+                    for value in (values if isinstance(values, Iterable) else [values]))
+
+
 def words_of(options: Mapping[str, Any]) -> list[str]:
     """The options of gpl run, which judges them."""
     words: list[str] = []
@@ -47,6 +57,8 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
             continue
         if key in ("timeout", "time_limit", "grace", "gpu_idle_limit") and not isinstance(value, str):
             value = f"{-int(-value // 1)}s"
+        if key == "grid" and isinstance(value, Mapping):
+            value = {parameter: _grid_values(values) for parameter, values in value.items()}
         if isinstance(value, Mapping):
             value = [f"{k}{v or ''}" if key == "frameworks" else f"{k}={v}" for k, v in value.items()]
         for each in value if isinstance(value, (list, tuple, set)) else [value]:

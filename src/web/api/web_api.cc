@@ -38,6 +38,7 @@ void route_job(WebExchange& exchange, JobId id, std::string_view suffix) {
                         : suffix == "/resources"   ? get_web_resources
                         : suffix == "/files"       ? get_web_files
                         : suffix == "/parameters"  ? get_web_parameters
+                        : suffix == "/grid"        ? get_web_grid
                         : suffix == "/log"         ? get_web_log
                                                    : nullptr;
   if (endpoint == nullptr) return reject_path(exchange);

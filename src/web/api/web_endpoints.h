@@ -26,6 +26,8 @@ void get_web_explanation(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_resources(WebExchange& exchange, const wire::JobSummary& job);
 /// The values that distinguish one task of an array.
 void get_web_parameters(WebExchange& exchange, const wire::JobSummary& job);
+/// The page of a grid's tasks that has the requested one.
+void get_web_grid(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_files(WebExchange& exchange, const wire::JobSummary& job);
 /// `job_json` with the display strings.
 Json web_job_json(const wire::JobSummary& job);

@@ -1,10 +1,11 @@
 // The endpoints of `gpl web` that describe one job, except its log.
-#include "gpl/attempt/task_lines.h"
+#include "gpl/attempt/attachments.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/service_status.h"
 #include "gpl/core/bytes.h"
 #include "gpl/posix/clock.h"
+#include "gpl/views/grid_json.h"
 #include "gpl/views/resources_json.h"
 #include "web/api/web_endpoints.h"
 
@@ -42,21 +43,58 @@ std::vector<std::string> web_file_problems(const wire::Results& results) {
 }
 
 /// Passes exactly `bytes` bytes to `done`. A peer responds with one chunk at a time.
-void read_lines_data(WebExchange& exchange, JobId job, std::uint64_t offset, std::uint64_t bytes,
-                     const std::function<void(const std::string&)>& done,
+void read_lines_data(WebExchange& exchange, JobId job, std::string_view path, std::uint64_t offset,
+                     std::uint64_t bytes, const std::function<void(const std::string&)>& done,
                      const std::string& read = "") {
   if (read.size() >= bytes) return done(read);
   exchange.query<wire::FilePiece>(
       wire::FetchFile{job,
                       {},
-                      std::string(attempt::lines_path),
+                      std::string(path),
                       offset + read.size(),
                       static_cast<std::uint32_t>(bytes - read.size())},
-      [&exchange, job, offset, bytes, done, read](const wire::FilePiece& piece) {
+      [&exchange, job, path, offset, bytes, done, read](const wire::FilePiece& piece) {
         if (piece.data.empty())
-          return exchange.fail(HttpStatus::bad_gateway, "the job's --each-line data is damaged");
-        read_lines_data(exchange, job, offset, bytes, done, read + piece.data);
+          return exchange.fail(HttpStatus::bad_gateway, "the job's list of tasks is damaged");
+        read_lines_data(exchange, job, path, offset, bytes, done, read + piece.data);
       });
+}
+
+void read_attached_line(WebExchange& exchange, JobId job, std::string_view path,
+                        std::uint64_t number, const std::function<void(const std::string&)>& done) {
+  constexpr std::size_t offset_bytes = attempt::line_offset_bytes;
+  read_lines_data(exchange, job, path, number * offset_bytes, 2 * offset_bytes,
+                  [&exchange, job, path, done](const std::string& ends) {
+                    const std::uint64_t start = read_u64(ends, 0);
+                    const std::uint64_t bytes = std::min<std::uint64_t>(
+                        read_u64(ends, offset_bytes) - start, attempt::most_line_bytes);
+                    read_lines_data(exchange, job, path, start, bytes, done);
+                  });
+}
+
+struct WebGridPage {
+  JobId job;
+  Grid grid;
+  std::vector<TaskId> tasks;
+  Json json;
+};
+
+/// Adds the remaining tasks to the page, and responds with it.
+void finish_grid_page(WebExchange& exchange, const std::shared_ptr<WebGridPage>& page) {
+  for (Json& rows = page->json["tasks"]; rows.size() < page->tasks.size();) {
+    const TaskId task = page->tasks[rows.size()];
+    const auto add_row = [&exchange, page, task](const std::string& row) {
+      const Result<GridValues> values = task_values(page->grid, task, row);
+      if (!values.ok()) return exchange.fail(HttpStatus::bad_gateway, values.error().message);
+      page->json["tasks"].push_back(views::grid_task_json(page->grid, task, values.value()));
+      finish_grid_page(exchange, page);
+    };
+    if (has_attached_rows(page->grid))
+      return read_attached_line(exchange, page->job, attempt::grid_path,
+                                attached_row_of(page->grid, task), add_row);
+    rows.push_back(views::grid_task_json(page->grid, task, task_values(page->grid, task)));
+  }
+  exchange.succeed(page->json);
 }
 
 }  // namespace
@@ -93,6 +131,7 @@ void get_web_job(WebExchange& exchange, const wire::JobSummary& job) {
   Json json = web_job_json(job);
   json["readable"] = is_job_readable(job);
   json["kind"] = details ? Json(web_job_kind(details->shape)) : Json();
+  json["has_grid"] = details && grid_of(*details) != nullptr;
   json["task_range"] = details ? web_range_json(tasks_of(details->shape)) : Json();
   json["asked_text"] = details ? or_null(client::requirement_words(details->requirement)) : Json();
   exchange.succeed(std::move(json));
@@ -123,17 +162,35 @@ void get_web_parameters(WebExchange& exchange, const wire::JobSummary& job) {
     return exchange.fail(HttpStatus::not_found,
                          name_of_job(job.id) + " has no task " + std::to_string(*task));
   if (!job.description->has_lines) return exchange.succeed({{"task", *task}, {"line", nullptr}});
-  constexpr std::size_t offset_bytes = attempt::line_offset_bytes;
-  read_lines_data(
-      exchange, job.id, *task * offset_bytes, 2 * offset_bytes,
-      [&exchange, id = job.id, task](const std::string& ends) {
-        const std::uint64_t start = read_u64(ends, 0);
-        const std::uint64_t bytes =
-            std::min<std::uint64_t>(read_u64(ends, offset_bytes) - start, attempt::most_line_bytes);
-        read_lines_data(exchange, id, start, bytes, [&exchange, task](const std::string& line) {
-          exchange.succeed({{"task", *task}, {"line", line}});
-        });
-      });
+  read_attached_line(exchange, job.id, attempt::lines_path, *task,
+                     [&exchange, task](const std::string& line) {
+                       exchange.succeed({{"task", *task}, {"line", line}});
+                     });
+}
+
+void get_web_grid(WebExchange& exchange, const wire::JobSummary& job) {
+  constexpr std::uint64_t page_tasks = 20;
+  const Grid* grid = job.description ? grid_of(*job.description) : nullptr;
+  if (grid == nullptr)
+    return exchange.fail(HttpStatus::not_found, name_of_job(job.id) + " is not a grid");
+  const JobShape& shape = job.description->shape;
+  const TaskRange all = tasks_of(shape);
+  const auto task = exchange.number("task", all.first.value, all.first.value, all.last.value);
+  if (!task) return;
+  const TaskId first{*task - *task % page_tasks};
+  const TaskId last{first.value + page_tasks - 1};
+  Json json = {{"parameters", parameter_names(*grid)},
+               {"tasks", Json::array()},
+               {"previous", nullptr},
+               {"next", nullptr}};
+  if (all.first < first)
+    json["previous"] = tasks_among(shape, {all.first, {first.value - 1}}).back().last;
+  if (last < all.last)
+    json["next"] = tasks_among(shape, {{last.value + 1}, all.last}).front().first;
+  finish_grid_page(
+      exchange,
+      std::make_shared<WebGridPage>(WebGridPage{
+          job.id, *grid, views::first_tasks(shape, {{first, last}}, page_tasks), std::move(json)}));
 }
 
 void get_web_files(WebExchange& exchange, const wire::JobSummary& job) {

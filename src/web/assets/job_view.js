@@ -3,6 +3,7 @@ import {Charts} from "./charts.js";
 import {badge, card, commands, facts, heading, loaded, note, placeholder, table, warning} from "./components.js";
 import {h} from "./dom.js";
 import {bytes, counted, date, duration} from "./format.js";
+import {gridTasks} from "./grid_tasks.js";
 import {explanation, isActive, jobBadge, placement, serviceStatus, taskBar, userLink} from "./job_parts.js";
 import {resourcesCard} from "./job_resources.js";
 import {LiveLog} from "./live_log.js";
@@ -58,7 +59,7 @@ function tasksCard(scope, job) {
         .map(([state, count]) => count > 0 && badge(state, `${count} ${state}`)),
       h("span.muted.trailing", {}, job.rate_text)),
     taskBar(job),
-    job.kind === "array" && job.readable && taskParameters(scope, job),
+    job.kind === "array" && job.readable && (job.has_grid ? gridTasks(scope, job) : taskParameters(scope, job)),
     job.failed_tasks.length > 0 && h("p.toolbar", {}, "Failed:",
       job.failed_tasks.slice(0, MAX_FAILED_RANGES).map(({first, last}) =>
         h("a", {href: routeWith({task: first})}, first === last ? `task ${first}` : `tasks ${first}-${last}`)),
@@ -128,7 +129,8 @@ export function jobView(scope, id) {
     heading(job.name ? `Job ${job.job}: ${job.name}` : `Job ${job.job}`, jobBadge(job)),
     job.category === "waiting" ? card("Why it is waiting", explanation(scope, job)) : job.why && note(job.why),
     overview(job),
-    job.service ? card("Service", serviceStatus(job.job, job.service)) : job.tasks > 1 && tasksCard(scope, job),
+    job.service ? card("Service", serviceStatus(job.job, job.service)) :
+      (job.tasks > 1 || job.has_grid) && tasksCard(scope, job),
     dependenciesCard(scope, job),
     job.readable ? logCard(job) :
       placeholder("No permission", note("Your key can list this job, but cannot read its log or files.")),

@@ -29,7 +29,8 @@
  *   submitted_ms: number, started_ms: number?, ended_ms: number?, outcome_text: string?, rate_text: string?,
  *   kept_text: string?, checkpoint_text: string?, tasks: number, waiting: number, under_way: number,
  *   succeeded: number, failed: number, cancelled: number, failed_tasks: TaskRange[], service: Service?}} Job
- * @typedef {Job & {readable: boolean, kind: string?, task_range: TaskRange?, asked_text: string?, folder?: string?,
+ * @typedef {Job & {readable: boolean, has_grid: boolean,
+ *   kind: string?, task_range: TaskRange?, asked_text: string?, folder?: string?,
  *   priority?: number, time_limit_ms?: number?, after?: {job: number, how: string}[]}} JobDetails
  * @typedef {{jobs: Job[], next_before?: number?, more?: number}} Jobs
  * @typedef {{headline: string, nearest: string?,

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/grid.h"
 #include "peer/clients/answers.h"
 #include "peer/execution/output/job_end.h"
 #include "peer/results/loose_files.h"
@@ -22,7 +23,8 @@ constexpr std::size_t max_page_bytes = std::size_t{1} << 20U;
 
 std::size_t encoded_size(const wire::ResultFile& file) {
   constexpr std::size_t fixed_bytes = 100;
-  return fixed_bytes + file.path.size() + (*file.stored ? file.stored->value().content.size() : 0);
+  return fixed_bytes + file.path.size() + file.directory->size() +
+         (*file.stored ? file.stored->value().content.size() : 0);
 }
 
 /// gpl 0.1.0 expects only files that it can fetch, and none that `--out` has delivered.
@@ -59,6 +61,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
       std::vector<wire::ResultFile>& files = results_->files;
       wire::Results page;
       for (std::size_t bytes = 0; sent_ < files.size() && bytes < max_page_bytes; ++sent_) {
+        if (grid_) files[sent_].directory = task_directory(*grid_, files[sent_].task);
         bytes += encoded_size(files[sent_]);
         page.files.push_back(std::move(files[sent_]));
       }
@@ -148,6 +151,8 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
       return answer(wire::Again{merged.error().message});
     if (!merged.ok()) return refuse(merged.error());
     auto& [results, listed_by] = merged.value();
+    const JobRecord* job = context().replicated.known_job(request_.job);
+    if (const Grid* grid = job != nullptr ? grid_of(*job->description) : nullptr) grid_ = *grid;
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {
       const wire::ResultFile& file = results.files[i];
@@ -182,6 +187,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
   bool has_started_ = false;
   std::optional<Moment> failing_since_;
   std::optional<ResultSearch> search_;
+  std::optional<Grid> grid_;  ///< only for a client
   std::optional<SourceSearch> source_search_;
   std::optional<wire::Results> results_;  ///< while pages remain to be sent
   std::size_t sent_ = 0;                  ///< files
