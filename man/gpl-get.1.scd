@@ -42,12 +42,17 @@ downloaded.
 
 With several jobs, each job's files go into a subdirectory named after its number. If
 several tasks of an array created the same path with different content, one version is
-downloaded and the other tasks are reported.
+downloaded and the other tasks are reported. *--per-task* downloads all versions.
 
 A local file that changed after the job was submitted is not overwritten. The job's
 version is saved beside it as _NAME.gpl-JOB_, and the exit code is 1. A file that was
 downloaded earlier, even while the job was running, counts as unchanged. Each file is
-replaced atomically.
+replaced atomically, unless *--in-place* extends it.
+
+A resumed attempt finds only its *--checkpoint* directory, so a log outside it starts again.
+*gpl get* warns if an earlier attempt's version of such a file is known. It recognizes
+logs by their names: _.csv_, _.tsv_, _.jsonl_, _.ndjson_ and _.log_ files, and _.txt_ files
+with "log" in the name.
 
 A file is written outside the target directory only through your own symbolic link, if a
 _PATTERN_ or your job's *--out* names it. An environment that the job built is downloaded
@@ -57,6 +62,23 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 
 *--into* _DIR_
 	Download into _DIR_, creating it if necessary. Default: the current directory.
+
+*--follow*
+	Keep the files up to date until the job ends. Implies *--in-place*. See FOLLOWING.
+
+*--in-place*
+	If a local file is the start of the job's version, download only the rest and append it.
+	Programs that have the file open, such as TensorBoard and *tail -f*, then see the new
+	bytes. All existing bytes are verified first. A file is replaced as usual if the job
+	has truncated or rewritten it, or if it is a symbolic link, has another hard link, is
+	read-only or belongs to another user.
+
+*--per-task*
+	Put each task's files into the subdirectory _JOB_._TASK_. The tasks of a grid keep
+	their own directories.
+
+*--source*
+	Restore the submitted directory instead of the output files. See SOURCE.
 
 *--force*
 	Overwrite local files even if they changed after the job was submitted.
@@ -82,6 +104,40 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 
+# FOLLOWING
+
+*--follow* waits for a queued job, and continues through retries and lost connections. It
+checks for changes every second, or up to every 30 seconds if the files are many or large.
+When the job has ended, it verifies all files and downloads what is missing. The exit status
+and *--json* describe that last download, and not the job's outcome. Ctrl-C does not
+affect the job, and the same command continues from the files that are there.
+
+A file that the job is writing may be incomplete until then. A rewritten file is
+transferred whole each time, so use a _PATTERN_ to leave out large checkpoints.
+
+If the job deletes or renames a file, its local copy is deleted too, provided that this
+command created it and you have not changed it. Nothing is deleted for an attempt that
+has no files left, or while some files cannot be listed.
+
+A local run or a job with *--no-stage* cannot be followed. Peers older than 0.3.0 send
+whole files.
+
+# SOURCE
+
+*--source* restores the files as they were submitted, including uncommitted changes. The
+default target is _job-N-source_. An existing file with other content is kept, however old
+it is, unless you pass *--force*. The job's version is saved as _NAME.gpl-JOB-source_, and the
+exit code is 1.
+
+Files from *--data*, _.git_ and gpl's own _.gpl_ are left out, unless a _PATTERN_ starts
+with their path. Inputs from other jobs are not part of the source.
+
+The peer that accepted a job keeps its source while the job is in the cluster's history,
+by default for a week after its end. A full disk removes the last copy only with
+*evict_inputs* in *gpl.toml*(5). The source also expires with *gpl forget --everything*,
+*gpl data prune*, *gpl data rm* of the job's data, or when its holders leave the cluster.
+Local runs and jobs with *--no-stage* store no source.
+
 # JSON
 
 The object is {"schema": 1, "jobs": [...]}. Each element has *job*, the job number, and
@@ -106,8 +162,10 @@ no file matches.
 ```
 gpl get last
 gpl get 12 'ckpt/*' --into results
+gpl get --follow 12 runs
+gpl get --source 12
 ```
 
 # SEE ALSO
 
-*gpl-run*(1), *gpl-submit*(1), *gpl-status*(1), *gpl-history*(1)
+*gpl-ls*(1), *gpl-run*(1), *gpl-submit*(1), *gpl-status*(1), *gpl-history*(1)

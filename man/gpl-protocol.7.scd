@@ -495,16 +495,19 @@ description?@4, secrets...@4)
 	request: the command is terminated and no more responses are sent. It also cancels
 	a follow, follow attempt, wait for, watch routes or open tunnel.
 
-*20 ask results* (job, task?, attached, so far, tasks?@3, only stored@3)
+*20 ask results* (job, task?, attached, so far, tasks?@3, only stored@3, source@4)
 	Lists the job's stored output files. Response: results, once the job has ended and
 	its files are known. With _so far_, the response is immediate and includes the
 	files of running attempts. The peer waits 5 seconds for an unreachable peer that
 	has missing files, or one minute with _attached_. _Tasks_ limits the list to a
 	range. With _only stored_, a peer lists at once what it has collected.
+	With _source_, the response lists the job's submitted tree instead, including its
+	directories. A machine with the role worker may not request it.
 
-*21 fetch file* (job, task, path, offset, size bytes)
+*21 fetch file* (job, task, path, offset, size bytes, only digest@4)
 	Reads up to _size bytes_, at most 1 MiB, of one output file. Response: file piece.
 	At level 3, clients use it only for a file that has no _stored file_.
+	With _only digest_, the piece has the hash of its data in place of the data.
 
 *22 forget files* (job, task, paths..., only fetched@3, attempt?@3)
 	Reports that *--out* delivered these files, or with _only fetched_ that *gpl get*
@@ -769,7 +772,7 @@ single copies@4, cannot recover@4) _(+)_
 	only the last one has the other fields. Below level 3, delivered and unavailable
 	files are left out.
 
-*15 file piece* (data, last, changed ns, inode)
+*15 file piece* (data, last, changed ns, inode, digest@4)
 	For a symbolic link, _data_ is the target. _Last_ marks the end of the file.
 
 *16 health* (rows...)
@@ -1951,9 +1954,11 @@ data..., awaits gpus@4)
 *remedy* (change, now, effort)
 
 *result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?@3,
-directory@4) _(+)_
+was restarted@4, directory@4) _(+)_
 	_Mtime_ is in nanoseconds since 1970. If two files have the same path, the one
 	from the later attempt is used. _Stored_ is nil for a file without a manifest.
+	_Was restarted_ marks a path outside the job's checkpoint directory that an earlier
+	attempt also wrote.
 	A client downloads the files of a grid's task into _directory_.
 
 *stored file* (content, holders..., use, is declared, is from checkpoint, unavailable)
@@ -1965,9 +1970,10 @@ directory@4) _(+)_
 	_Message_ is "" if the files are listed, each with its own reason. _Attempt_ is set
 	if the manifest of that attempt records the problem.
 
-*result chunks* (job, holder, locations..., verify)
+*result chunks* (job, holder, locations..., verify, source@4)
 	The peer that is asked relays the request to _holder_. With _verify_, the holder
 	checks each chunk's hash before it sends the chunk.
+	With _source_, the paths are those of the job's submitted tree.
 
 *chunk location* (attempt, path, index)
 

@@ -111,6 +111,9 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 *get*
 	Download a job's output files. See *gpl-get*(1).
 
+*ls*
+	List a job's output files. See *gpl-ls*(1).
+
 *forget*
 	Delete the output files of ended jobs. See *gpl-forget*(1).
 

@@ -12,7 +12,7 @@ VERSION = re.search(r"project\(gpl VERSION (\S+)", (ROOT / "CMakeLists.txt").rea
 PAGES = [
     "gpl-attach.1", "gpl-cancel.1", "gpl-completion.1", "gpl-coordinator.1", "gpl-devices.1",
     "gpl-call.1", "gpl-map.1", "gpl-python.1", "gpulayer.3", "gpl-rsh.1", "gpl-launcher.5", "gpl-top.1", "gpl-modify.1",
-    "gpl-forget.1",
+    "gpl-forget.1", "gpl-ls.1",
     "gpl-data.1", "gpl-doctor.1", "gpl-exec.1", "gpl-explain.1", "gpl-get.1", "gpl-history.1", "gpl-hold.1",
     "gpl-job.5", "gpl-key.1", "gpl-leave.1", "gpl-logs.1", "gpl-match.1", "gpl-peers.1", "gpl-protocol.7",
     "gpl-sbatch.7", "gpl-serve.1", "gpl-forward.1", "gpl-usage.1", "gpl-quota.1", "gpl-pool.1",
