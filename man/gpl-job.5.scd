@@ -22,7 +22,7 @@ For the size limit, see LIMITS in *gpl*(1).
 
 Paths and patterns are relative to the current directory, not to the job file. A leading
 ~/ stands for your home directory in the program of *command*, and in *data*, *stage*,
-*each_line*, *env_file*, *output_dir* and *launcher*. It is not expanded in the command's
+*each_line*, *grid_file*, *env_file*, *output_dir* and *launcher*. It is not expanded in the command's
 arguments.
 
 Repeatable options on the command line are added to those in the file: *--env*,
@@ -170,6 +170,13 @@ variables of *--env* and *--env-file*.
 *array* = "_RANGE_[%_N_]"
 	Same as *--array*.
 
+*grid* = ["_NAME_=_VALUES_", ...]
+	Same as *--grid*. It may also be a table of strings: *{ lr = "0.1,0.01" }*. A flag
+	replaces the job file's parameter of the same name.
+
+*grid_file* = "_FILE_"
+	Same as *--grid-file*.
+
 *each_line* = "_FILE_"
 	Same as *--each-line*.
 
@@ -232,7 +239,8 @@ is false in a job file or in Python turns its default off. These defaults are sk
 - Those that need a missing option, such as *retry_on* without *retries*.
 - *stage* paths outside the current directory.
 - In a local run, those for the queue, such as *retries*, *priority* and *checkpoint*.
-- For a batch script, *cpus*, *array*, *each_line*, *nodes*, *no_stage* and *tty*.
+- For a batch script, *cpus*, *array*, *each_line*, *grid*, *grid_file*,
+  *nodes*, *no_stage* and *tty*.
 - For a call from Python, *no_stage*. For an actor, also *retries*.
 
 ## Permissions

@@ -74,6 +74,9 @@ printed if they are available.
 *--tail* _N_
 	Also *-n*. Print only the last _N_ lines.
 
+*--per-task*
+	Apply *--tail* to each task of an array, and print the tasks in order.
+
 *--since* _WHEN_
 	Print only lines completed since _WHEN_. _WHEN_ is an age such as *10m*, or a local
 	date or time such as *2026-03-01*, *'2026-03-01 14:00'* or *14:00:30*.

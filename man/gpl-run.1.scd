@@ -236,6 +236,14 @@ These options need a cluster. See ARRAYS.
 	become tasks that succeed without running the command. Spaces are kept; a trailing one
 	causes a warning. See TEXT FILES in *gpl*(1).
 
+*--grid* _NAME_=_VALUES_
+	Run one task for each value, which replaces *{*_NAME_*}* in the command. If the option
+	is repeated, run every combination. See GRIDS.
+
+*--grid-file* _FILE_
+	Like *--grid*, with one task for each row of a CSV or JSON Lines file, or of standard
+	input if _FILE_ is *-*. The columns are the names. See TABLES in *gpl*(1).
+
 *--max-failures* _N_
 	Cancel the remaining tasks once _N_ have failed. If tasks are short, some more may
 	have run by then. *gpl rerun --failed* includes the cancelled tasks.
@@ -540,6 +548,63 @@ When a machine is lost permanently, all its unreported tasks are lost. That is u
 seconds of work per slot, which can be hundreds of short tasks. *gpl status* shows the
 count, but it is not known which of them had started. *--on-loss retry* reruns lost tasks
 automatically, and *gpl rerun --failed* does so on request.
+
+# GRIDS
+
+A grid is an array whose tasks have named values. Tasks are numbered from 0. The last
+*--grid* varies fastest, and the rows of *--grid-file* slowest. *--array* selects tasks by
+number, and *--array %8* runs 8 at a time. *--dry-run* lists the first 10,000 commands,
+also without a cluster. Output lines start with the task's number and values.
+
+## Values
+
+_VALUES_ is a list, separated by commas. Each value is passed as written. An element of two
+or three numbers, _START_:_STOP_[:_STEP_], is a range that includes _STOP_ if a step reaches
+it. Ranges use exact decimal arithmetic, and _STEP_ defaults to 1 for integers. A backslash
+makes the next comma, colon or backslash literal.
+
+```
+--grid seed=1:3,10       1  2  3  10
+--grid p=0:0.5:0.25      0.00  0.25  0.50
+--grid day=08:10         08  09  10
+--grid 'v=16\\:9,a\\,b'    16:9  a,b
+```
+
+Every row of a file needs every column. An empty cell is empty text. A JSON value that is
+not a string is passed as written.
+
+## Substitution
+
+*{*_NAME_*}* is replaced in the command, in the arguments of a batch script, and in the
+job's variables, except secrets. It is an error in other options, such as *--out* and
+*--checkpoint*. Undeclared names and *${*_NAME_*}* are left unchanged. Each value is also in
+a variable: that of *batch-size* is *GPL_GRID_BATCH_SIZE*.
+
+A value is never split into several arguments. In the script of *sh -c*, *bash -c* and
+other POSIX shells, *gpl* quotes it as needed, whether or not the placeholder is in quotes.
+A value with special characters is refused where quoting cannot protect it:
+
+- In a script with *eval*, arithmetic, backquotes, a here-document or a nested interpreter.
+- In inline code, as with *python -c*, *perl -e* and *awk*.
+- In the command of a program that starts a shell, such as *ssh*, *su* and *watch*.
+
+Read the variable there. *gpl* recognizes these programs by name, and cannot know whether
+another program evaluates its arguments.
+
+## Output files
+
+*--out* and *gpl get* put each task's files into a directory such as *07_lr=0.1_seed=2*,
+whose name the task has in *GPL_TASK_NAME*. Patterns match the paths inside it. The task
+number makes the name unique. Special characters become hyphens, a value keeps its last 32
+characters, and parameters beyond 120 characters are left out. With *--no-stage*, all tasks
+write to the same directory, and must choose different file names themselves.
+
+*--data* _JOB_:_PATH_=_NAME_ stages the files of a grid's tasks as
+_NAME_/_DIRECTORY_/_PATH_. With _JOB_._TASK_, it stages that task's _PATH_ as _NAME_.
+
+If a grid has more than 32 KiB of values, the rows of *--grid-file* are stored with the job's
+input files. They are then not part of directory names, and are shown only as long as those
+files are kept.
 
 # PORTS
 
@@ -1238,6 +1303,9 @@ The object has *schema*, *files*, *inputs*, *left_out* and *python*. Each elemen
 *inputs* is a *--data* _JOB_:_PATH_, and has *job*, *path* and *name*. Each element of
 *left_out* has *path* and *rule*. *python* has *root*, *travels* (whether the environment
 would be uploaded), *files* and *size_bytes*.
+
+*task_count* is the number of tasks. For a grid, *tasks* has the first 10,000, each with
+*task*, *values*, *directory* and *command*.
 
 It also has *options*, whose elements have *key*, *value* and *origin*. Variables that are
 not from the project file are listed without their values.

@@ -311,6 +311,8 @@ With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_st
 *priority*, *notify* (the command, or null), *notifies* (the job that a notification is
 about, or null), *services* (the names given to
 *--service*), and *after*, a list of objects with *job* and *how* (ok, any, fail or each).
+*grid* is null, or has *parameters*, *tasks* and *truncated*. Its *tasks* are the first
+10,000 selected ones, each with *task*, *values* and *directory*.
 *command_truncated* is true if *command* is only the
 beginning of a command of about 64 KiB or more. The rest is among the job's input files,
 which may be deleted, unreachable or another user's.

@@ -92,6 +92,12 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 *--array* _RANGE_[%_N_]
 	Run one task for each number in _RANGE_, at most _N_ at a time.
 
+*--grid* _NAME_=_VALUES_
+	Run one task for each combination of values. See GRIDS in *gpl-run*(1).
+
+*--grid-file* _FILE_
+	Run one task for each row of a CSV or JSON Lines file.
+
 *--each-line* _FILE_
 	Run one task for each line of _FILE_.
 

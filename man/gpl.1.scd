@@ -236,6 +236,23 @@ line ends.
 *gpl* never changes staged files. If the command is a script with CRLF line ends or a
 byte-order mark, *gpl* warns that this breaks it.
 
+# TABLES
+
+Grid files and metrics files are text files. Their content determines their format.
+
+JSON is one object, an array of objects, or an object on each line. *NaN* and *Infinity* are
+accepted. CSV needs a header row, and is read as follows:
+
+- The delimiter is a comma, a semicolon or a tab. Spaces around unquoted cells are dropped.
+- Titles above the header, empty rows, repeated headers and unnamed columns are skipped.
+  A title with as many cells as the header needs an empty row below it.
+- Decimal commas become points if the delimiter is a semicolon, or if the file has a number
+  such as *0,5* and none with a point. A column with other commas, as in *1,2,3*, is text.
+  Use JSON Lines for values that only look like such numbers.
+
+An incomplete last record is an error in a grid file, and is skipped in a metrics file. A
+table has at most 4,096 columns. JSON has at most 64 levels, and keys of 1,024 bytes.
+
 # EXIT STATUS
 
 *gpl run*, *gpl wait* and *gpl attach* exit with the exit code of the job's command, from
@@ -380,6 +397,13 @@ Gaps between task numbers (*--array*)
 
 Input of *--each-line*
 	Less than 256 MiB. A line may have 131,057 bytes and must not contain a NUL byte.
+
+Parameters of a grid
+	128, with names of up to 64 bytes. The lists of *--grid* may have 32 KiB together,
+	which count towards the size of the job. A number in a range may have 18 digits.
+
+Input of *--grid-file*
+	Less than 64 MiB. A row may have 64 KiB.
 
 Input of *gpl map*
 	Less than 1 GiB.

@@ -102,7 +102,8 @@ f.*options*(options)
 	A concurrent.futures.Executor that runs each call as a job.
 
 *run*(command, input=None, capture_output=False, text=False, check=False, options)
-	Run a command through *gpl run*, like subprocess.run.
+	Run a command through *gpl run*, like subprocess.run. The option *grid* takes a
+	dictionary such as {"lr": [0.1, 0.01], "seed": range(3)}.
 
 *job*(number)
 	Return a handle with the methods *status*(), *wait*(), *logs*(stream), *cancel*() and

@@ -78,6 +78,7 @@ nav:
       - docs/internals/files.md
       - docs/internals/results.md
       - docs/internals/python.md
+      - docs/internals/grids.md
       - docs/internals/gangs.md
       - docs/internals/services.md
       - docs/internals/sessions.md

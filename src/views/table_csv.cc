@@ -119,17 +119,26 @@ std::size_t find_csv_header(const std::vector<CsvRow>& rows) {
 }
 
 struct CsvLayout {
-  char delimiter = ';';
+  char delimiter = '\0';   ///< NUL: there is one column, and it may contain any character
   std::size_t header = 0;  ///< the number of rows before it
 };
 
-/// Chooses the delimiter that gives most rows the length of the header. A single column gets the
-/// semicolon, so that its decimal commas stay in their cells.
+/// Whether the rows are rather one named column of sentences, than a title above a table.
+bool is_column_of_text(const std::vector<CsvRow>& rows, std::size_t header) {
+  const auto has_space = [](const std::string& cell) {
+    return cell.find(' ') != std::string::npos;
+  };
+  return header > 0 && rows[0].cells.size() == 1 && !has_space(rows[0].cells[0]) &&
+         rows[header].line == rows[0].line + header && is_lower(rows[0].cells[0][0]) &&
+         std::ranges::all_of(rows, [](const CsvRow& row) { return count_numbers(row) == 0; });
+}
+
+/// Chooses the delimiter that gives most rows the length of the header.
 CsvLayout detect_csv_layout(std::string_view text) {
   constexpr std::size_t sampled_rows = 100;
   CsvLayout best;
   std::optional<int> best_score;
-  for (const char delimiter : {';', '\t', ','}) {
+  for (const char delimiter : {'\0', ';', '\t', ','}) {
     std::vector<CsvRow> rows;
     CsvRows reader(text, delimiter);
     for (auto row = reader.next(); row && rows.size() < sampled_rows; row = reader.next())
@@ -137,11 +146,12 @@ CsvLayout detect_csv_layout(std::string_view text) {
     if (rows.empty()) return {delimiter, 0};
     const std::size_t header = find_csv_header(rows);
     const std::size_t width = rows[header].cells.size();
-    if (delimiter == ';') best.header = header;
+    if (delimiter == '\0') best.header = header;
     int score = 0;
     for (std::size_t i = header; i < rows.size(); ++i)
       score += rows[i].cells.size() == width ? 1 : -1;
-    if (width == 1 || (best_score && score <= *best_score)) continue;
+    if (width == 1 || is_column_of_text(rows, header) || (best_score && score <= *best_score))
+      continue;
     best = {delimiter, header};
     best_score = score;
   }

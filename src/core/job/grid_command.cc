@@ -106,7 +106,10 @@ std::vector<ArgumentKind> classify_arguments(const std::vector<std::string>& com
     const CodeRunner* runner = find_code_runner(with_values(command[i], values));
     if (runner == nullptr) continue;
     const bool is_option_value = i > 0 && command[i - 1].starts_with('-') && command[i - 1] != "--";
-    if (runner->flags.empty() && is_option_value && i != program_index(command)) continue;
+    // In `--mode parallel --tag {tag}`, the name is not a program.
+    const bool precedes_option = i + 1 < command.size() && command[i + 1].starts_with("--");
+    if (runner->flags.empty() && is_option_value && precedes_option && i != program_index(command))
+      continue;
     const std::size_t code = find_code(command, i, *runner);
     if (code == command.size()) continue;
     if (runner->kind == ArgumentKind::shell_command) {

@@ -1,0 +1,109 @@
+"""The values and commands of a grid, as --dry-run lists them."""
+import json
+
+import pytest
+
+CLEAN = [{"lr": "0.1", "opt": "adam"}, {"lr": "1.5E-03", "opt": "sgd"}]
+TEXTS = ["a  b", "../..", "$(touch x)", "`touch x`", "'; touch x; '", '"; touch x; "', "=SUM(1)", "<b>&", "*", "", "{v}",
+         "a\ntouch x", "end\\", "plain"]
+
+
+def plan(run, *options, command=("true",), **extra):
+    done = run("run", "--dry-run", "--json", *options, "--", *command, **extra)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)["tasks"]
+
+
+def rows_of(texts):
+    return "".join(json.dumps({"v": text}) + "\n" for text in texts).encode()
+
+
+@pytest.mark.parametrize("text, values", [
+    ("0.10,1e-3,007", "0.10 1e-3 007"), ("0.1:0.3:0.1", "0.1 0.2 0.3"), ("1:-1:-1", "1 0 -1"), ("1:6:2,10", "1 3 5 10"),
+    ("1e-3:2e-3:5e-4", "0.0010 0.0015 0.0020"), ("-.5:.5:.5", "-0.5 0.0 0.5"), ("08:10", "08 09 10"),
+    (r"1\,2,16\:9,cuda:0,a\\,\d", r"1,2 16:9 cuda:0 a\ \d")])
+def test_lists_are_text_and_ranges_are_exact(run, text, values):
+    assert [task["values"]["v"] for task in plan(run, "--grid", f"v={text}")] == values.split()
+
+
+def test_only_declared_names_are_replaced_and_the_last_varies_fastest(run):
+    kept = ["${a}", "{port}", '{"a": {}}', "{A}"]
+    tasks = plan(run, "--grid", "a=1,{b}", "--grid", "b=x,y", command=["echo", "{a}-{b}", *kept])
+    assert [task["command"] for task in tasks] == [["echo", text, *kept] for text in ("1-x", "1-y", "{b}-x", "{b}-y")]
+    assert b"echo 'a b'\n" in run("run", "--dry-run", "--grid", "v=a b", "--", "echo", "{v}").stdout
+
+
+@pytest.mark.parametrize("options, message", [
+    ("v", "has no values"), ("v=", "has no values"), ("3=1", "start with a letter"), ("v=16:9", "is empty"),
+    ("v=1:2:0", "step of 0"), ("v=0.1:0.5", "needs a step"), ("v=1:1e30", "18 digits"), ("v=0,1:99999", "too long"),
+    ("v=1 --grid v=2", "declared twice"), ("v=1 --grid V=2", "$GPL_GRID_V"), ("v=0,1:9999", "32768 bytes"),
+    ("v=1:4294967296 --grid w=1:4294967296", "more than 10000000"), ("v=1,2 --array 2", "highest task number is 1"),
+    ("v=1 --out {v}.pt", "Write *"), ("v=1 --checkpoint {v}", "fixed name"), ("v=1 --each-line x", "cannot be combined"),
+    ("v=1 --nodes 2", "cannot be combined"), ("v=1", "gpl worker")])
+def test_a_wrong_grid_is_refused(run, options, message):
+    done = run("run", "--grid", *options.split(), "--", "echo", "{v}")
+    assert done.returncode == 2 and message in done.stderr.decode()
+
+
+@pytest.mark.parametrize("shell", ["sh -c", "env -i bash -euo pipefail -c"])
+def test_values_stay_text_in_a_shell_script(run, shell):
+    script = """# it's a comment\nE=; printf '%s|' {v} "{v}" '{v}' "$(printf %s {v})" "$E{v}" """
+    tasks = plan(run, "--grid-file", "-", command=[*shell.split(), script], input=rows_of(TEXTS))
+    assert [run.command(*task["command"]).stdout.decode() for task in tasks] == [f"{text}|" * 5 for text in TEXTS]
+    assert not (run.work / "x").exists()
+
+
+@pytest.mark.parametrize("command", [
+    ["sh", "-c", "eval echo {v}"], ["bash", "-c", "echo $(({v}))"], ["sh", "-c", "sh -c 'echo {v}'"],
+    ["sh", "-c", "echo echo {v} | sh"], ["python3", "-c", "print({v})"], ["flock", "lock", "-c", "echo {v}"],
+    ["watch", "echo", "{v}"], ["srun", "--pty", "watch", "echo {v}"]])
+def test_a_value_that_cannot_be_quoted_is_refused(run, command):
+    assert len(plan(run, "--grid", "v=1,a/b", command=command)) == 2
+    done = run("run", "--dry-run", "--grid", "v=1,$(touch x)", "--", *command)
+    assert done.returncode == 2 and b"could be run as code" in done.stderr
+
+
+@pytest.mark.parametrize("content", [
+    b"lr,opt\n0.1,adam\n1.5E-03,sgd",
+    b"\xef\xbb\xbfSweep, March;;\r\n;;\r\nlr;opt;\r\n0,1;adam;\r\n;;\r\n1,5E-03;sgd;\r\n",
+    b'"lr","opt"\r"0,1","adam"\r"1,5E-03","sgd"\r',
+    b"sep=;\nlr;opt\n0,1;adam\n1,5E-03;sgd\n",
+    b"Sweep\nof\nthis\nweek\nlr, opt\n0.1, adam\n\n1.5E-03, sgd\n",
+    b"Sweep, March\n\nlr,opt\n0.1,adam\nlr,opt\n1.5E-03,sgd\n",
+    b"Sweep; March\nlr,opt\n0.1,adam\n1.5E-03,sgd\n",
+    b",lr,opt\n0,0.1,adam\n1,1.5E-03,sgd\n",
+    b"# lr,opt\n0.1,adam\n1.5E-03,sgd\n",
+    "lr\topt\r\n0,1\tadam\r\n1,5E-03\tsgd\r\n".encode("utf-16"),
+    b'\xef\xbb\xbfSweep\r\n{"lr": 0.1, "opt": "adam"}\r\n\r\n{"opt": "\\u0073gd", "lr": 1.5E-03}',
+    b'[{"lr": 0.1,\n "opt": "adam"},\n {"lr": 1.5E-03, "opt": "sgd"},\n]\n'], ids=range(12))
+def test_a_file_gives_the_same_tasks_however_it_was_saved(run, content):
+    assert [task["values"] for task in plan(run, "--grid-file", "-", input=content)] == CLEAN
+
+
+@pytest.mark.parametrize("content, values", [
+    (b"v\n0,1\n0,01\n", ["0.1", "0.01"]), (b"v\nauto\n1\n", ["auto", "1"]), (b"Title\n\nv\n1\n2\n", ["1", "2"]),
+    (b'v,lr\n"0,1",0.1\n', ["0,1"]), (b'v,n\n"64,128",1\n', ["64,128"]), (b'v\n"64,128"\n', ["64,128"]),
+    (b"v;n\n1.234,5;1\nNaN;2\n", ["1234.5", "NaN"]), (b"v\nred, green\nhot, cold\n", ["red, green", "hot, cold"]),
+    (b'v,n\n" a ""b""\nc",1\n,2\n', [' a "b"\nc', ""]), (b"v,n\na;b,1\nc;d,2\n", ["a;b", "c;d"]),
+    (b"v,n\na;b,x\nc;d,y\n", ["a;b", "c;d"]), (b"v\n1\n2\n3\na;b\n", ["1", "2", "3", "a;b"]),
+    (b'{"v": NaN}\n{"v": {"a": [1.0]}}\n{"v": null}', ["NaN", '{"a": [1.0]}', "null"])])
+def test_unusual_cells_keep_their_meaning(run, content, values):
+    assert [task["values"]["v"] for task in plan(run, "--grid-file", "-", input=content)] == values
+
+
+@pytest.mark.parametrize("content, message", [
+    (b"", "no rows"), (b"a,b\n", "no rows"), (b"1,2\n3,4\n", "header row"), (b"a,a\n1,2\n", "'a' twice"),
+    (b"a,b\n1,2\n3", "line 3 is incomplete"), (b"a,b\n1\n3,4\n", "line 2 has no value for 'b'"),
+    (b"a,b\n0,1,2\n0,2,3\n", "line 2 has 3 cells"), (b'a,b\n1,"x\n2,y\n', "line 2 has a quote"),
+    (b'{"a": 1}\n{"a": 0.', "line 2 is incomplete"), (b'{"a": 1\n{"a": 2}', "line 1 is not a valid JSON"),
+    (b'{"a": 1, "a": 2}', "'a' twice"), (b'{"a": "\\u0000"}', "NUL"), (b'{"a": ' + b"[" * 99, "nested"),
+    (b"PK\x03\x04\x00", "Save it as CSV")])
+def test_a_damaged_file_is_refused_with_the_cause(run, content, message):
+    done = run("run", "--dry-run", "--grid-file", "-", "--", "true", input=content)
+    assert done.returncode == 2 and message in done.stderr.decode()
+
+
+@pytest.mark.parametrize("key", ['grid = ["a=1,2", "b=x"]', '[grid]\na = "1,2"\nb = "x"'])
+def test_a_flag_replaces_one_parameter_of_a_job_file(run, key):
+    (run.work / "job.toml").write_text('command = ["echo", "{a}{b}"]\n' + key)
+    assert [task["command"][1] for task in plan(run, "--grid", "b=y", "job.toml", command=[])] == ["1y", "2y"]
