@@ -34,6 +34,31 @@ def test_a_job_sees_its_own_edits(run, peer, project):
     compare(run, "git checkout -q a b")
 
 
+def test_a_changed_link_is_seen(run, peer, project):
+    assert " M link" in compare(run, "ln -sfn b link")
+
+
+@pytest.mark.parametrize("where", [[], ["--local"]])
+def test_a_job_in_a_subdirectory_sees_its_own_edits(run, peer, project, where):
+    project("submodule", "add", str(run.work), "d/lib")
+    run.bash("echo '*.log' > .gitignore; mkdir d/e; echo text | tee d/e/f d/g d/-h; ln -s e d/link", check=True)
+    project("add", ".")
+    project("commit", "-m", "more")
+    view = "git describe --always --dirty; git status --porcelain; git diff"
+    seen = []
+    for edit in ("mkdir logs; touch a.log logs/b.log",
+                 f"echo same > g; touch gone; {view}; echo text > g; rm gone",
+                 "echo more >> lib/a",
+                 "sed -i s/text/same/ ü*; rm -r e; chmod +x ./-h; ln -sfn g link; mkdir new; touch new/x y",
+                 "echo text > 'ü x'; rm y; mkdir e; echo back > e/f"):
+        script = f"{edit}; {view}"
+        seen.append(ok(run, "run", *where, "--", "sh", "-ec", script, cwd=run.work / "d"))
+        assert seen[-1] == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
+    assert ["dirty" in text for text in seen] == [False, True, True, True, True]
+    done = run("run", *where, "--", "git", "checkout", "d/e/f", cwd=run.work / "d")
+    assert done.returncode == 1 and b"git did not change the job's files" in done.stderr
+
+
 def test_files_that_were_not_staged_or_are_converted_stay_clean(run, project):
     project("config", "core.autocrlf", "true")
     run.bash("echo b > .gplignore; rm a; git checkout a", check=True)

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "artifact/select/git_index.h"
+#include "artifact/select/git_mirror.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/git_listing.h"
 #include "gpl/core/job.h"
@@ -154,9 +155,9 @@ Result<std::string> cached_index_listing(const std::string& top, const std::stri
 /// Makes one in a new folder. After the first error nothing more is done.
 class GitCopyMaker {
  public:
-  /// `is_below`: for a folder below the top. Its work tree is then a stand-in within `.git`.
-  GitCopyMaker(std::string top, const WorkTree& tree, std::string to, bool is_below)
-      : top_(std::move(top)), tree_(tree), to_(std::move(to)), is_below_(is_below) {}
+  /// With a `prefix`, the job runs in that subdirectory, and git's work tree is within `.git`.
+  GitCopyMaker(std::string top, const WorkTree& tree, std::string to, std::string prefix)
+      : top_(std::move(top)), tree_(tree), to_(std::move(to)), prefix_(std::move(prefix)) {}
 
   Status make(std::string_view index) {
     write(GitCopy::sign, "Made by gpl for a job: gpl-run(1), GIT.\n");
@@ -180,8 +181,8 @@ class GitCopyMaker {
     write(".git/index", index);
     there({"-c", "core.splitIndex=false", "update-index", "--force-write-index"});
     write(".git/info/exclude", "/.gpl/\n");
-    if (is_below_) write_stand_ins();
     configure(branch, can_find_renames);
+    if (!prefix_.empty()) write_mirror();
     return status_;
   }
 
@@ -201,11 +202,11 @@ class GitCopyMaker {
     return "";
   }
 
-  void write(const std::string& name, std::string_view bytes) {
+  void write(const std::string& name, std::string_view bytes, mode_t mode = 0644) {
     const std::string path = to_ + "/" + name;
     if (status_.ok()) status_ = posix::make_folders(path.substr(0, path.rfind('/')), 0755);
     if (!status_.ok()) return;
-    const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+    const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode));
     status_ = file.valid() ? posix::write_all(file.get(), bytes)
                            : posix::io_error("cannot create " + path);
   }
@@ -332,7 +333,6 @@ class GitCopyMaker {
   /// Adds the content that `git diff` needs for files that the job edits. The remaining files are
   /// marked as binary, which git compares by hash alone.
   void take_originals() {
-    if (is_below_) return;
     // If a modified file is withheld from the job, `git diff` fails there in any case.
     const std::set<std::string> originals =
         std::ranges::all_of(tree_.changes, &WorkTree::Change::travels) ? choose_originals()
@@ -358,6 +358,29 @@ class GitCopyMaker {
               "This stands in for a file of the submitter's.\n");
   }
 
+  void write_mirror() {
+    write_stand_ins();
+    const std::vector<IndexEntry> index = index_below(tree_.index, prefix_);
+    std::string tracked;
+    std::string untracked;
+    for (const IndexEntry& entry : index)
+      if (entry.clean_file == nullptr && !entry.is_skipped) tracked.append(entry.path) += '\0';
+    for (const WorkTree::Change& change : tree_.changes)
+      if (change.blobs.empty() && change.travels && change.path.starts_with(prefix_))
+        untracked.append(change.path, prefix_.size()) += '\0';
+    write(".git/mirror/index", encode_index(index, tree_.commit.size() / 2));
+    write(".git/mirror/tracked", tracked);
+    write(".git/mirror/untracked", untracked);
+    write(".git/mirror/prefix", prefix_);
+    write(".git/mirror/update", git_mirror_hook);
+    for (const char* hook : {".git/hooks/post-checkout", ".git/hooks/post-index-change"})
+      write(hook, git_mirror_write_hook, 0755);
+    if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
+    there({"config", "core.fsmonitor", "sh ../mirror/update"});
+    there({"config", "core.fsmonitorHookVersion", "2"});
+    there({"config", "core.worktree", "top"});
+  }
+
   void configure(const std::string& branch, bool can_find_renames) {
     const auto set = [&](const std::string& key, const std::string& value) {
       there({"config", "--add", key, value});
@@ -380,15 +403,13 @@ class GitCopyMaker {
     set("core.abbrev", std::to_string(maybe({"rev-parse", "--short", tree_.commit}).size()));
     if (!has_all_originals_) set("diff.autoRefreshIndex", "false");
     if (!can_find_renames) set("diff.renames", "false");
-    if (!is_below_) return;
-    if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
-    set("core.worktree", "top");
+    if (tree_.is_submodule) set("core.worktree", "..");  // also when reached from a mirror
   }
 
   std::string top_;
   const WorkTree& tree_;
   std::string to_;
-  bool is_below_;
+  std::string prefix_;
   bool has_all_originals_ = false;
   std::set<std::string> objects_;
   Status status_ = success();
@@ -427,27 +448,31 @@ bool is_selected(Selection& selection, const std::string& path) {
 }
 
 /// Decides how git checks each tracked file in the job. It must skip those that the job does not
-/// get, and symbolic links, whose times are not preserved.
-void match_index(WorkTree& tree, Selection& selection, const std::string& at, bool is_below) {
-  constexpr unsigned submodule_mode = 0160000;
-  std::map<std::string_view, char> changes;
+/// get.
+void match_index(WorkTree& tree, Selection& selection, const std::string& at,
+                 const std::string& prefix) {
+  std::map<std::string_view, const WorkTree::Change*> changes;
   for (const WorkTree::Change& change : tree.changes)
-    if (change.how[1] != '.') changes[change.path] = change.how[1];
+    if (change.how[1] != '.') changes[change.path] = &change;
   std::string path;
   auto file = selection.entries.begin();
   for (IndexEntry& entry : tree.index) {
-    path.assign(at).append(entry.path);
+    const bool is_inside = entry.path.starts_with(prefix);
+    if (is_inside) path.assign(at).append(entry.path.substr(prefix.size()));
     while (file != selection.entries.end() && file->path < path) ++file;
-    const bool is_checked = !is_below && !entry.is_assumed_unchanged &&
+    const bool is_checked = is_inside && !entry.is_assumed_unchanged &&
                             file != selection.entries.end() && file->path == path;
     entry.is_staged_file =
-        is_checked && (entry.mode & S_IFMT) == S_IFREG && file->type == EntryType::file;
-    if (const auto change = changes.find(entry.path); change != changes.end())
-      entry.is_intent_to_add = change->second == 'A' && entry.stage == 0;
-    else if (entry.is_staged_file)
+        is_checked && file->type != EntryType::directory &&
+        (entry.mode & S_IFMT) == (file->type == EntryType::file ? S_IFREG : S_IFLNK);
+    if (const auto change = changes.find(entry.path); change != changes.end()) {
+      entry.is_intent_to_add = change->second->how[1] == 'A' && entry.stage == 0;
+      entry.is_withheld = !change->second->travels;
+    } else if (entry.is_staged_file) {
       entry.clean_file = &*file;
-    else
+    } else {
       entry.is_assumed_unchanged = !is_checked || entry.mode != submodule_mode;
+    }
   }
 }
 
@@ -552,19 +577,22 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
   if (!listing.ok()) return listing.error();
   tree.is_submodule = !at.empty();
   tree.index = parse_index_listing(listing.value());
-  match_index(tree, selection, at, !prefix_.empty());
+  match_index(tree, selection, at, prefix_);
   const std::string index = encode_index(tree.index, tree.commit.size() / 2);
   const Result<std::string> kept =
-      cached_git_directory(cache_folder, key_ + index, [&](const std::string& fresh) {
-        return GitCopyMaker(top_, tree, fresh, !prefix_.empty()).make(index);
+      cached_git_directory(cache_folder, "mirror" + key_ + index, [&](const std::string& fresh) {
+        return GitCopyMaker(top_, tree, fresh, prefix_).make(index);
       });
   if (!kept.ok()) return kept.error();
   std::vector<Entry> entries;
   if (Status listed = list_below(kept.value() + "/", ".git", entries); !listed.ok())
     return listed.error();
+  if (!prefix_.empty()) {
+    replace_stand_ins(tree, top_, entries);
+    add_mirrored_files(tree.index, top_, prefix_, entries);
+  }
   std::sort(entries.begin(), entries.end(),
             [](const Entry& a, const Entry& b) { return a.path < b.path; });
-  if (!prefix_.empty()) replace_stand_ins(tree, top_, entries);
   for (Entry& entry : entries) entry.path.insert(0, at);
   selection.entries.insert(place_in(selection, at + ".git/"), entries.begin() + 1, entries.end());
   selection.entries.insert(place_in(selection, at + ".git"), entries.front());

@@ -26,6 +26,7 @@ std::vector<IndexEntry> parse_index_listing(std::string_view listing) {
 std::string encode_index(const std::vector<IndexEntry>& entries, std::size_t hash_bytes) {
   constexpr unsigned assume_valid = 0x8000;
   constexpr unsigned extended = 0x4000;
+  constexpr unsigned skip_worktree = 0x4000;
   constexpr unsigned intent_to_add = 0x2000;
   constexpr std::size_t max_recorded_length = 0xfff;
   std::string bytes = "DIRC";
@@ -41,18 +42,20 @@ std::string encode_index(const std::vector<IndexEntry>& entries, std::size_t has
   for (const IndexEntry& entry : entries) {
     const std::size_t start = bytes.size();
     const Entry* file = entry.clean_file;
+    const bool is_link = file != nullptr && file->type == EntryType::symlink;
+    const unsigned more_flags =
+        (entry.is_intent_to_add ? intent_to_add : 0) | (entry.is_skipped ? skip_worktree : 0);
     bytes.append(8, '\0');  // ctime
-    put32(file != nullptr ? file->mtime_ns / 1'000'000'000 : 0);
+    put32(file != nullptr ? (is_link ? staged_link_time_ns : file->mtime_ns) / 1'000'000'000 : 0);
     bytes.append(12, '\0');  // nanoseconds, device, inode
     put32(entry.mode);
     bytes.append(8, '\0');  // owner, group
-    put32(file != nullptr ? file->size_bytes : 0);
+    put32(file != nullptr ? file->size_bytes + file->link_target.size() : 0);
     for (std::size_t at = 0; at + 1 < entry.object.size(); at += 2)
       bytes += static_cast<char>(digit(entry.object[at]) * 16 + digit(entry.object[at + 1]));
-    put16((entry.is_assumed_unchanged ? assume_valid : 0) |
-          (entry.is_intent_to_add ? extended : 0) | entry.stage << 12U |
-          std::min(entry.path.size(), max_recorded_length));
-    if (entry.is_intent_to_add) put16(intent_to_add);
+    put16((entry.is_assumed_unchanged ? assume_valid : 0) | (more_flags != 0 ? extended : 0) |
+          entry.stage << 12U | std::min(entry.path.size(), max_recorded_length));
+    if (more_flags != 0) put16(more_flags);
     bytes += entry.path;
     bytes.append(8 - (bytes.size() - start) % 8, '\0');
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -7,6 +8,10 @@
 #include "gpl/artifact/selection.h"
 
 namespace gpl::artifact {
+
+inline constexpr unsigned submodule_mode = 0160000;
+/// The modification time of every staged symbolic link, 2000-01-01. Manifests have none for links.
+inline constexpr std::int64_t staged_link_time_ns = std::int64_t{946'684'800} * 1'000'000'000;
 
 /// One entry of the index in a job's repository. The views point into the parsed listing.
 struct IndexEntry {
@@ -16,7 +21,9 @@ struct IndexEntry {
   unsigned stage = 0;
   bool is_assumed_unchanged = false;
   bool is_intent_to_add = false;
-  bool is_staged_file = false;  ///< a regular file that the job gets, and that git checks there
+  bool is_skipped = false;      ///< git's skip-worktree flag
+  bool is_withheld = false;     ///< modified, and the job does not get it
+  bool is_staged_file = false;  ///< a file or link that the job gets, and that git checks there
   /// Git takes a file with this size and modification time as unchanged, without reading it.
   const Entry* clean_file = nullptr;
 };

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "artifact/select/git_index.h"
 #include "artifact/tree/parallel.h"
 #include "artifact/tree/positional_io.h"
 #include "artifact/tree/tree_diff.h"
@@ -73,7 +74,12 @@ Status make_folder_or_link(int destination, const AnyEntry& entry) {
   const int made = entry.type == EntryType::directory
                        ? ::mkdirat(destination, entry.path.c_str(), 0700)
                        : ::symlinkat(entry.link_target.c_str(), destination, entry.path.c_str());
-  return made == 0 ? success() : Status(cannot_make(entry.path));
+  if (made != 0) return cannot_make(entry.path);
+  // If the file system refuses, git compares the link's target instead.
+  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(staged_link_time_ns)};
+  if (entry.type == EntryType::symlink)
+    (void)::utimensat(destination, entry.path.c_str(), times, AT_SYMLINK_NOFOLLOW);
+  return success();
 }
 
 posix::Fd make_file(int destination, const std::string& path, std::uint32_t mode = 0600) {
