@@ -28,7 +28,7 @@ std::string resolved_setting(const JobOption& option, const std::string& value,
     return value;
   }
   if (name == "data")
-    if (const auto wish = client::parse_data(value); wish.ok() && !wish.value().job.empty())
+    if (const auto wish = client::parse_data(value, root); wish.ok() && !wish.value().job.empty())
       return value;
   return value.empty() ? value : (root / expand_home(value)).string();
 }

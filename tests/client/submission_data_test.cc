@@ -37,7 +37,7 @@ TEST_CASE("data is named by its path's last part unless it is told otherwise") {
   CHECK(parse_data("/data/cifar=in/train").value() == DataWish{"", "/data/cifar", "in/train"});
   CHECK(parse_data("12:out/model.pt").value() == DataWish{"12", "out/model.pt", "model.pt"});
   CHECK(parse_data("last:model.pt=m").value() == DataWish{"last", "model.pt", "m"});
-  CHECK(parse_data("a:b").value() == DataWish{"", "a:b", "a:b"});
+  CHECK(parse_data("a:b").value() == DataWish{"a", "b", "b"});
 }
 
 TEST_CASE("a name outside of the command's folder is refused") {

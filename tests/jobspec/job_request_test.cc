@@ -42,7 +42,7 @@ TEST_CASE("a dependency waits for a good end unless it says how") {
   CHECK(job.after == std::vector<Dependency>{{JobId{12}, After::ok},
                                              {JobId{12}, After::any},
                                              {JobId{12}, After::fail}});
-  for (const char* text : {"0", "x", "12:", "12:never", "-1", "1-2"}) {
+  for (const char* text : {"0", "12.3", "12:", "12:never", "-1", "1-2"}) {
     CAPTURE(text);
     CHECK(is_refused({std::string("--after=") + text}));
   }

@@ -11,7 +11,11 @@ constexpr OptionRow modify_rows[] = {
     {"time-limit", Kind::value, "DUR", "Options:",
      "set the time limit, counted from the job's start. DUR is like 90s or 1h30m; +1h extends the "
      "current limit, and 'none' removes it"},
-    {"name", Kind::value, "NAME", "Options:", "rename the job"},
+    {"name", Kind::value, "NAME", "Options:", "rename the job, even if it has ended"},
+    {"array", Kind::value, "%N",
+     "Options:", "run at most N tasks of an array at a time; %0 removes the limit"},
+    {"gpus", Kind::value, "N", "Options:", "set the number of GPUs of a waiting job"},
+    {"gpu-memory", Kind::value, "SIZE", "Options:", "set the minimum GPU memory of a waiting job"},
     {"replicas", Kind::value, "N", "Options:", "set the number of replicas of a service"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
@@ -19,7 +23,7 @@ constexpr OptionRow modify_rows[] = {
 };
 
 constexpr const char* modify_help =
-    R"(Change the priority, time limit, name or replicas of queued or running jobs.
+    R"(Change the priority, limits, name, GPUs or replicas of jobs.
 
   gpl modify 12 --time-limit +2h    give job 12 two more hours
   gpl modify 13 14 --priority 10
@@ -54,9 +58,24 @@ Result<JobChange> change_of(const ParsedOptions& options) {
     if (!replicas.ok()) return Error{Code::invalid, "--replicas: " + replicas.error().message};
     *change.replicas = replicas.value();
   }
+  if (const std::string limit = options.last("array"); options.has("array")) {
+    if (limit.starts_with('%')) change.task_limit = number_in<std::uint64_t>(limit.substr(1));
+    if (!*change.task_limit)
+      return Error{Code::invalid,
+                   "--array: expected a limit such as %8. To change the tasks, use 'gpl rerun'"};
+  }
+  change.gpus = number_in<int>(options.last("gpus"));
+  if (options.has("gpus") && change.gpus->value_or(0) < 1)
+    return Error{Code::invalid, "--gpus: expected a whole number, 1 or greater"};
+  if (options.has("gpu-memory")) {
+    const Result<std::uint64_t> bytes = parse_size(options.last("gpu-memory"));
+    if (!bytes.ok()) return Error{Code::invalid, "--gpu-memory: " + bytes.error().message};
+    *change.gpu_memory_bytes = bytes.value();
+  }
   if (change == JobChange())
     return Error{Code::invalid,
-                 "nothing to change. Pass --priority, --time-limit, --name or --replicas"};
+                 "nothing to change. Pass --priority, --time-limit, --name, --array, --gpus, "
+                 "--gpu-memory or --replicas"};
   return change;
 }
 
@@ -72,27 +91,56 @@ JobChange added_to(const wire::JobSummary& job, JobChange change) {
   return change;
 }
 
+Status check_new_gpus(client::Session& session, const wire::JobSummary& job,
+                      const JobChange& change) {
+  if (!job.description || job.description->allow_pending) return success();
+  Requirement needs = job.description->requirement;
+  needs.gpus = change.gpus->value_or(std::max(needs.gpus, 1));
+  if (*change.gpu_memory_bytes) needs.gpu_memory_bytes = *change.gpu_memory_bytes;
+  const auto response = session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, needs});
+  if (!response.ok()) return response.error();
+  const Explanation why =
+      for_nodes(response.value().explanation, least_peers(job.description->shape));
+  if (why.verdict != Verdict::never) return success();
+  return client::refusal(
+      {exit_failed, name_of_job(job.id) + ": " + headline_without_verdict(why), why});
+}
+
 int modify(Call& call) {
   if (Status whole = require_whole_jobs("modify", call.jobs); !whole.ok())
     return usage_error("modify", whole.error().message);
   const JobChange change = change_of(call.options).value();
   if (change.name && !call.voice.is_quiet()) jobspec::warn_of_job_name(*change.name);
-  if (adds_time(call.options) && !call.jobs.empty()) {
+  const bool changes_gpus = *change.gpus || *change.gpu_memory_bytes;
+  if ((adds_time(call.options) || changes_gpus) && !call.jobs.empty()) {
     auto close =
         client::choose_jobs(*call.session, {client::selector_of(call.jobs)}, {.details = true});
     if (!close.ok()) return complain_of_answer(close.error(), *call.session);
     call.jobs = std::move(close).value();
     for (const auto& [job, tasks] : call.jobs)
-      if (job.description && !job.description->spec.time_limit)
+      if (adds_time(call.options) && job.description && !job.description->spec.time_limit)
         call.voice.say(name_of_job(job.id) + " has no time limit to extend");
   }
-  return change_each(
+  // The cluster changes the GPUs only of a held job.
+  std::vector<client::ChosenJob> to_hold;
+  for (const client::ChosenJob& each : call.jobs) {
+    if (!changes_gpus || !client::is_waiting(each.job)) continue;
+    if (Status fits = check_new_gpus(*call.session, each.job, change); !fits.ok())
+      return complain_of_answer(fits.error(), *call.session);
+    if (status_of(each.job).state != JobState::held) to_hold.push_back(each);
+  }
+  const auto ignore = [](const client::ChosenJob&, const wire::Answer&) {};
+  const auto hold = [](const client::ChosenJob& job) { return wire::HoldJob{job.job.id}; };
+  const auto release = [](const client::ChosenJob& job) { return wire::ReleaseJob{job.job.id}; };
+  const int held = change_each(*call.session, to_hold, hold, ignore);
+  const int changed = change_each(
       *call.session, call.jobs,
       [&](const client::ChosenJob& job) {
         return wire::ModifyJob{job.job.id,
                                adds_time(call.options) ? added_to(job.job, change) : change};
       },
-      [](const client::ChosenJob&, const wire::Answer&) {});
+      ignore);
+  return std::max({held, changed, change_each(*call.session, to_hold, release, ignore)});
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "files/jobs_and_runs.h"
 
+#include <fnmatch.h>
+
 #include <algorithm>
 
 namespace gpl::cmd {
@@ -15,15 +17,47 @@ Result<JobSelector> selector_of_any(std::string word) {
   return parse_job_selector(word);
 }
 
+/// `runs` ascend.
+Result<JobSelector> select_runs_by_name(const std::vector<client::KeptRun>& runs,
+                                        const std::string& name, bool needs_unique_name,
+                                        const client::Voice& voice) {
+  const bool is_pattern = std::ranges::count(runs, name, &client::KeptRun::name) == 0;
+  JobSelector selector;
+  for (const client::KeptRun& run : runs)
+    if (!run.name.empty() &&
+        (is_pattern ? ::fnmatch(name.c_str(), run.name.c_str(), 0) == 0 : run.name == name))
+      selector.ranges.push_back({run.job, run.job, std::nullopt});
+  if (selector.ranges.empty())
+    return Error{Code::invalid,
+                 parse_job_selector(name).error().message + ", or a name that 'gpl history' lists"};
+  if (is_pattern || selector.ranges.size() == 1) return selector;
+  const std::string several = "several local runs are named " + in_quotes(name);
+  if (needs_unique_name)
+    return Error{Code::invalid, several + ". Select one by its ID from 'gpl history'"};
+  selector.ranges = {selector.ranges.back()};
+  voice.say(several + ". Using the newest, " + client::local_name(selector.ranges.back().first));
+  return selector;
+}
+
 Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folders,
-                                                 const std::vector<JobSelector>& selectors) {
+                                                 const std::vector<std::string>& words,
+                                                 bool needs_unique_name,
+                                                 const client::Voice& notes) {
   const client::Voice voice(false);
   Result<std::vector<client::KeptRun>> kept = folders.kept(&voice);
   if (!kept.ok()) return kept;
   std::vector<client::KeptRun>& runs = kept.value();
   for (client::KeptRun& run : folders.running()) runs.push_back(std::move(run));
-  if (runs.empty()) return Error{Code::not_found, "no local run has output files"};
   std::ranges::sort(runs, {}, &client::KeptRun::job);
+  std::vector<JobSelector> selectors;
+  for (const std::string& word : words) {
+    Result<JobSelector> selector = client::is_job_name(word)
+                                       ? select_runs_by_name(runs, word, needs_unique_name, notes)
+                                       : selector_of_any(word);
+    if (!selector.ok()) return selector.error();
+    selectors.push_back(std::move(selector).value());
+  }
+  if (runs.empty()) return Error{Code::not_found, "no local run has output files"};
   const JobId newest = runs.back().job;
   for (const JobSelector& selector : selectors)
     if (std::ranges::none_of(runs,
@@ -41,7 +75,8 @@ Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folde
 
 bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
 
-Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words) {
+Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
+                                         bool needs_unique_name) {
   for (const std::string& word : words)
     if (const Result<JobSelector> selector = selector_of_any(word);
         !selector.ok() && !client::is_job_name(word))
@@ -54,26 +89,21 @@ Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::stri
     call.session = std::move(session).value();
   }
   std::vector<std::string> of_cluster;
-  std::vector<JobSelector> local;
-  for (const std::string& word : words) {
-    if (call.session && !names_runs(word)) {
-      of_cluster.push_back(word);
-      continue;
-    }
-    Result<JobSelector> selector = selector_of_any(word);
-    if (!selector.ok()) return selector.error();
-    local.push_back(std::move(selector).value());
-  }
+  std::vector<std::string> local;
+  for (const std::string& word : words)
+    (call.session && !names_runs(word) ? of_cluster : local).push_back(word);
   JobsAndRuns meant;
   if (!of_cluster.empty()) {
-    auto jobs =
-        client::choose_jobs(*call.session, of_cluster, {.everyone = call.options.has("everyone")});
+    auto jobs = client::choose_jobs(
+        *call.session, of_cluster,
+        {.everyone = call.options.has("everyone"), .needs_unique_name = needs_unique_name});
     if (!jobs.ok()) return jobs.error();
     meant.jobs = std::move(jobs).value();
   }
   if (local.empty()) return meant;
   Result<client::RunFolders> here = client::RunFolders::open(folders.value().state);
-  auto runs = here.ok() ? choose_runs(here.value(), local) : here.error();
+  auto runs =
+      here.ok() ? choose_runs(here.value(), local, needs_unique_name, call.voice) : here.error();
   if (!runs.ok()) return runs.error();
   meant.runs = std::move(runs).value();
   meant.folders.emplace(std::move(here).value());

@@ -2,11 +2,14 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 
 #include "commands.h"
 #include "gpl/client/job_resources.h"
+#include "gpl/client/job_search.h"
 #include "gpl/client/left_behind.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/client/provenance_output.h"
 #include "gpl/client/service_status.h"
 #include "gpl/client/status_table.h"
 #include "gpl/jobspec/job_attachments.h"
@@ -27,13 +30,17 @@ constexpr OptionRow status_rows[] = {
      "Options:", "list jobs that are queued, held, or blocked (waiting for an --after job)"},
     {"name", Kind::value, "GLOB",
      "Options:", "list jobs whose name matches GLOB, such as 'sweep-*'"},
+    {"dir", Kind::value, "DIR", "Options:", "list jobs that were submitted in DIR or below it"},
+    {"search", Kind::list, "TEXT", "Options:",
+     "list jobs that have TEXT in their name, command, directory, commit, environment, data or "
+     "variables (repeatable)"},
     {"since", Kind::value, "DUR", "Options:", "omit jobs that ended more than DUR ago, such as 2h"},
     {"everyone", Kind::flag, "",
      "Options:", "include other users' jobs in a list, 'last' or 'all'"},
     {"json", Kind::flag, "", "Options:", "print the result as JSON"},
     {"quiet", Kind::flag, "", "Options:",
-     "print only job numbers, one per line (-q). With --failed, --running, --queued, --name or "
-     "--since, print them as one list, such as 3-5,9"},
+     "print only job numbers, one per line (-q). With a filter such as --failed, print them as one "
+     "list, such as 3-5,9"},
     peers_row,
 };
 
@@ -42,6 +49,7 @@ constexpr const char* status_help_head =
 
   gpl status                        machines, running, queued and recent jobs
   gpl status 12                     job 12's details and resource use
+  gpl status --dir . --search adam  jobs from this directory that mention adam
   gpl rerun $(gpl status -q --failed --since 1h)
 
 Usage: gpl status [OPTIONS] [JOB...]
@@ -92,11 +100,28 @@ int print_selector(client::Session& session, const std::vector<wire::JobSummary>
   return print(chosen.empty() ? "" : client::selector_of(chosen) + "\n");
 }
 
+/// The directory may have been deleted, or belong to another machine.
+bool matches_directory(const wire::JobSummary& job, const std::string& directory) {
+  std::error_code ignored;
+  const std::filesystem::path path = std::filesystem::absolute(directory, ignored);
+  const std::string real = std::filesystem::weakly_canonical(path, ignored);
+  return client::is_from_directory(job, path.lexically_normal()) ||
+         (!real.empty() && client::is_from_directory(job, real));
+}
+
+int print_job_list(const std::vector<wire::JobSummary>& jobs, const ParsedOptions& options) {
+  return print(
+      client::job_history_text(jobs, screen(), options.rest.empty() && !options.has("search")));
+}
+
 int show_some(client::Session& session, const Call& call) {
   const ParsedOptions& options = call.options;
   std::vector<Error> none;
   client::JobScope scope;
   scope.everyone = options.has("everyone");
+  scope.details =
+      options.has("search") ||
+      (options.has("dir") && session.level() < decltype(wire::JobSummary::folder)::added_in);
   if (options.rest.empty()) scope.missing = &none;
   auto all = client::choose_jobs(
       session, options.rest.empty() ? std::vector<std::string>{"all"} : options.rest, scope);
@@ -111,6 +136,12 @@ int show_some(client::Session& session, const Call& call) {
       continue;
     if ((job.ended_at && job.ended_at < since) || (!jobs.empty() && jobs.back().id == job.id))
       continue;
+    if (options.has("dir") && !matches_directory(job, options.last("dir"))) continue;
+    jobspec::complete_long_command(session, job);
+    const auto is_mentioned = [&job = job](const std::string& text) {
+      return client::mentions(job, text);
+    };
+    if (!std::ranges::all_of(options.all("search"), is_mentioned)) continue;
     jobs.push_back(std::move(job));
   }
   if (options.has("json")) return print(views::jobs_json(jobs));
@@ -119,7 +150,7 @@ int show_some(client::Session& session, const Call& call) {
     call.voice.say(scope.everyone
                        ? "no jobs match"
                        : "none of your jobs match. Pass --everyone to include other users' jobs");
-  return print(client::jobs_text(jobs, screen()));
+  return print_job_list(jobs, options);
 }
 
 int print_numbers(const std::vector<wire::JobSummary>& jobs) {
@@ -143,13 +174,19 @@ int show_all(client::Session& session, const ParsedOptions& options) {
   if (!jobs.ok()) return complain_of_answer(jobs.error(), session);
   if (options.has("json")) return print(views::jobs_json(jobs.value()));
   if (options.has("quiet")) return print_numbers(jobs.value());
-  return print(client::jobs_text(jobs.value(), screen()));
+  if (jobs.value().empty())
+    session.voice().say(std::string(options.has("everyone")
+                                        ? "the cluster's history has no jobs"
+                                        : "you have no jobs in the cluster's history. Pass "
+                                          "--everyone to include other users' jobs") +
+                        ". 'gpl history' lists local runs");
+  return print_job_list(jobs.value(), options);
 }
 
 int show_jobs(client::Session& session, const ParsedOptions& options) {
   client::JobScope scope;
   scope.everyone = options.has("everyone");
-  scope.details = !options.has("quiet");
+  scope.details = scope.records = !options.has("quiet");
   Result<std::vector<client::ChosenJob>> chosen = client::choose_jobs(session, options.rest, scope);
   if (!chosen.ok()) return complain_of_answer(chosen.error(), session);
   std::vector<wire::JobSummary> jobs;
@@ -166,6 +203,7 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
     for (std::size_t i = 0; i < jobs.size(); ++i) {
       jobspec::complete_long_command(session, jobs[i]);
       list.push_back(views::job_json(jobs[i]));
+      list.back()["provenance"] = client::provenance_json(jobs[i]);
       list.back()["used"] = views::resources_json(used[i], false);
     }
     return print(to_text({{"schema", 1}, {"jobs", std::move(list)}}));
@@ -181,6 +219,9 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
 
 std::string status_fault(const ParsedOptions& options) {
   if (const auto since = since_of(options); !since.ok()) return since.error().message;
+  // An unset shell variable must not select every job.
+  for (const std::string option : {"dir", "search"})
+    if (std::ranges::count(options.all(option), "") > 0) return "--" + option + " cannot be empty";
   const bool both = options.has("all") && !options.rest.empty();
   return both ? "--all cannot be combined with job arguments: " + shell_words(options.rest) : "";
 }
@@ -198,7 +239,8 @@ int show_status(Call& call) {
         "'gpl key set' and 'gpl worker --join --detach'");
     return 1;
   }
-  if (asks_for_state(options) || options.has("name") || options.has("since"))
+  if (asks_for_state(options) || options.has("name") || options.has("since") ||
+      options.has("dir") || options.has("search"))
     return show_some(*session.value(), call);
   if (!options.rest.empty()) return show_jobs(*session.value(), options);
   return options.has("all") ? show_all(*session.value(), options)

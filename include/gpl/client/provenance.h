@@ -31,7 +31,8 @@ struct Provenance {
   std::map<std::string, std::string> packages;  ///< versions by name
   bool has_all_packages = false;                ///< otherwise `packages` has only the frameworks
   std::vector<DataOrigin> data;
-  std::map<std::string, std::string> variables;  ///< without secrets and those that gpl adds
+  /// Without secrets. Another user's values, and those that look like credentials, are "(hidden)".
+  std::map<std::string, std::string> variables;
 };
 
 /// Returns nothing if the job has no description, for example because it belongs to another user.

@@ -31,6 +31,10 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
                        bool with_links = false, bool with_versions = false);
 /// "" when there is none. Of what stands in it only commands are cut.
 std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& screen);
+/// The same with dates, directories, and the commands of named jobs. With `folds_calls`, many
+/// successful Python calls in a row share one line.
+std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Screen& screen,
+                             bool folds_calls);
 
 /// One job with all that is known of it: a line, then a line for each thing, indented.
 std::string job_text(const wire::JobSummary& job, Instant now,

@@ -12,6 +12,7 @@
 #include "gpl/artifact/stat_cache.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/temp_folder.h"
+#include "gpl/client/job_choice.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/client/session.h"
 #include "gpl/client/taken_files.h"
@@ -86,7 +87,7 @@ class Submission {
  private:
   explicit Submission(SubmissionRequest request) : request_(std::move(request)) {}
   Status take_data(Session& session, const Voice& voice);
-  Status add_input(const wire::JobSummary& producer, const DataWish& wish, const Voice& voice);
+  Status add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice);
   Status download_data(Session& session, const wire::JobSummary& producer, const DataWish& wish);
   Status attach_long_command(Session& session);
   Status make_temp_folder();

@@ -181,6 +181,8 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   streams_.clear();
   first_ = {id.value(), std::move(job).value(), request_.secrets, true};
   first_.job.parent = enclosing_job();
+  if (request_.python && !request_.python_is_settled)
+    first_.packages = request_.python->package_list;
   question_ = session.ask(
       first_, [this](wire::Answer&& answer) { heard(std::move(answer)); },
       [this] { return anew(); });

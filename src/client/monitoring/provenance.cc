@@ -74,6 +74,18 @@ std::vector<DataOrigin> data_origins(const JobDescription& job) {
   return origins;
 }
 
+/// Credentials often reach a job through --env, --env-file or forward_env instead of --secret.
+bool may_be_credential(const std::string& name, const std::string& value) {
+  const std::string lower = to_lower(name);
+  for (const std::string_view part : split(lower, '_'))
+    for (const std::string_view ending :
+         split("token key secret secrets password passwd pass passphrase pwd credential "
+               "credentials auth cookie webhook",
+               ' '))
+      if (part.ends_with(ending)) return true;
+  return value.find('@', value.find("://")) != std::string::npos;
+}
+
 }  // namespace
 
 std::optional<Provenance> provenance_of(const wire::JobSummary& job) {
@@ -87,7 +99,7 @@ std::optional<Provenance> provenance_of(const wire::JobSummary& job) {
     else if (name == "GPL_GIT_DIRTY")
       found.is_dirty = value == "1";
     else if (!name.starts_with("SLURM_ARRAY_TASK_") && std::ranges::count(spec.secrets, name) == 0)
-      found.variables[name] = value;
+      found.variables[name] = job.is_own && !may_be_credential(name, value) ? value : "(hidden)";
   }
   read_job_environment(job.description->requirement, job.record->get(), found);
   found.data = data_origins(*job.description);

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "gpl/client/job_choice.h"
 #include "gpl/client/session.h"
 #include "gpl/client/taken_files.h"
 
@@ -10,8 +11,14 @@ namespace gpl::client {
 /// Returns the job whose files `--data JOB:PATH` stands for. That is JOB, unless PATH is its
 /// checkpoint directory and it failed before saving. Then it is the job from which JOB took that
 /// directory. Returns nothing if there is none and `consumer` can start without a checkpoint.
-Result<std::optional<wire::JobSummary>> find_producer(Session& session,
-                                                      const JobDescription& consumer,
-                                                      const DataWish& wish, const Voice& voice);
+Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescription& consumer,
+                                               const DataWish& wish, const Voice& voice);
+
+/// Whether the job has ended, and the selected tasks may not all have succeeded.
+bool has_failed_already(const ChosenJob& producer);
+
+/// Replaces the dependencies on job 0 with the jobs that SubmissionRequest::after_names selects.
+Status resolve_dependencies(Session& session, std::vector<Dependency>& after,
+                            const std::vector<std::string>& names);
 
 }  // namespace gpl::client

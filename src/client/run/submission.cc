@@ -165,12 +165,9 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (!request.attachments.empty())
     checked.tree = ContentId(Digest::size_bytes, '\0');  // it will have one
   if (Status valid = validate(checked); !valid.ok()) return std::move(valid).error();
-  for (Dependency& before : request.job.after) {
-    if (before.job != JobId{}) continue;
-    const Result<ChosenJob> last = choose_job(session, "last", {});
-    if (!last.ok()) return Error{last.error().code, "--after last: " + last.error().message};
-    before.job = last.value().job.id;
-  }
+  if (Status resolved = resolve_dependencies(session, request.job.after, request.after_names);
+      !resolved.ok())
+    return resolved.error();
   detect_platform(request);
   warn_of_unknown_exclusions(session, request.job.requirement, voice);
   Submission submission(std::move(request));
@@ -209,11 +206,13 @@ Status Submission::take_data(Session& session, const Voice& voice) {
   for (const DataWish& wish : std::exchange(request_.data, {})) {
     std::string& noted = request_.job.spec.data.emplace_back(wish.path + "=./" + wish.name);
     if (wish.job.empty()) {
+      // A rerun must not take the path for a job's name once the file is gone.
+      if (noted.find(':') < noted.find('/')) noted.insert(0, "./");
       request_.data.push_back(wish);
       if (Status added = add_data(selection_, wish.path, wish.name); !added.ok()) return added;
       continue;
     }
-    const Result<std::optional<wire::JobSummary>> chosen =
+    const Result<std::optional<ChosenJob>> chosen =
         find_producer(session, request_.job, wish, voice);
     if (!chosen.ok())
       return Error{chosen.error().code,
@@ -222,34 +221,39 @@ Status Submission::take_data(Session& session, const Voice& voice) {
       request_.job.spec.data.pop_back();
       continue;
     }
-    const wire::JobSummary& producer = *chosen.value();
-    noted.insert(0, std::to_string(producer.id.value) + ":");
+    const wire::JobSummary& producer = chosen.value()->job;
+    noted.insert(0, selector_of({*chosen.value()}) + ":");
     // The client downloads what a job description cannot name as an input. The files of a job of
     // an earlier release have no hashes, so a worker cannot fetch them.
     const JobSpec& spec = request_.job.spec;
     const bool is_input = *producer.submitted_at_level >= decltype(JobSpec::inputs)::added_in &&
                           spec.staging != StagingMode::none &&
                           spec.inputs->size() < JobInput::max_count;
+    if (!is_input && chosen.value()->tasks)
+      return Error{Code::unsupported, "--data " + wish.job + ":" + wish.path +
+                                          ": a worker cannot fetch this task's files. Download "
+                                          "them with 'gpl get', and pass the local path"};
     if (!is_input) request_.data.push_back(wish);
     Status taken =
-        is_input ? add_input(producer, wish, voice) : download_data(session, producer, wish);
+        is_input ? add_input(*chosen.value(), wish, voice) : download_data(session, producer, wish);
     if (!taken.ok()) return taken;
   }
   return validate(request_.job.spec);
 }
 
-Status Submission::add_input(const wire::JobSummary& producer, const DataWish& wish,
-                             const Voice& voice) {
+Status Submission::add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice) {
   JobDescription& job = request_.job;
-  job.spec.inputs->push_back(
-      {producer.id, std::filesystem::path(wish.path).lexically_normal().string(), wish.name});
+  const wire::JobSummary& producer = chosen.job;
+  job.spec.inputs->push_back({producer.id,
+                              std::filesystem::path(wish.path).lexically_normal().string(),
+                              wish.name, chosen.tasks});
   if (std::ranges::find(job.after, producer.id, &Dependency::job) == job.after.end()) {
     // This is how a job resumes from the checkpoint of a failed one.
-    const bool has_failed_already = producer.outcome && *producer.outcome != Outcome{Exited{0}};
-    if (has_failed_already)
+    const bool is_failed = producer.outcome && *producer.outcome != Outcome{Exited{0}};
+    if (has_failed_already(chosen))
       voice.say("--data: " + name_of_job(producer.id) +
                 " did not succeed, so its files may be incomplete");
-    job.after.push_back({producer.id, has_failed_already ? After::any : After::ok});
+    job.after.push_back({producer.id, is_failed ? After::any : After::ok});
   }
   return reserve_for_input(selection_, wish.name);
 }

@@ -12,6 +12,7 @@
 #include <map>
 #include <utility>
 
+#include "gpl/client/job_choice.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/machine.h"
@@ -43,8 +44,20 @@ using artifact::Entry;
 using artifact::EntryType;
 using Entries = std::map<std::string, Entry>;
 
-bool names_a_job(std::string_view word) {
-  return word == "last" || (!word.empty() && word.find_first_not_of("0123456789") == word.npos);
+/// Whether `text` is JOB:PATH[=NAME]. Only a job number and "last" hide a local path.
+bool names_a_job(std::string_view text, const std::string& directory) {
+  const std::string job(text.substr(0, text.find(':')));
+  if (job.empty() || job.size() == text.size()) return false;
+  if (job == "last" || std::ranges::all_of(job, is_digit)) return true;
+  const auto exists = [&](std::string_view path) {
+    struct stat status {};
+    return ::lstat((directory + "/" + std::string(path)).c_str(), &status) == 0;
+  };
+  // URLs and HOST:/PATH are not jobs either.
+  if (job.find('/') != std::string::npos || text.substr(job.size()).starts_with(":/") ||
+      exists(text) || exists(text.substr(0, text.rfind('='))))
+    return false;
+  return is_job_name(job) || job.find('.') != std::string::npos;
 }
 
 std::string_view without_slashes(std::string_view path) {
@@ -134,11 +147,11 @@ Status add_folder(Entries& entries, std::vector<artifact::Note>& notes, const st
 
 }  // namespace
 
-Result<DataWish> parse_data(std::string_view text) {
+Result<DataWish> parse_data(std::string_view text, const std::string& directory) {
   DataWish wish;
   std::string_view path = text;
   const std::size_t colon = path.find(':');
-  if (colon != path.npos && names_a_job(path.substr(0, colon))) {
+  if (names_a_job(text, directory)) {
     wish.job = path.substr(0, colon);
     path.remove_prefix(colon + 1);
   }
@@ -169,7 +182,7 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
         (name == ContainerImage::staged_path ? "--image: cannot read " : "--data: cannot read ") +
         path);
     if (path.find(':') < path.find('/'))
-      error.message += ". In JOB:PATH, JOB must be a job number or 'last'";
+      error.message += ". In JOB:PATH, PATH must be relative to that job's directory";
     return error;
   }
   if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode)) {

@@ -1,15 +1,12 @@
 #include "gpl/client/job_choice.h"
 
-#include <fnmatch.h>
-
 #include <algorithm>
 #include <csignal>
 #include <map>
 #include <span>
 
-#include "gpl/core/service.h"
+#include "client/session/job_names.h"
 #include "gpl/core/text.h"
-#include "gpl/probe/machine.h"
 
 namespace gpl::client {
 namespace {
@@ -28,29 +25,6 @@ Error none_of(const std::string& word, const JobSelector& selector, const JobSco
                    : "you have no matching jobs. Pass --everyone to include other users' jobs"};
 }
 
-/// One person is a different owner with a key than through each ssh host. Returns a line about the
-/// newest job that may be the caller's by another route, or "". Such a job is never selected,
-/// because equal login names prove nothing.
-std::string other_route_hint(Session& session, const std::string& name) {
-  constexpr FeatureLevel filter_level = 3;
-  if ((!session.ssh() && !session.proof()) || session.level() < filter_level) return "";
-  wire::JobFilter filter;
-  filter.text = name;
-  filter.limit = 100;
-  if (name.empty()) filter.user = probe::current_user().name;
-  wire::ListJobs request{{{Which::all, {}, {}, true}}};
-  *request.filter = filter;
-  const Result<wire::JobList> list = session.ask_for<wire::JobList>(request);
-  if (!list.ok()) return "";
-  const wire::JobSummary* newest = nullptr;
-  for (const wire::JobSummary& job : list.value().jobs)
-    if (!job.is_own && (name.empty() || job.name == name)) newest = &job;
-  if (newest == nullptr) return "";
-  return "\n" + name_of_job(newest->id) + " was submitted as " +
-         printable(newest->user->empty() ? newest->submitter_name : *newest->user) +
-         ". If that is you, use its number: a key and each ssh:// host count as separate users";
-}
-
 bool has(const std::vector<wire::JobSummary>& jobs, JobId wanted) {
   return std::any_of(jobs.begin(), jobs.end(), [&](const auto& job) { return job.id == wanted; });
 }
@@ -64,80 +38,6 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
     chosen.emplace_back(range.tasks);
   }
   return chosen.empty() ? std::vector{selector.tasks} : chosen;
-}
-
-/// A service's name belongs to the whole cluster. It means the newest version that is in use, or
-/// for a change all versions that have not ended. Returns nothing if the name is not a service's,
-/// or if the caller has an ordinary job of that name that has not ended.
-Result<std::vector<ChosenJob>> service_by_name(Session& session, const std::string& name,
-                                               const std::vector<wire::JobSummary>& own,
-                                               const JobScope& scope) {
-  std::vector<ChosenJob> versions;
-  if (session.level() < Service::added_in || !validate_service_name(name).ok()) return versions;
-  const wire::JobSummary* newest = nullptr;
-  for (const wire::JobSummary& job : own) {
-    if (job.name != name) continue;
-    if (!*job.service && !job.ended_at) return versions;
-    // An update that was rolled back has none of the logs and files that the name stands for.
-    if (newest == nullptr || !*job.service || (*job.service)->replaces != newest->id) newest = &job;
-  }
-  auto active = list_jobs(session, {{Which::active, {}, {}, true}}, false);
-  if (!active.ok()) return active.error();
-  // Another user's service must not hide the caller's own job.
-  const bool wants_own = newest != nullptr && !*newest->service;
-  for (wire::JobSummary& job : active.value())
-    if (job.name == name && *job.service && (job.is_own || !wants_own))
-      versions.push_back({std::move(job), std::nullopt});
-  if (versions.empty() && newest != nullptr && !wants_own) versions.push_back({*newest, {}});
-  if (versions.empty() || scope.active) return versions;
-  while (versions.size() > 1 &&
-         (*versions.back().job.service)->phase == wire::ServicePhase::stopping)
-    versions.pop_back();
-  return std::vector{versions.back()};
-}
-
-/// A plain name is one job, so that none is ended or run again for having an old one's name.
-Result<JobSelector> selector_by_name(Session& session, const std::string& name,
-                                     const JobScope& scope) {
-  auto all = list_jobs(session, {{Which::all, {}, {}, scope.everyone}}, false);
-  if (!all.ok()) return all.error();
-  const auto service = service_by_name(session, name, all.value(), scope);
-  if (!service.ok()) return service.error();
-  if (!service.value().empty()) return parse_job_selector(selector_of(service.value()));
-  const bool is_pattern = std::ranges::count(all.value(), name, &wire::JobSummary::name) == 0;
-  std::vector<ChosenJob> named;
-  for (wire::JobSummary& job : all.value())
-    if (!job.name.empty() &&
-        (is_pattern ? ::fnmatch(name.c_str(), job.name.c_str(), 0) == 0 : job.name == name))
-      named.push_back({std::move(job), std::nullopt});
-  // NAME.N is a replica of a service.
-  if (const std::size_t dot = name.rfind('.'); named.empty() && dot != name.npos) {
-    const auto task = number_in<std::uint32_t>(name.substr(dot + 1));
-    auto versions = service_by_name(session, name.substr(0, dot), all.value(), {});
-    if (task && versions.ok() && !versions.value().empty())
-      return parse_job_selector(selector_of(versions.value()) + "." + std::to_string(*task));
-  }
-  if (named.empty())
-    return Error{
-        Code::invalid,
-        "no job is named " + in_quotes(name) +
-            ". Give a job number (5), a list (1-3,8), a task (5.17), a "
-            "job's name, 'last' or 'all'. Another user's job needs its number or --everyone" +
-            other_route_hint(session, name)};
-  const auto has_ended = [](const ChosenJob& each) { return each.job.ended_at.has_value(); };
-  if (!is_pattern && !std::ranges::all_of(named, has_ended)) std::erase_if(named, has_ended);
-  // Sessions reuse their name, so it means the newest.
-  if (named.size() > 1 && !is_pattern && has_ended(named.back())) {
-    const auto newest = list_jobs(session, ask_about(named.back().job.id).queries, true);
-    if (!newest.ok()) return newest.error();
-    for (const wire::JobSummary& job : newest.value())
-      if (job.description && *job.description->spec.is_session)
-        named.erase(named.begin(), named.end() - 1);
-  }
-  if (named.size() > 1 && !is_pattern)
-    return Error{Code::invalid, "several jobs are named " + in_quotes(name) + " (" +
-                                    selector_of(named) + "). Select one by its number"};
-  return parse_job_selector(selector_of(named));
 }
 
 /// For the words that are single job numbers, as a shell's expansion gives them.
@@ -320,8 +220,7 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     Result<JobSelector> selector =
         is_job_name(word) ? selector_by_name(session, word, scope) : parse_job_selector(word);
     if (!selector.ok()) return std::move(selector).error();
-    const bool names_tasks = is_job_name(word) ? selector.value().ranges.front().tasks.has_value()
-                                               : word.find('.') != std::string::npos;
+    const bool names_tasks = word.find('.') != std::string::npos;
     Result<std::vector<wire::JobSummary>> jobs = list_jobs(
         session, queries_of(selector.value(), scope), scope.details || names_tasks, scope.records);
     if (!jobs.ok()) return std::move(jobs).error();

@@ -11,6 +11,7 @@
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_resources.h"
 #include "gpl/client/progress_line.h"
+#include "gpl/client/provenance_output.h"
 #include "gpl/client/service_status.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/text_table.h"
@@ -140,13 +141,13 @@ std::string loss_words(const JobDescription& job) {
   return "";
 }
 
-void add_description(const JobDescription& job, Lines& lines) {
+void add_description(const wire::JobSummary& summary, Lines& lines) {
+  const JobDescription& job = *summary.description;
   lines.add("requests", requirement_words(job.requirement));
   lines.add("directory",
             printable(job.spec.folder) +
                 (job.spec.staging == StagingMode::none ? " (in place, not copied)" : ""));
-  for (const WorkerData& data : worker_data_of(job.spec))
-    lines.add("data", printable(data.path) + " (on the worker)");
+  for (const auto& [label, text] : format_provenance(summary)) lines.add(label.c_str(), text);
   lines.add("out", printable(joined(job.spec.outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {
@@ -378,7 +379,7 @@ std::string job_text(const wire::JobSummary& job, Instant now,
   if (*job.service)
     for (const auto& [label, text] : format_service_details(job, now))
       lines.add(label.c_str(), text);
-  if (job.description) add_description(*job.description, lines);
+  if (job.description) add_description(job, lines);
   const char* unit = job.tasks > 1          ? "task"
                      : *job.service         ? "replica"
                      : job.where.size() > 1 ? "node"

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "gpl/client/job_choice.h"
+#include "gpl/client/job_search.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/service_status.h"
 #include "gpl/client/text_table.h"
@@ -234,6 +235,33 @@ std::string note_of(const wire::JobSummary& job, Instant now) {
   return parts.empty() ? "" : "(" + joined(parts, "; ") + ")";
 }
 
+TextTable::Row job_table_row(const wire::JobSummary& job, Instant now) {
+  const std::optional<Duration> time = elapsed_time(job, now);
+  return {{std::to_string(job.id.value),
+           format_ended_tasks(job).empty() ? state_words(job) : printable(job.state),
+           time ? format_short(*time) : "-", place_cell(job.where), format_user(job),
+           command_cell(job)},
+          note_of(job, now)};
+}
+
+/// A terminal shows only the last component.
+std::string directory_cell(const wire::JobSummary& job, const Screen& screen) {
+  constexpr std::size_t max_width = 20;
+  const std::string path = printable(directory_of(job));
+  if (path.empty()) return "-";
+  return screen.width && path != "/" ? shortened(path.substr(path.rfind('/') + 1), max_width)
+                                     : path;
+}
+
+/// The number of successful Python calls from one directory with which `jobs` begins.
+std::size_t count_leading_calls(std::span<const wire::JobSummary> jobs) {
+  const auto is_alike = [&](const wire::JobSummary& job) {
+    return *job.is_call && job.outcome == Outcome{Exited{0}} && job.name == jobs.front().name &&
+           job.submitter == jobs.front().submitter && job.folder == jobs.front().folder;
+  };
+  return static_cast<std::size_t>(std::ranges::find_if_not(jobs, is_alike) - jobs.begin());
+}
+
 /// What happens if a machine fails, given that the cluster has a leader.
 std::string fault_tolerance(const wire::ClusterStatus& status) {
   if (std::ranges::count_if(status.peers, [](const auto& peer) { return !*peer.is_ephemeral; }) <=
@@ -328,16 +356,38 @@ std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& s
   TextTable table;
   table.header = {"JOB", "STATE", "TIME", "WHERE", "USER", "COMMAND"};
   table.last_may_be_cut = true;
-  for (const wire::JobSummary& job : jobs) {
-    const std::optional<Duration> time = elapsed_time(job, screen.now);
-    table.rows.push_back(
-        {{std::to_string(job.id.value),
-          format_ended_tasks(job).empty() ? state_words(job) : printable(job.state),
-          time ? format_short(*time) : "-", place_cell(job.where), format_user(job),
-          command_cell(job)},
-         note_of(job, screen.now)});
-  }
+  for (const wire::JobSummary& job : jobs) table.rows.push_back(job_table_row(job, screen.now));
   if (screen.width.value_or(narrow_width) < narrow_width) remove_column(table, "USER");
+  return table.rows.empty() ? "" : to_text(table, screen.width);
+}
+
+std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Screen& screen,
+                             bool folds_calls) {
+  constexpr std::size_t min_folded = 4;
+  constexpr std::size_t wide_width = 120;
+  TextTable table;
+  table.header = {"JOB", "STATE", "TIME", "WHERE", "USER", "SUBMITTED", "DIRECTORY", "COMMAND"};
+  table.last_may_be_cut = true;
+  for (std::size_t at = 0; at < jobs.size(); ++at) {
+    const wire::JobSummary& job = jobs[at];
+    TextTable::Row row = job_table_row(job, screen.now);
+    if (!job.name.empty()) row.cells.back() += ": " + printable(shell_words(job.command));
+    if (const std::size_t calls =
+            folds_calls ? count_leading_calls(std::span(jobs).subspan(at)) : 0;
+        calls >= min_folded) {
+      at += calls - 1;
+      row = {{row.cells[0] + "-" + std::to_string(jobs[at].id.value), "succeeded", "-", "-",
+              format_user(job), counted(calls, "Python job") + ", such as " + row.cells.back()}};
+    }
+    row.cells.insert(row.cells.end() - 1,
+                     {local_time(job.submitted_at), directory_cell(job, screen)});
+    table.rows.push_back(std::move(row));
+  }
+  if (screen.width.value_or(wide_width) < wide_width)
+    remove_column(table,
+                  std::ranges::all_of(jobs, &wire::JobSummary::is_own) ? "USER" : "DIRECTORY");
+  if (screen.width.value_or(narrow_width) < narrow_width)
+    for (const char* column : {"USER", "DIRECTORY", "WHERE"}) remove_column(table, column);
   return table.rows.empty() ? "" : to_text(table, screen.width);
 }
 

@@ -32,6 +32,19 @@ std::uint64_t count_lacking_bytes(const artifact::ChunkStore& store, const Selec
   return bytes;
 }
 
+wire::Results results_of_tasks(const wire::Results& all, TaskRange tasks) {
+  wire::Results some;
+  for (const wire::ResultFile& file : all.files)
+    if (tasks.contains(file.task)) some.files.push_back(file);
+  const auto overlaps = [&](const TaskRange& each) {
+    return each.first <= tasks.last && tasks.first <= each.last;
+  };
+  for (const wire::MissingFiles& missing : *all.missing)
+    if (missing.tasks.empty() || std::ranges::any_of(missing.tasks, overlaps))
+      some.missing->push_back(missing);
+  return some;
+}
+
 /// Whether the input is the checkpoint of a job that started from scratch and failed before saving.
 bool has_nothing_to_resume(const JobDescription& job, const JobInput& input,
                            const JobRecord& producer, const wire::Results& results) {
@@ -152,7 +165,9 @@ void InputResolution::select() {
       ticket_,
       [wanted = input(), job = *producer, listing = listing_,
        &store = deps_.store]() -> Result<Plan> {
-        Result<SelectedInput> selected = select_input(wanted, job, *listing);
+        Result<SelectedInput> selected =
+            *wanted.tasks ? select_input(wanted, job, results_of_tasks(*listing, **wanted.tasks))
+                          : select_input(wanted, job, *listing);
         if (!selected.ok()) return std::move(selected).error();
         const std::uint64_t bytes = count_lacking_bytes(store, selected.value());
         return Plan{std::move(selected).value(), bytes};
