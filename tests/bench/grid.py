@@ -21,9 +21,11 @@ def main():
             measure(place, f"--grid, {1000 * seeds} points",
                     [*NEVER, "--grid", "lr=0.001:1:0.001", "--grid", f"seed=1:{seeds}", *command])
         for count in (100_000, 1_000_000):
-            for name, header, row in (("CSV", "lr,seed\n", "0.%d,%d\n"), ("JSON Lines", "", '{"lr": 0.%d, "seed": %d}\n')):
+            for name, header, row in (("CSV", "lr,seed\n", "0.%d,%d\n"),
+                                      ("JSON Lines", "", '{"lr": 0.%d, "seed": %d}\n')):
                 text = header + "".join(row % (number, number) for number in range(count))
-                measure(place, f"--grid-file, {count} rows of {name}", [*NEVER, "--grid-file", "-", *command], text.encode())
+                measure(place, f"--grid-file, {count} rows of {name}",
+                        [*NEVER, "--grid-file", "-", *command], text.encode())
 
 
 if __name__ == "__main__":

@@ -47,7 +47,8 @@ def test_a_failed_task_is_shown_and_rerun_with_its_values(run):
 
 
 def test_array_limits_the_running_tasks(run):
-    ok(run, "run", "--grid", "n=1:4", "--array", "%1", "--no-stage", "--", "sh", "-c", "mkdir l && sleep 0.0{n} && rmdir l")
+    ok(run, "run", "--grid", "n=1:4", "--array", "%1", "--no-stage", "--",
+       "sh", "-c", "mkdir l && sleep 0.0{n} && rmdir l")
 
 
 def test_a_tail_per_task_has_the_last_lines_of_each(run):
@@ -66,8 +67,8 @@ def test_another_job_gets_the_files_of_all_tasks_or_of_one(run):
 @pytest.mark.parametrize("staging", [[], ["--no-stage"]])
 def test_a_large_file_is_stored_with_the_jobs_files(run, staging):
     rows = "a,b\n" + "".join(f"row{number},{number}\n" for number in range(5000))
-    done = run("run", *staging, "--grid-file", "-", "--grid", "c=x,y", "--array", "0,9999", "--", "echo", "{a}", "{b}{c}",
-               input=rows.encode())
+    done = run("run", *staging, "--grid-file", "-", "--grid", "c=x,y", "--array", "0,9999", "--",
+               "echo", "{a}", "{b}{c}", input=rows.encode())
     line = "[9999 a=row4999 b=4999 c=y] row4999 4999y"
     assert line in done.stdout.decode(), done.stderr
     ok(run, "wait", ok(run, "rerun", "1"))
@@ -87,7 +88,7 @@ def test_ten_million_points_survive_a_restart(run, peer):
 
 
 def test_python_takes_a_dictionary(run):
-    program = "import gpulayer; gpulayer.run(['echo', '{a}|{b}'], grid={'a': ['1,2', '3:4'], 'b': range(2)}, check=True)"
+    program = "import gpulayer; gpulayer.run(['echo', '{a}|{b}'], grid={'a': ['1,2', '3:4'], 'b': range(2)})"
     done = run.command(sys.executable, "-B", "-c", program, env={"PYTHONPATH": ok(run, "python", "--path")}, text=True)
     assert [line.split()[-1] for line in sorted(done.stdout.splitlines())] == ["1,2|0", "1,2|1", "3:4|0", "3:4|1"]
 

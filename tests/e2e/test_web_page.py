@@ -348,6 +348,15 @@ def test_the_page_recovers_when_its_peer_restarts(tab, gpl, base):
         tab.wait_for("#connection", "Live")
 
 
+def test_a_grid_lists_its_values_as_text(page, lab):
+    job = lab.node.submit("--hold", "--grid", f"tag={MARKUP}", "--grid", "seed=101:125", "--", "true")
+    page.visit(f"/jobs/{job}")
+    page.wait_for(".grid-tasks", MARKUP, "120")
+    page.click("Next tasks")
+    page.wait_for(".grid-tasks", "125")
+    lab.node("cancel", job, check=True)
+
+
 def test_an_open_log_survives_the_leader_and_a_lost_quorum_is_reported(tab, gpl, base):
     (base / "failover").mkdir()
     with Cluster(gpl, base / "failover", 3) as cluster, open(cluster.base / "source", "wb", buffering=0) as source:

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "commands.h"
+#include "gpl/client/grid_status.h"
 #include "gpl/client/job_resources.h"
 #include "gpl/client/job_search.h"
 #include "gpl/client/left_behind.h"
@@ -204,13 +205,17 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
       jobspec::complete_long_command(session, jobs[i]);
       list.push_back(views::job_json(jobs[i]));
       list.back()["provenance"] = client::provenance_json(jobs[i]);
+      list.back()["grid"] = client::grid_status_json(session, jobs[i], chosen.value());
       list.back()["used"] = views::resources_json(used[i], false);
     }
     return print(to_text({{"schema", 1}, {"jobs", std::move(list)}}));
   }
   const Instant now = posix::wall_clock();
   std::string text;
-  for (std::size_t i = 0; i < jobs.size(); ++i) text += client::job_text(jobs[i], now, used[i]);
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    text += client::job_text(jobs[i], now, used[i]);
+    text += client::format_grid_status(session, jobs[i], chosen.value());
+  }
   const int code = print(text);
   if (jobs.size() == 1 && jobs.front().failed > 0)
     client::say_left_behind(session, jobs.front().id, client::Voice(false));
