@@ -53,6 +53,8 @@ struct Call {
   client::Voice voice;        ///< heeds --quiet
   std::unique_ptr<client::Session> session;
   std::vector<client::ChosenJob> jobs;
+  std::vector<std::string> command =
+      {};  ///< with OptionPlace::before_dashes: what follows the jobs and `--`
 };
 
 /// A command: a source for each, where what it needs, its options and its help stand together.

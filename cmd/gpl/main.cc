@@ -170,7 +170,15 @@ client::JobScope scope_of(const Command& command, const ParsedOptions& options) 
 }
 
 int run_in_cluster(const Command& command, Call& call) {
-  const std::vector<std::string>& words = call.options.rest;
+  std::vector<std::string>& words = call.options.rest;
+  if (command.place == OptionPlace::before_dashes) {
+    // A leading `--` only ends the options, as in `gpl rerun -- 12`.
+    if (!words.empty() && words.front() == "--") words.erase(words.begin());
+    if (const auto dashes = std::ranges::find(words, "--"); dashes != words.end()) {
+      call.command.assign(dashes + 1, words.end());
+      words.erase(dashes, words.end());
+    }
+  }
   if (command.needs == Needs::job && words.size() != 1)
     return usage_error(
         command.name,

@@ -86,7 +86,7 @@ std::string inputs_text(const std::vector<JobInput>& inputs) {
   client::TextTable table{{"FROM JOB", "PATH", "STAGED AS"}, {}};
   for (const JobInput& input : inputs)
     table.rows.push_back(
-        {{std::to_string(input.job.value), printable(input.path), printable(input.name)}});
+        {{client::selector_of(input), printable(input.path), printable(input.name)}});
   return inputs.empty() ? "" : "\n" + client::to_text(table, std::nullopt);
 }
 

@@ -24,6 +24,7 @@ constexpr int in_serve = JobOption::in_serve;
 constexpr int in_call = JobOption::in_call;
 constexpr int in_map = JobOption::in_map;
 constexpr int in_dev = JobOption::in_dev;
+constexpr int in_rerun = JobOption::in_rerun;
 constexpr int in_file = JobOption::in_file;
 constexpr int in_functions = in_call | in_map;
 constexpr int all_commands = in_run | in_submit | in_serve | in_dev | in_functions;
@@ -58,7 +59,27 @@ constexpr const char* files_group =
     "Files:\n"
     "  gpl uploads (stages) this directory, minus .gitignore and .gplignore matches.";
 
+constexpr JobOption rerun_flag(std::string_view name, std::string_view help,
+                               std::string_view brief = {}) {
+  return {
+      {name, Kind::flag, "", "Rerun:", help, 0, brief}, Type::flag, in_rerun, Requires::nothing};
+}
+
 constexpr JobOption declared_options[] = {
+    rerun_flag("failed", "rerun only the jobs and array tasks that failed",
+               "rerun only what failed"),
+    rerun_flag("missing",
+               "rerun only the jobs and array tasks whose output files are lost, deleted or "
+               "damaged. With --failed, rerun both kinds"),
+    rerun_flag(
+        "resume",
+        "continue from the job's --checkpoint, or from the newest one of the jobs that it reran",
+        "continue from the job's --checkpoint"),
+    rerun_flag("as-it-was", "use the original files and Python environment",
+               "use the original files and environment"),
+    rerun_flag("everyone", cli::everyone_row.help),
+    rerun_flag("json", "print the new job numbers as JSON"),
+    rerun_flag("quiet", "print only the new job numbers and errors"),
     {{"name", Kind::value, "NAME", "Session:",
       "name the session, whose ssh host is NAME.gpl (default: dev, or dev-JOB with --from)", 0,
       "name the session (default: dev)"},
@@ -246,9 +267,8 @@ constexpr JobOption declared_options[] = {
      Type::text,
      everywhere,
      Requires::nothing},
-    {{"name", Kind::value, "NAME",
-      "Job:", "name the job. Commands accept the name as JOB, but --after and --data do not", 0,
-      "name the job"},
+    {{"name", Kind::value, "NAME", "Job:",
+      "name the job. Commands, --after and --data accept the name as JOB", 0, "name the job"},
      Type::text,
      in_run | in_submit | in_functions | in_file,
      Requires::nothing,
@@ -368,13 +388,15 @@ constexpr JobOption declared_options[] = {
      Requires::cluster,
      [](Text, JobRequest& to) { return assign(true, to.job.assigns_ahead); }},
     {{"after", Kind::list, "JOB[:COND]", "Job:",
-      "start only after JOB (a number or 'last', not a name) has ended. COND is 'ok' (exit code 0, "
+      "start only after JOB (a number, a name or 'last') has ended. COND is 'ok' (exit code 0, "
       "default), 'fail', 'any' or 'each' (task N of this array starts once task N of JOB has "
       "succeeded). Repeatable"},
      Type::text,
      everywhere,
      Requires::cluster,
-     [](Text text, JobRequest& to) { return append(parse_after(text), to.job.after); }},
+     [](Text text, JobRequest& to) {
+       return append(parse_after(text, to.after_names), to.job.after);
+     }},
     {{"allow-pending", Kind::flag, "", "Job:",
       "queue the job even if no current machine could ever run it. A job always waits for busy "
       "machines"},
@@ -480,7 +502,8 @@ constexpr JobOption declared_options[] = {
     {{"data", Kind::list, "PATH[=NAME]", files_group,
       "copy any local file or directory into the job's directory as NAME (default: its base name; "
       "repeatable). Unlike --stage, PATH can be outside this directory, and 'gpl data' manages its "
-      "cached copy. Write JOB:PATH to use an output file or directory of another job. This implies "
+      "cached copy. Write JOB[.N]:PATH to use an output file or directory of another job. This "
+      "implies "
       "--after JOB, and the worker fetches the files",
       0, "copy a file or directory into the job's directory"},
      Type::path,
@@ -532,7 +555,7 @@ constexpr JobOption declared_options[] = {
      Requires::nothing},
     {{"peers", Kind::value, "HOST[:PORT],...", "General:", cli::peers_row.help},
      Type::text,
-     all_commands,
+     all_commands | in_rerun,
      Requires::nothing},
     {{"no-default", Kind::list, "KEY", "General:",
       "ignore this key of the project's .gpl.toml or [tool.gpl], or 'all' of them (repeatable)"},
@@ -604,7 +627,9 @@ constexpr JobOption declared_options[] = {
 
 template <int scope>
 constexpr auto rows_in = [] {
-  constexpr auto has_scope = [](const JobOption& option) { return (option.scope & scope) != 0; };
+  constexpr auto has_scope = [](const JobOption& option) {
+    return (option.scope & scope) != 0 || (scope == in_rerun && option.describes_job());
+  };
   std::array<cli::OptionRow,
              static_cast<std::size_t>(std::ranges::count_if(declared_options, has_scope))>
       rows{};
@@ -621,6 +646,7 @@ constinit const std::span<const cli::OptionRow> run_options = rows_in<in_run>;
 constinit const std::span<const cli::OptionRow> submit_options = rows_in<in_submit>;
 constinit const std::span<const cli::OptionRow> serve_options = rows_in<in_serve>;
 constinit const std::span<const cli::OptionRow> dev_options = rows_in<in_dev>;
+constinit const std::span<const cli::OptionRow> rerun_options = rows_in<in_rerun>;
 constinit const std::span<const cli::OptionRow> call_options = rows_in<in_call>;
 constinit const std::span<const cli::OptionRow> map_options = rows_in<in_map>;
 

@@ -36,6 +36,7 @@ struct JobOption {
     in_call = 8,
     in_map = 16,
     in_dev = 64,
+    in_rerun = 128,  ///< `gpl rerun` also has every option that `describes_job`
     in_file =
         32,  ///< a key of the job files of `gpl run` and of `gpl serve`, if they have the option
   };
@@ -52,6 +53,11 @@ struct JobOption {
   /// Called for each value, and with "" for a flag. Null if the option only has a meaning together
   /// with others, and is read with those.
   Status (*read)(const std::string& text, JobRequest& request) = nullptr;
+
+  /// Whether the option is part of a submitted job, rather than of the command that submits it.
+  constexpr bool describes_job() const {
+    return (scope & in_submit) != 0 && (scope & in_file) != 0;
+  }
 };
 
 /// In the order of --help. An option whose help depends on the command has one entry for each text.

@@ -139,9 +139,9 @@ std::uint32_t own_umask() {
 
 }  // namespace
 
-Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty) {
+Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty,
+                                JobRequest asked) {
   const cli::ParsedOptions options = with_home_expanded(given);
-  JobRequest asked;
   JobDescription& job = asked.job;
   job.spec.command = options.rest;
   if (options.has("tty")) {
@@ -193,9 +193,9 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   return asked;
 }
 
-Result<JobRequest> read_job(const cli::ParsedOptions& options) {
+Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base) {
   std::string faulty;
-  Result<JobRequest> asked = read_options(options, faulty);
+  Result<JobRequest> asked = read_options(options, faulty, std::move(base));
   // Not in read_options(): a job file may leave --retries to the command line.
   if (asked.ok() && !asked.value().job.retry_on.empty() && asked.value().job.retries == 0)
     return Error{
@@ -324,6 +324,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.job.spec.folder = here;
   request.job.spec.umask = std::optional(own_umask());
   request.data = asked.data;
+  request.after_names = asked.after_names;
   request.forward = asked.forward;
   request.invocation = asked.invocation;
   request.attachments = asked.attachments;

@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "gpl/client/job_choice.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
@@ -53,16 +54,19 @@ Result<std::int32_t> parse_priority(std::string_view text) {
   return *number;
 }
 
-Result<Dependency> parse_after(std::string_view text) {
-  const std::size_t colon = text.find(':');
-  const std::optional<std::uint64_t> job = number_in<std::uint64_t>(text.substr(0, colon));
-  if (job.value_or(0) == 0 && text.substr(0, colon) != "last")
-    return wrong(text,
-                 "is not a job number or 'last'. Examples: 12, 12:any, last:fail. For several "
-                 "jobs, repeat --after");
+Result<Dependency> parse_after(std::string_view text, std::vector<std::string>& names) {
+  const std::size_t colon = text.rfind(':');
+  const std::string name(text.substr(0, colon));
+  const JobId job{number_in<std::uint64_t>(name).value_or(0)};
+  if (job == JobId{} && name != "last" && !client::is_job_name(name))
+    return wrong(
+        text,
+        "is not a job number, a name or 'last'. Examples: 12, prepare:any, last:fail. For several "
+        "jobs, repeat --after");
+  if (job == JobId{}) names.push_back(name);
   for (const After how : {After::ok, After::any, After::fail, After::each})
     if (colon == text.npos || text.substr(colon + 1) == enumerator_name(how))
-      return Dependency{JobId{job.value_or(0)}, how};
+      return Dependency{job, how};
   return wrong(text,
                "has an unknown condition: expected :ok, :any, :fail or :each. For several jobs, "
                "repeat --after");

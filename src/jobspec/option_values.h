@@ -17,7 +17,8 @@ Result<std::vector<std::int32_t>> parse_codes(std::string_view text);
 Result<std::uint64_t> parse_max_failures(std::string_view text);
 Result<OnLoss> parse_on_loss(std::string_view text);
 Result<std::int32_t> parse_priority(std::string_view text);
-Result<Dependency> parse_after(std::string_view text);
+/// A name or "last" is appended to `names`, and the dependency has job 0.
+Result<Dependency> parse_after(std::string_view text, std::vector<std::string>& names);
 Result<std::string> parse_secret(std::string_view text);
 /// Splits PATH[=NAME] at its last `=`. The parts are validated with the job.
 WorkerData parse_worker_data(const std::string& text);

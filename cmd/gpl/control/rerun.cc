@@ -1,48 +1,24 @@
 #include "commands.h"
-#include "gpl/attempt/attachments.h"
-#include "gpl/client/callers_python.h"
-#include "gpl/client/submission.h"
 #include "gpl/client/text_table.h"
-#include "gpl/jobspec/batch_request.h"
-#include "gpl/jobspec/job_attachments.h"
-#include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/rerun_filter.h"
 #include "gpl/jobspec/rerun_order.h"
-#include "gpl/slurm/batch_directives.h"
+#include "gpl/jobspec/rerun_request.h"
 #include "gpl/views/json.h"
 
 namespace gpl::cmd {
 namespace {
 
-constexpr OptionRow rerun_rows[] = {
-    {"failed", Kind::flag, "", "Options:", "rerun only the jobs and array tasks that failed"},
-    {"missing", Kind::flag, "", "Options:",
-     "rerun only the jobs and array tasks whose output files are lost, deleted or damaged. With "
-     "--failed, rerun both kinds"},
-    {"resume", Kind::flag, "", "Options:",
-     "continue from the job's --checkpoint, or from the newest one of the jobs that it reran"},
-    {"as-it-was", Kind::flag, "", "Options:", "use the original files and Python environment"},
-    {"stage", Kind::list, "PATH",
-     "Options:", "also upload PATH, even if it is ignored (repeatable)"},
-    {"data", Kind::list, "PATH[=NAME]",
-     "Options:", "add or replace input data, as in 'gpl run' (repeatable)"},
-    {"time-limit", Kind::value, "DUR", "Options:", "replace the time limit, as in 90s or 1h30m"},
-    everyone_row,
-    {"json", Kind::flag, "", "Options:", "print the new job numbers as JSON"},
-    {"quiet", Kind::flag, "", "Options:", "print only the new job numbers and errors"},
-    peers_row,
-};
-
 constexpr const char* rerun_help_head =
-    R"(Submit jobs again with the same options, and print the new job numbers.
+    R"(Submit jobs again, with the same or new options, and print the new job numbers.
 
   gpl rerun 14.17                   only task 17 of array job 14
   gpl rerun --failed 14             only its failed tasks
   gpl rerun --missing 14            only the tasks whose files are gone
   gpl rerun --resume 12             continue job 12 from its checkpoint
+  gpl rerun 12 --gpu-memory 40G -- python train.py --batch 64
   gpl rerun $(gpl status -q --failed --since 1h)
 
-Usage: gpl rerun [OPTIONS] JOB...
+Usage: gpl rerun [OPTIONS] JOB... [-- COMMAND [ARG...]]
 
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (all your jobs, including ended ones). JOB.N selects task N of an
@@ -50,116 +26,11 @@ array. Jobs that are rerun together keep their dependencies on each other.
 
 In the directory where you submitted the job, the new job gets your current
 files and secrets. In any other directory, or with --as-it-was, it gets the
-files as they were first submitted. --stage, --data and --time-limit work only
-with the current files.
+files as they were first submitted.
+
+The new job keeps every option that you do not name, so the defaults below do
+not apply. A repeatable option adds a value, or replaces one of the same name.
 )";
-
-/// The current files include the batch script. The job's options stay as they were.
-Status take_current_script(jobspec::JobRequest& asked, const client::Voice& voice) {
-  const auto stored = asked.attachments.find(attempt::script_path);
-  if (stored == asked.attachments.end()) return success();
-  const std::string& file = asked.job.spec.command.front();
-  Result<std::string> current = jobspec::read_batch_script(file);
-  if (!current.ok()) return Error{Code::invalid, current.error().message + ". Try --as-it-was"};
-  const auto options_in = [&](const std::string& text) {
-    std::vector<std::string> options;
-    if (const Result<slurm::BatchDirectives> read = slurm::parse_batch_directives(text, file);
-        read.ok())
-      for (const slurm::BatchDirective& each : read.value().active)
-        options.push_back(each.option.name + "=" + each.option.value);
-    return options;
-  };
-  if (options_in(stored->second) != options_in(current.value()))
-    voice.complain("warning: a rerun ignores the changes to the #SBATCH lines of " + file +
-                   ". To apply them, use 'gpl submit'");
-  stored->second = std::move(current).value();
-  return success();
-}
-
-/// A job, or tasks of an array.
-struct Again {
-  const wire::JobSummary& job;
-  std::vector<TaskRange> tasks;  ///< none: all of it
-  std::vector<Dependency> after;
-  bool resumes = false;
-};
-
-/// What was typed for it, as far as its description tells: without all that was found then.
-Result<jobspec::JobRequest> request_again(client::Session& session, const Again& chosen) {
-  jobspec::JobRequest asked;
-  JobDescription& job = asked.job = *chosen.job.description;
-  job.after = chosen.after;
-  if (job.checkpoint) {
-    job.checkpoint->rerun_of = chosen.job.id;
-    job.checkpoint->resumes = chosen.resumes;
-  }
-  if (const Status some = chosen.tasks.empty() ? success() : narrow_to(job, chosen.tasks);
-      !some.ok())
-    return some.error();
-  job.tree.clear();
-  if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
-        return each.name.starts_with("GPL_GIT_");
-      }) == 0)
-    asked.options.values["no-git"];
-  Requirement& needs = job.requirement;
-  needs.data.clear();
-  if (needs.python) needs.environment = needs.python->environment.root;
-  if (needs.environment.empty()) needs.environment = "none";
-  if (needs.python) *needs.locked = {};  // gpl added it, and decides again
-  needs.python = {};
-  for (const std::string& text : std::exchange(job.spec.data, {})) {
-    Result<client::DataWish> wish = client::parse_data(text);
-    if (!wish.ok()) return wish.error();
-    asked.data.push_back(std::move(wish).value());
-  }
-  // A rerun of another user's job keeps its inputs, but not the options that named them.
-  for (const JobInput& input : std::exchange(*job.spec.inputs, {}))
-    if (std::ranges::count(asked.data, input.name, &client::DataWish::name) == 0)
-      asked.data.push_back({std::to_string(input.job.value), input.path, input.name});
-  for (const std::string_view path : attempt::attachments_of(job)) {
-    Result<std::string> bytes = jobspec::fetch_attachment(session, chosen.job.id, path);
-    if (!bytes.ok()) return bytes.error();
-    asked.attachments.emplace(path, std::move(bytes).value());
-  }
-  return asked;
-}
-
-void amend(jobspec::JobRequest& asked, const jobspec::JobRequest& more) {
-  JobSpec& spec = asked.job.spec;
-  spec.stage.insert(spec.stage.end(), more.job.spec.stage.begin(), more.job.spec.stage.end());
-  if (more.job.spec.time_limit) spec.time_limit = more.job.spec.time_limit;
-  for (const client::DataWish& wish : more.data) {
-    std::erase_if(asked.data, [&](const client::DataWish& old) { return old.name == wish.name; });
-    asked.data.push_back(wish);
-  }
-}
-
-Result<JobId> rerun_as_now(client::Session& session, const Again& chosen,
-                           const jobspec::Surroundings& around, const jobspec::JobRequest& more,
-                           const client::Voice& voice) {
-  Result<jobspec::JobRequest> asked = request_again(session, chosen);
-  if (!asked.ok()) return asked.error();
-  amend(asked.value(), more);
-  if (Status taken = take_current_script(asked.value(), voice); !taken.ok()) return taken.error();
-  auto request = jobspec::submission_of(asked.value(), around.folders, around.here);
-  if (!request.ok()) return request.error();
-  client::choose_python(request.value(), false, voice);
-  auto submission = client::Submission::begin(session, std::move(request).value(), voice);
-  return submission.ok() ? client::submit_detached(session, submission.value(), voice)
-                         : submission.error();
-}
-
-Result<JobId> rerun_as_it_was(client::Session& session, const Again& chosen,
-                              const client::Voice& voice) {
-  const client::NotTaken not_taken(session, nullptr, voice);
-  const Result<RequestId> id = client::draw_request_id();
-  const auto made = id.ok() ? session.ask_for<wire::Submitted>(wire::RerunJob{
-                                  id.value(), chosen.job.id, false, chosen.tasks, chosen.after,
-                                  client::enclosing_job(), chosen.resumes})
-                            : id.error();
-  if (!made.ok()) return made.error();
-  return made.value().job;
-}
 
 /// Another person's job, which may name any secret or path, gets nothing of this machine.
 bool is_from_here(const wire::JobSummary& job, const std::string& here) {
@@ -168,14 +39,15 @@ bool is_from_here(const wire::JobSummary& job, const std::string& here) {
 }
 
 void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_now,
-                     const std::vector<client::ChosenJob>& as_then) {
+                     const std::vector<client::ChosenJob>& as_then, bool has_changes) {
   const auto named = [](const auto& jobs) {
     return client::shortened(client::selector_of(jobs), 200);
   };
   if (!as_now.empty())
-    call.voice.say("resubmitted " + named(as_now) +
-                   " with the current files (--as-it-was uses the original files). The command, "
-                   "variables and task list are the original ones");
+    call.voice.say(
+        "resubmitted " + named(as_now) +
+        " with the current files (--as-it-was uses the original files)" +
+        (has_changes ? "" : ". The command, variables and task list are the original ones"));
   if (!as_then.empty() && !call.options.has("as-it-was")) {
     const wire::JobSummary& first = as_then.front().job;
     const std::string folder = first.description ? first.description->spec.folder : "";
@@ -217,6 +89,37 @@ void warn_of_old_inputs(const Call& call, const wire::JobSummary& old,
                std::to_string(rerun->second.back().value) + ":" + input.path + "=" + input.name})));
 }
 
+/// The options that change the jobs, and what applying them needs.
+struct RerunChanges {
+  ParsedOptions options;
+  jobspec::Surroundings around;
+
+  bool empty() const { return options.values.empty() && options.rest.empty(); }
+};
+
+/// Code::invalid is a usage error.
+Result<JobId> submit_one_rerun(Call& call, const jobspec::Rerun& again, const RerunChanges& changes,
+                               const client::Voice& voice) {
+  const auto rejected = [](const Error& error) { return Error{Code::unsupported, error.message}; };
+  if (changes.empty() && !again.uses_current_files) {
+    const Result<JobId> job = jobspec::submit_unchanged(*call.session, again, call.voice);
+    return job.ok() ? job : rejected(job.error());
+  }
+  if (!again.job.description)
+    return Error{Code::denied, again.job.is_own
+                                   ? "its options cannot be read, so they cannot be changed"
+                                   : "permission denied: it belongs to another user"};
+  Result<jobspec::JobRequest> request = jobspec::original_request(*call.session, again);
+  if (!request.ok()) return rejected(request.error());
+  if (voice.is_quiet()) request.value().options.values["quiet"];
+  if (!changes.empty())
+    request = jobspec::apply_changes(std::move(request).value(), changes.options, again);
+  if (!request.ok()) return Error{Code::invalid, request.error().message};
+  const Result<JobId> job = jobspec::submit_rerun(*call.session, std::move(request).value(), again,
+                                                  changes.around, voice);
+  return job.ok() ? job : rejected(job.error());
+}
+
 int rerun(Call& call) {
   const jobspec::RerunFilter filter{call.options.has("failed"), call.options.has("missing")};
   if (filter.failed || filter.missing) {
@@ -231,17 +134,7 @@ int rerun(Call& call) {
   }
   const Result<jobspec::Surroundings> around = jobspec::look_around();
   if (!around.ok()) return complain_of(around.error(), exit_failed);
-  const Result<jobspec::JobRequest> more = jobspec::read_job(call.options);
-  if (!more.ok()) return usage_error("rerun", more.error().message);
-  const auto takes_files = [&](const client::ChosenJob& old) {
-    return !call.options.has("as-it-was") && is_from_here(old.job, around.value().here);
-  };
-  if ((call.options.has("stage") || call.options.has("data") || call.options.has("time-limit")) &&
-      !std::ranges::all_of(call.jobs, takes_files))
-    return usage_error(
-        "rerun",
-        "--stage, --data and --time-limit need the current files. Use them without --as-it-was, on "
-        "your own command jobs, in the directory where you submitted them");
+  const RerunChanges changes{jobspec::job_changes(call.options, call.command), around.value()};
   for (const auto& [job, tasks] : call.jobs)
     if (call.options.has("resume") && job.description && !job.description->checkpoint)
       return usage_error("rerun", "--resume: " + name_of_job(job.id) + " has no --checkpoint");
@@ -255,26 +148,33 @@ int rerun(Call& call) {
     const auto first = next;
     const client::ChosenJob& old = *first;
     const Result<std::vector<Dependency>> after = jobspec::dependencies_of_rerun(old.job, reruns);
-    Again again{old.job,
-                {},
-                after.ok() ? after.value() : std::vector<Dependency>(),
-                call.options.has("resume")};
+    const bool is_anew =
+        !call.options.has("as-it-was") && is_from_here(old.job, around.value().here);
+    jobspec::Rerun again{old.job,
+                         {},
+                         after.ok() ? after.value() : std::vector<Dependency>(),
+                         call.options.has("resume"),
+                         is_anew};
     for (; next != call.jobs.end() && next->job.id == old.job.id &&
            again.tasks.size() <= Array::most_gaps;
          ++next)
       if (next->tasks) again.tasks.push_back(*next->tasks);
-    const bool is_anew = takes_files(old);
     reruns.try_emplace(old.job.id);
-    const Result<JobId> job = !after.ok() ? after.error()
-                              : is_anew
-                                  ? rerun_as_now(*call.session, again, around.value(), more.value(),
-                                                 as_now.empty() ? call.voice : client::Voice(true))
-                                  : rerun_as_it_was(*call.session, again, call.voice);
+    const Result<JobId> job =
+        after.ok() ? submit_one_rerun(call, again, changes,
+                                      as_now.empty() ? call.voice : client::Voice(true))
+                   : after.error();
+    if (after.ok() && !job.ok() && job.error().code == Code::invalid) {
+      code = usage_error("rerun", name_of_job(old.job.id) + ": " + job.error().message);
+      break;
+    }
     if (!job.ok()) {
       code = complain_of_answer(
           {Code::unsupported, name_of_job(old.job.id) + ": " + job.error().message}, *call.session);
-      if (old.job.description && !old.job.description->requirement.on.empty())
-        call.voice.say("note: a rerun keeps the job's --on. Only a new submission can change it");
+      if (old.job.description && !old.job.description->requirement.on.empty() &&
+          !call.options.has("on"))
+        call.voice.say(
+            "note: a rerun keeps the job's --on. Pass another, or --on '' for any machine");
       if (code == exit_failed) break;
       continue;
     }
@@ -287,7 +187,7 @@ int rerun(Call& call) {
     if (!call.options.has("json"))
       code = std::max(code, print(std::to_string(job.value().value) + "\n"));
   }
-  say_which_files(call, as_now, as_then);
+  say_which_files(call, as_now, as_then, !changes.empty());
   return call.options.has("json")
              ? std::max(code, print(to_text({{"schema", 1}, {"jobs", std::move(made)}})))
              : code;
@@ -298,9 +198,10 @@ int rerun(Call& call) {
 const Command rerun_command = {.name = "rerun",
                                .summary = "submit jobs again",
                                .run = rerun,
-                               .options = rerun_rows,
+                               .options = jobspec::rerun_options,
                                .help = rerun_help_head,
                                .takes = Takes::job,
-                               .needs = Needs::jobs};
+                               .needs = Needs::jobs,
+                               .place = OptionPlace::before_dashes};
 
 }  // namespace gpl::cmd

@@ -36,6 +36,9 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
 /// that path, and adds the directories above it. Code::invalid if one of those is a file.
 Status reserve_for_input(artifact::Selection& selection, const std::string& name);
 
+/// Adds the links of --worker-data, in place of what was selected at their names.
+Status add_worker_links(artifact::Selection& selection, const JobSpec& spec);
+
 /// Writes the attachments into `temp`, which is created if necessary, and adds them to the
 /// selection.
 Status add_attachments(artifact::Selection& selection, const attempt::Attachments& attachments,

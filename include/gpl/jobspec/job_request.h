@@ -55,11 +55,13 @@ struct JobRequest {
 
 /// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`
 /// is set to that option; otherwise the message names it.
-Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty);
+Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty,
+                                JobRequest asked = {});
 
 /// Makes the job that these options describe, with the command in `rest`, and checks it. An error
-/// names the option and the value.
-Result<JobRequest> read_job(const cli::ParsedOptions& options);
+/// names the option and the value. The options are applied to `base`, whose requirement is
+/// replaced.
+Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base = {});
 
 /// Reads a job file (gpl-job(5)) as what it stands for: the options of `gpl run`, which are its
 /// keys with `_` for `-`, and the command as `rest`. `read_job` takes what it gives. Errors begin

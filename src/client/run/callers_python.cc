@@ -227,6 +227,9 @@ static Status settle_own_python(Session& session, SubmissionRequest& request, co
 
 Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {
   const Requirement& asked = request.job.requirement;
+  // The lock file in the current directory need not be the job's.
+  if (request.skips_directory)
+    return request.python_is_settled ? success() : settle_own_python(session, request, voice);
   if (*asked.locked || request.python_is_settled) return settle_lock(request);
   if (Status settled = settle_own_python(session, request, voice); !settled.ok()) return settled;
   if (!asked.python || !request.python) return success();
@@ -253,6 +256,11 @@ Status settle_python(Session& session, SubmissionRequest& request, const Voice& 
 }
 
 Result<artifact::Selection> select_for_job(SubmissionRequest& request, const Voice& voice) {
+  if (request.skips_directory) {
+    artifact::Selection links;
+    if (Status added = add_worker_links(links, request.job.spec); !added.ok()) return added.error();
+    return links;
+  }
   if (request.git_folder.empty() || !artifact::work_tree_above(request.source) ||
       is_home_or_root(request.source))
     return select_with_python(request, voice);

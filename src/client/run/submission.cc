@@ -168,7 +168,9 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (Status resolved = resolve_dependencies(session, request.job.after, request.after_names);
       !resolved.ok())
     return resolved.error();
-  detect_platform(request);
+  if (!request.skips_directory ||
+      std::ranges::count(request.data, ContainerImage::staged_path, &DataWish::name) > 0)
+    detect_platform(request);
   warn_of_unknown_exclusions(session, request.job.requirement, voice);
   Submission submission(std::move(request));
   Result<RequestId> id = draw_request_id();
@@ -182,8 +184,9 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
   if (Status taken = submission.take_editable_sources(voice); !taken.ok())
     return std::move(taken).error();
-  add_python_path(submission.selection_, submission.request_.job.spec, submission.request_.source,
-                  voice);
+  if (!submission.request_.skips_directory)
+    add_python_path(submission.selection_, submission.request_.job.spec, submission.request_.source,
+                    voice);
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
   if (Status fitted = allow_for_older_peers(session, submission.request_.job.spec, voice);

@@ -208,8 +208,7 @@ Status reserve_for_input(artifact::Selection& selection, const std::string& name
   return done;
 }
 
-/// The links of --worker-data replace what was selected at their names.
-static Status add_worker_links(artifact::Selection& selection, const JobSpec& spec) {
+Status add_worker_links(artifact::Selection& selection, const JobSpec& spec) {
   for (const WorkerData& data : worker_data_of(spec)) {
     if (data.name.empty()) continue;
     if (!reserve_for_input(selection, data.name).ok())

@@ -31,6 +31,32 @@ void ClientTrees::check_access(std::vector<ContentId> trees,
   trees.empty() ? done(true) : context_.uploads.has_all(session_.submitter(), trees, done);
 }
 
+void ClientTrees::merge(const TreeOverlay& overlay, PeerId holder,
+                        const std::function<void(Result<ContentId>)>& done) {
+  // The intake protects the new tree from collection until it is pinned.
+  const auto writer = std::make_shared<std::optional<artifact::Intake>>();
+  const auto write = [&store = context_.chunks, overlay, writer]() -> Result<ContentId> {
+    Result<artifact::Intake> opened = store.intake();
+    if (!opened.ok()) return opened.error();
+    return store_overlay(store, writer->emplace(std::move(opened).value()), overlay);
+  };
+  const auto pin = [this, writer, done](const Result<ContentId>& tree) {
+    if (!tree.ok()) return done(tree);
+    context_.pulls.bring(
+        tree.value(), std::nullopt, session_.number(),
+        [writer, done, tree](const Status& pinned) { done(pinned.ok() ? tree : pinned.error()); },
+        true);
+  };
+  std::vector<ContentId> trees = {overlay.base, overlay.added};
+  std::erase(trees, ContentId());
+  context_.pulls.bring_all(std::move(trees), holder, session_.number(),
+                           ticket_.guard([this, write, pin, done](const Status& fetched) {
+                             if (!fetched.ok()) return done(fetched.error());
+                             context_.pool.ask(ticket_, write, pin, Pool::Length::lengthy);
+                           }),
+                           holder == context_.local.identity.peer);
+}
+
 void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shortage) {
   session_.answer(question, disk_full_refusal(context_.local.identity, shortage));
 }

@@ -13,6 +13,7 @@
 #include "peer/base/pool.h"
 #include "peer/clients/answering.h"
 #include "peer/storage/tree_intake.h"
+#include "peer/storage/tree_overlay.h"
 
 namespace gpl::peer {
 
@@ -32,6 +33,10 @@ class ClientTrees {
   /// call. A hash is not enough, because every worker machine finds all hashes in the log: a user
   /// must have uploaded the tree's manifest, or have a job with the tree.
   void check_access(std::vector<ContentId> trees, const std::function<void(bool)>& done);
+
+  /// Stores the merged tree, and keeps it while this client is connected. `holder` has the base.
+  void merge(const TreeOverlay& overlay, PeerId holder,
+             const std::function<void(Result<ContentId>)>& done);
 
   void ask(const OpenQuestion& question, wire::AskChunks& asked);
   void put(wire::PutChunks& asked);

@@ -22,7 +22,9 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
     read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
       if (found.empty()) return refuse(Error{Code::not_found, options_lost});
       JobDescription& job = asked_.job = std::move(found.begin()->second);
-      if (*rerun_.description) return submit_replacement();
+      original_trees_ = trees_of(job);
+      original_tree_ = job.tree;
+      if (*rerun_.description) job = **rerun_.description;
       if (is_actor(job.spec))
         return refuse(Error{Code::unsupported,
                             "the job is an actor, which serves only the program that created it. "
@@ -31,10 +33,11 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         return refuse(Error{Code::unsupported,
                             "the call used stream=True, so its large arguments were not stored. "
                             "Run the program that made it again"});
+      if (*rerun_.description) return submit_replacement();
       if (!job.spec.secrets.empty())
         return refuse(Error{Code::unsupported,
                             "the job used --secret, and secrets are deleted when a job ends. "
-                            "Submit the job again"});
+                            "Submit the job again, or pass --secret"});
       // The new one is the asker's, and must not name paths that a later rerun would take from
       // there.
       if (!is_own_) job.spec.data = job.spec.stage = {};
@@ -60,27 +63,50 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
  private:
   /// The right to read the earlier job is what gives access to the trees.
   void submit_replacement() {
-    const std::vector<ContentId> allowed = trees_of(asked_.job);
-    asked_.job = **rerun_.description;
     asked_.secrets = *rerun_.secrets;
-    for (const ContentId& tree : trees_of(asked_.job))
-      if (std::ranges::count(allowed, tree) == 0)
-        return refuse(Error{Code::invalid, "a rerun can use only the files of the original job"});
-    find_holder();
+    asked_.packages = rerun_.packages;
+    std::vector<ContentId> added = trees_of(asked_.job);
+    std::erase_if(added, [&](const ContentId& tree) {
+      return std::ranges::count(original_trees_, tree) > 0;
+    });
+    const std::function<void(bool)> checked = guarded([this](bool is_allowed) {
+      if (is_allowed) return find_holder();
+      refuse(Error{Code::invalid, "a rerun can use only the files of the original job"});
+    });
+    *rerun_.replaced_paths ? session().trees.check_access(added, checked) : checked(added.empty());
   }
 
   /// The job's home peer may have evicted its inputs because another peer holds them.
   void find_holder() {
-    const std::vector<ContentId> trees = trees_of(asked_.job);
+    const std::vector<ContentId>& trees = original_trees_;
     const auto is_here = [&](const ContentId& tree) { return context().trees.is_pinned(tree); };
     const auto lacking = std::ranges::find_if_not(trees, is_here);
-    if (has_tree_ != context().local.identity.peer || lacking == trees.end()) return submit();
+    if (has_tree_ != context().local.identity.peer || lacking == trees.end()) return merge_trees();
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     context().far.ask_in_turn<wire::TreeKept>(
         context().mesh.trusted({}, state->peers()), wire::AskTree{*lacking},
         guarded([this](PeerId peer, const Result<wire::TreeKept>& kept) {
           if (kept.ok()) has_tree_ = peer;
+          merge_trees();
+        }));
+  }
+
+  void merge_trees() {
+    if (!*rerun_.description || !*rerun_.replaced_paths) return submit();
+    const TreeOverlay overlay{original_tree_, **rerun_.replaced_paths,
+                              asked_.job.tree == original_tree_ ? "" : asked_.job.tree};
+    if (overlay.added.empty() && (overlay.removed.empty() || overlay.base.empty())) return submit();
+    session().trees.merge(
+        overlay, has_tree_, guarded([this](const Result<ContentId>& tree) {
+          if (!tree.ok() && tree.error().code == Code::not_found)
+            return refuse(
+                Error{Code::not_found,
+                      "the job's input files are no longer stored. Submit the job again"});
+          if (!tree.ok()) return refuse(tree.error());
+          asked_.job.tree = tree.value();
+          for (DataSet& set : asked_.job.requirement.data)
+            if (set.kind == DataSet::Kind::folder) set.tree = tree.value();
           submit();
         }));
   }
@@ -89,6 +115,8 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
 
   wire::SubmitJob asked_;
   wire::RerunJob rerun_;
+  ContentId original_tree_;
+  std::vector<ContentId> original_trees_;
   bool is_own_;
   PeerId has_tree_;
 };

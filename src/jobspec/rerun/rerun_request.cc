@@ -1,0 +1,104 @@
+#include "gpl/jobspec/rerun_request.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "gpl/client/callers_python.h"
+#include "gpl/jobspec/batch_request.h"
+#include "gpl/jobspec/job_attachments.h"
+#include "gpl/slurm/batch_directives.h"
+#include "jobspec/rerun/original_files.h"
+
+namespace gpl::jobspec {
+namespace {
+
+/// The current files include the batch script. The job's options stay as they were.
+Status take_current_script(JobRequest& asked, const client::Voice& voice) {
+  const auto stored = asked.attachments.find(attempt::script_path);
+  if (stored == asked.attachments.end()) return success();
+  const std::string& file = asked.job.spec.command.front();
+  Result<std::string> current = read_batch_script(file);
+  if (!current.ok()) return Error{Code::invalid, current.error().message + ". Try --as-it-was"};
+  const auto options_in = [&](const std::string& text) {
+    std::vector<std::string> options;
+    if (const Result<slurm::BatchDirectives> read = slurm::parse_batch_directives(text, file);
+        read.ok())
+      for (const slurm::BatchDirective& each : read.value().active)
+        options.push_back(each.option.name + "=" + each.option.value);
+    return options;
+  };
+  if (options_in(stored->second) != options_in(current.value()))
+    voice.complain("warning: a rerun ignores the changes to the #SBATCH lines of " + file +
+                   ". To apply them, use 'gpl submit'");
+  stored->second = std::move(current).value();
+  return success();
+}
+
+}  // namespace
+
+Result<JobRequest> original_request(client::Session& session, const Rerun& rerun) {
+  JobRequest asked;
+  JobDescription& job = asked.job = *rerun.job.description;
+  job.after = rerun.after;
+  if (job.checkpoint) {
+    job.checkpoint->rerun_of = rerun.job.id;
+    job.checkpoint->resumes = rerun.resumes;
+  }
+  if (const Status some = rerun.tasks.empty() ? success() : narrow_to(job, rerun.tasks); !some.ok())
+    return some.error();
+  if (!rerun.uses_current_files) return asked;
+  // Submission finds the rest again.
+  job.tree.clear();
+  if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
+        return each.name.starts_with("GPL_GIT_");
+      }) == 0)
+    asked.options.values["no-git"];
+  Requirement& needs = job.requirement;
+  needs.data.clear();
+  if (needs.python) needs.environment = needs.python->environment.root;
+  if (needs.environment.empty()) needs.environment = "none";
+  if (needs.python) *needs.locked = {};  // gpl added it, and decides again
+  needs.python = {};
+  for (const std::string& text : std::exchange(job.spec.data, {})) {
+    Result<client::DataWish> wish = client::parse_data(text);
+    if (!wish.ok()) return wish.error();
+    asked.data.push_back(std::move(wish).value());
+  }
+  // A rerun of another user's job keeps its inputs, but not the options that named them.
+  for (const JobInput& input : std::exchange(*job.spec.inputs, {}))
+    if (std::ranges::count(asked.data, input.name, &client::DataWish::name) == 0)
+      asked.data.push_back({client::selector_of(input), input.path, input.name});
+  for (const std::string_view path : attempt::attachments_of(job)) {
+    Result<std::string> bytes = fetch_attachment(session, rerun.job.id, path);
+    if (!bytes.ok()) return bytes.error();
+    asked.attachments.emplace(path, std::move(bytes).value());
+  }
+  return asked;
+}
+
+Result<JobId> submit_rerun(client::Session& session, JobRequest request, const Rerun& rerun,
+                           const Surroundings& around, const client::Voice& voice) {
+  if (!rerun.uses_current_files)
+    return submit_with_original_files(session, request, rerun, around, voice);
+  if (Status taken = take_current_script(request, voice); !taken.ok()) return taken.error();
+  auto whole = submission_of(request, around.folders, around.here);
+  if (!whole.ok()) return whole.error();
+  client::choose_python(whole.value(), false, voice);
+  auto submission = client::Submission::begin(session, std::move(whole).value(), voice);
+  return submission.ok() ? client::submit_detached(session, submission.value(), voice)
+                         : submission.error();
+}
+
+Result<JobId> submit_unchanged(client::Session& session, const Rerun& rerun,
+                               const client::Voice& voice) {
+  const client::NotTaken not_taken(session, nullptr, voice);
+  const Result<RequestId> id = client::draw_request_id();
+  const auto made = id.ok() ? session.ask_for<wire::Submitted>(wire::RerunJob{
+                                  id.value(), rerun.job.id, false, rerun.tasks, rerun.after,
+                                  client::enclosing_job(), rerun.resumes})
+                            : id.error();
+  if (!made.ok()) return made.error();
+  return made.value().job;
+}
+
+}  // namespace gpl::jobspec
