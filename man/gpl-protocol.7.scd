@@ -704,6 +704,13 @@ description?@4, secrets...@4)
 	it. The receiver fetches the tree's manifest from the sender, checks its hash and
 	proposes the command. Response: done once that is applied, or refused.
 
+*70 ask tasks* (job, tasks, metrics, points, succeeded...)
+	Level 4. Only for those who may read the job. _Tasks_ has at most 250 of its tasks.
+	_Metrics_ is a pattern for each one's metrics file, or empty. With _points_ (at most
+	200), records are sampled from the whole file of a single task. The receiver repeats
+	the request to the holders, and names in _succeeded_ the tasks whose files are
+	complete. Response: task report.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
@@ -867,6 +874,11 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 *40 handing over* (items, lost...)
 	Level 4. Other peers still have to copy _items_ from the leaving peer. _Lost_ names
 	what they could not copy.
+
+*41 task report* (rows..., listing?)
+	Level 4. A client gets one row for each task. A peer gets one for each file that the
+	sender has read, and one with _is running_ for each attempt that has started there.
+	Its _listing_ has up to two matching files of each attempt, and one other.
 
 # FLOW CONTROL
 
@@ -1566,6 +1578,16 @@ carry no known answers.
 	which its tasks share.
 
 *placing name* (epoch, attempt)
+
+*task row* (attempt, is running, outcome?, run time?, metrics)
+
+*task metrics* (path, mtime, records..., problem, note)
+	Each record is a list of metric values. _Path_ is empty if no file was found.
+
+*metric value* (name, text)
+
+*results* (files..., kept until?, lacking, missing...@3, has more@3)
+	As in the response of this name.
 
 *tasks end* (tasks, outcome, outlived lease, refusal, began, results@3)
 	Tasks of one assignment that ended in the same way. Refusals: none, cannot, not

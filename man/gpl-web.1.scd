@@ -14,6 +14,9 @@ gpl-web - show a cluster's GPUs, jobs and logs in a browser
 opens it in a browser. The page shows GPUs, the queue, jobs, services, pools and usage. It
 loads nothing from other hosts. The states of GPUs are those of *gpl-status*(1).
 
+The button *Compare* opens the table of *gpl-compare*(1), for job numbers, *last* or *all*.
+With a metrics file, it plots up to 12 metrics of up to 6 runs, sampled at 200 points.
+
 With _JOB_, the page opens at that job. See JOBS in *gpl*(1).
 
 The command is an ordinary client, and the page shows only what your key may read. Logs and

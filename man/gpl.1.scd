@@ -71,6 +71,9 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 *metrics*
 	Print metrics in Prometheus's format. See *gpl-metrics*(1).
 
+*compare*
+	Compare the settings and metrics of jobs. See *gpl-compare*(1).
+
 *explain*
 	Show why a job is waiting. See *gpl-explain*(1).
 

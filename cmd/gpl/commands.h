@@ -85,7 +85,7 @@ extern const Command invite_command, join_command, members_command, revoke_comma
 extern const Command ls_command, init_command, service_step_command;
 extern const Command docker_command, container_init_command;
 extern const Command dev_command, session_process_command;
-extern const Command ssh_relay_command, web_command, metrics_command;
+extern const Command ssh_relay_command, web_command, metrics_command, compare_command;
 extern const Command run_command, submit_command, status_command, explain_command, wait_command,
     logs_command, attach_command, cancel_command, hold_command, release_command, exec_command,
     rerun_command, get_command, data_command, call_command, map_command, python_command,

@@ -51,6 +51,7 @@ Run 'gpl COMMAND --help' for examples and options. The reference is 'man gpl'.
 constexpr const Command* command_table[] = {
     &run_command, &submit_command, &call_command, &map_command, &dev_command, &serve_command,
     &forward_command, &status_command, &top_command, &web_command, &metrics_command,
+    &compare_command,
     &explain_command, &wait_command, &logs_command, &attach_command, &cancel_command, &hold_command,
     &release_command, &modify_command, &exec_command, &rsh_command, &rerun_command, &get_command,
     &ls_command,

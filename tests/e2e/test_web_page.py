@@ -376,3 +376,22 @@ def test_an_open_log_survives_the_leader_and_a_lost_quorum_is_reported(tab, gpl,
             tab.wait_for("#banner", "no leader")
             other.restart()
             tab.wait_for("#connection", "Live")
+
+
+def test_a_comparison_sorts_plots_and_shows_markup_as_text(lab, page):
+    job = lab.node.submit("--grid", f"tag={MARKUP},b", "--", "sh", "-c",
+                          'printf "step,loss,$0\\n1,NaN,1\\n2,-$GPL_TASK_ID.5,1\\n" > log.csv', "{tag}")
+    lab.node("wait", job, check=True)
+    page.visit(f"/jobs/{job}")
+    page.click("Compare")
+    page.wait_for(".comparison td", MARKUP)
+    page.evaluate("document.querySelector('[name=metrics]').focus()")
+    page.press("log.csv", Keys.ENTER)
+    page.click("loss")
+    page.wait(lambda: page.texts(".comparison a") == [f"{job}.1", f"{job}.0"])
+    page.wait_for("figcaption", MARKUP)
+    curves = "Chart.getChart(document.querySelector('canvas')).data.datasets.map(each => each.data.map(at => at.y))"
+    assert page.evaluate(curves) == [[None, -0.5], [None, -1.5]]
+    page.click("Plot")
+    page.wait(lambda: page.evaluate(curves) == [[None, -0.5]])
+    assert page.texts("main img") == []

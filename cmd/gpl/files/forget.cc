@@ -57,7 +57,7 @@ std::size_t report_postponed(Call& call, const std::vector<client::ChosenJob>& f
 int forget_jobs(Call& call) {
   const std::vector<std::string>& words = call.options.rest;
   if (words.empty()) return usage_error("forget", missing_job_message);
-  Result<JobsAndRuns> chosen = choose_jobs_and_runs(call, words, true);
+  Result<JobsAndRuns> chosen = choose_jobs_and_runs(call, words, {.needs_unique_name = true});
   if (!chosen.ok()) return complain_for("forget", chosen.error(), 1);
   JobsAndRuns& meant = chosen.value();
   for (const std::string& word : words)

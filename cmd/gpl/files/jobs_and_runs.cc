@@ -76,7 +76,8 @@ Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folde
 bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
 
 Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
-                                         bool needs_unique_name) {
+                                         client::JobScope scope) {
+  scope.everyone = call.options.has("everyone");
   for (const std::string& word : words)
     if (const Result<JobSelector> selector = selector_of_any(word);
         !selector.ok() && !client::is_job_name(word))
@@ -94,16 +95,14 @@ Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::stri
     (call.session && !names_runs(word) ? of_cluster : local).push_back(word);
   JobsAndRuns meant;
   if (!of_cluster.empty()) {
-    auto jobs = client::choose_jobs(
-        *call.session, of_cluster,
-        {.everyone = call.options.has("everyone"), .needs_unique_name = needs_unique_name});
+    auto jobs = client::choose_jobs(*call.session, of_cluster, scope);
     if (!jobs.ok()) return jobs.error();
     meant.jobs = std::move(jobs).value();
   }
   if (local.empty()) return meant;
   Result<client::RunFolders> here = client::RunFolders::open(folders.value().state);
-  auto runs =
-      here.ok() ? choose_runs(here.value(), local, needs_unique_name, call.voice) : here.error();
+  auto runs = here.ok() ? choose_runs(here.value(), local, scope.needs_unique_name, call.voice)
+                        : here.error();
   if (!runs.ok()) return runs.error();
   meant.runs = std::move(runs).value();
   meant.folders.emplace(std::move(here).value());

@@ -26,6 +26,6 @@ bool names_jobs_or_runs(const std::string& word);
 /// "L3" is always a local run; without a cluster every word is. Opens the call's session if it
 /// needs one.
 Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
-                                         bool needs_unique_name = false);
+                                         client::JobScope scope = {});
 
 }  // namespace gpl::cmd

@@ -36,6 +36,10 @@ wire::JobFilter::State job_category(const wire::JobSummary& job);
 /// Whether the peer lets this client read the job's output. Requires a listing with details.
 bool is_job_readable(const wire::JobSummary& job);
 
+// web_compare.cc
+void get_web_comparison(WebExchange& exchange);
+void get_web_curves(WebExchange& exchange);
+
 // web_log.cc
 void get_web_log(WebExchange& exchange, const wire::JobSummary& job);
 

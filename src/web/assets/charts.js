@@ -1,4 +1,4 @@
-// Time charts, drawn by Chart.js.
+// Line charts, drawn by Chart.js.
 import {h} from "./dom.js";
 import {bytes, clock} from "./format.js";
 import {printable} from "./text.js";
@@ -9,14 +9,15 @@ import {printable} from "./text.js";
  * @typedef {{canvas: Element, data: {datasets: object[]}, options: object, update(): void, destroy(): void}} Chart
  */
 
-export const MAX_SERIES = 6;
+const SERIES_COLORS = ["busy", "memory", "good", "warning", "bad", "muted"];
+export const MAX_SERIES = SERIES_COLORS.length;
 
 /** @param {string} name */
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 
 /** @param {Series} series @param {number} index @param {Series[]} all */
 function dataset({name, startMs, stepMs, values}, index, all) {
-  const borderColor = color(["busy", "memory", "good", "warning", "bad", "muted"][index]);
+  const borderColor = color(SERIES_COLORS[index]);
   /** @param {number} at */
   const isKnown = (at) => typeof values[at] === "number";
   return {
@@ -82,14 +83,52 @@ export class Charts {
     const caption = h("figcaption", {}, title);
     if (!known.length) return h("figure", {}, caption, h("div.no-chart.muted", {}, "Not measured"));
     const peak = Math.max(...known);
+    const canvas = this.draw(title, series.map(dataset), chartOptions(series, format, Math.max(peak, capacity || 1)));
+    return h("figure", {}, caption,
+      h("div.chart", {role: "img", "aria-label": `${title} over time, peak ${format(peak)}`}, canvas));
+  }
+
+  /**
+   * A chart with two numeric axes.
+   * @param {string} title Identifies the chart.
+   * @param {string} axis The name of the horizontal axis.
+   * @param {{name: string, points: object[]}[]} series At most MAX_SERIES. A point is {x, y}, and a null y is a gap.
+   * @param {boolean} isLogarithmic
+   */
+  curves(title, axis, series, isLogarithmic) {
+    const text = color("muted");
+    const canvas = this.draw(title, series.map(({name, points}, index) => ({
+      label: printable(name), data: points, borderColor: color(SERIES_COLORS[index]), borderWidth: 1.5,
+      borderDash: index ? [2 * index, 2] : [], pointRadius: points.length < 20 ? 2 : 0,
+    })), {
+      animation: false, maintainAspectRatio: false, interaction: {mode: "nearest", intersect: false},
+      scales: {
+        x: {type: "linear", grid: {display: false}, ticks: {color: text, maxRotation: 0},
+          title: {display: true, text: axis, color: text}},
+        y: {type: isLogarithmic ? "logarithmic" : "linear", grid: {color: color("border"), drawBorder: false},
+          ticks: {color: text, maxTicksLimit: 6, callback: (/** @type {number} */ y) => `${+y.toPrecision(6)}`}},
+      },
+      plugins: {
+        legend: {labels: {color: text, boxHeight: 1, boxWidth: 20}},
+        tooltip: {callbacks: {
+          label: (/** @type {{dataset: {label: string}, parsed: {y: number}}} */ item) =>
+            `${item.dataset.label}: ${item.parsed.y}`,
+        }},
+      },
+    });
+    return h("figure", {key: title}, h("figcaption", {}, title),
+      h("div.chart", {role: "img", "aria-label": `${title} by ${axis}`}, canvas));
+  }
+
+  /** @private @param {string} title @param {object[]} datasets @param {object} options */
+  draw(title, datasets, options) {
     const chart = this.byTitle.get(title) || createChart();
     this.byTitle.set(title, chart);
     // Chart.js remembers by object identity which series the user has hidden.
     const before = chart.data.datasets;
-    chart.data.datasets = series.map(dataset).map((each, index) => Object.assign(before[index] || {}, each));
-    chart.options = chartOptions(series, format, Math.max(peak, capacity || 1));
+    chart.data.datasets = datasets.map((each, index) => Object.assign(before[index] || {}, each));
+    chart.options = options;
     chart.update();
-    return h("figure", {}, caption,
-      h("div.chart", {role: "img", "aria-label": `${title} over time, peak ${format(peak)}`}, chart.canvas));
+    return chart.canvas;
   }
 }

@@ -126,7 +126,8 @@ export function jobView(scope, id) {
   }
 
   return () => loaded(scope.poll(`jobs/${id}`), (/** @type {Job} */ job) => [
-    heading(job.name ? `Job ${job.job}: ${job.name}` : `Job ${job.job}`, jobBadge(job)),
+    heading(job.name ? `Job ${job.job}: ${job.name}` : `Job ${job.job}`, jobBadge(job),
+      job.readable && h("a.button.trailing", {href: `#/jobs/compare?jobs=${job.job}`}, "Compare")),
     job.category === "waiting" ? card("Why it is waiting", explanation(scope, job)) : job.why && note(job.why),
     overview(job),
     job.service ? card("Service", serviceStatus(job.job, job.service)) :

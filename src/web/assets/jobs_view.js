@@ -70,7 +70,7 @@ export function jobsView(scope) {
     return h("div.stack", {},
       heading("Jobs", h("span.muted.trailing", {}, isQueue ? "Running jobs, then the queue in order" : "Newest first")),
       h("div.toolbar", {}, searchField("Search by number, name or command", "q"), searchField("User", "user"),
-        choice("State", "state", STATES, state)),
+        choice("State", "state", STATES, state), h("a.button", {href: "#/jobs/compare"}, "Compare")),
       loaded(scope.poll(isQueue ? "queue" : withQuery("jobs", {state, ...filter})), (/** @type {Jobs} */ page) => [
         page.jobs.length === 0 ? noJobs(isQueue) :
           h("section.card", {}, table("jobs", ["Job", "State", "Time", "Where", "User"], page.jobs.map(row))),

@@ -1,5 +1,6 @@
 // Starts the page, and draws its frame and the view that the route names.
 import {adoptToken, hasToken} from "./api.js";
+import {compareView} from "./compare_view.js";
 import {commands, note, placeholder} from "./components.js";
 import {cluster, connectionState, isUnauthorized} from "./connection.js";
 import {byId, h, render} from "./dom.js";
@@ -23,6 +24,7 @@ const ROUTES = [
   [/^gpus\/\w+\/[\w:]+$/, gpuView],
   [/^jobs$/, jobsView],
   [/^jobs\/\d+$/, jobView],
+  [/^jobs\/compare$/, compareView],
   [/^services$/, servicesView],
   [/^pools$/, poolsView],
   [/^usage$/, usageView],

@@ -1,0 +1,129 @@
+#include <optional>
+#include <utility>
+
+#include "commands.h"
+#include "files/jobs_and_runs.h"
+#include "gpl/client/comparison.h"
+#include "gpl/client/source_diff.h"
+#include "gpl/views/metrics_file.h"
+
+namespace gpl::cmd {
+namespace {
+
+constexpr OptionRow compare_rows[] = {
+    {"metrics", Kind::value, "FILE", "Options:",
+     "add columns from this output file of each run. Reads a JSON object, or the last record of "
+     "JSON Lines or CSV"},
+    {"sort", Kind::value, "COLUMN",
+     "Options:", "sort by this column, lowest first. NaN and missing values come last"},
+    {"reverse", Kind::flag, "", "Options:", "sort highest first"},
+    {"limit", Kind::value, "N", "Options:", "print only the first N rows"},
+    {"all-columns", Kind::flag, "", "Options:", "also print the columns that do not differ"},
+    {"diff", Kind::flag, "", "Options:", "print the changes between the code of two jobs"},
+    {"json", Kind::flag, "", "Options:", "print one JSON object"},
+    {"csv", Kind::flag, "", "Options:", "print CSV"},
+    {"quiet", Kind::flag, "", "Options:", "suppress warnings"},
+    everyone_row,
+    peers_row,
+};
+
+constexpr const char* compare_help =
+    R"(Print a row for each job or task, with the columns in which they differ.
+
+  gpl compare last --metrics metrics.json --sort loss
+  gpl compare 12 15 --metrics log.csv --sort accuracy --reverse --limit 1
+  gpl compare 12 15 --diff
+
+Usage: gpl compare [OPTIONS] JOB...
+
+The exit code is 1 if metrics could not be read, so that the order may be wrong.
+)";
+
+std::string compare_fault(const ParsedOptions& options) {
+  if (options.rest.empty()) return missing_job_message;
+  if (options.has("json") && options.has("csv")) return "--json and --csv exclude each other";
+  for (const std::string name :
+       {"metrics", "sort", "reverse", "limit", "all-columns", "json", "csv"})
+    if (options.has("diff") && options.has(name))
+      return "--diff prints no table, so it cannot be combined with --" + name;
+  for (const std::string name : {"metrics", "sort"})
+    if (options.has(name) && options.last(name).empty()) return "--" + name + " must not be empty";
+  if (options.has("limit") && number_in<std::size_t>(options.last("limit")).value_or(0) == 0)
+    return "--limit needs a positive integer, not " + in_quotes(options.last("limit"));
+  const Status valid = views::validate_metrics_pattern(options.last("metrics"));
+  return valid.ok() ? "" : valid.error().message;
+}
+
+int print_code_changes(Call& call, const JobsAndRuns& selected) {
+  if (!selected.runs.empty())
+    return usage_error("compare", "--diff needs jobs of a cluster: local runs keep no code");
+  if (selected.jobs.size() != 2) return usage_error("compare", "--diff needs exactly two jobs");
+  JobId from = selected.jobs[0].job.id;
+  JobId to = selected.jobs[1].job.id;
+  // The selection is ordered by number, but the first argument is the old side.
+  const auto first = client::choose_jobs(*call.session, {call.options.rest.front()},
+                                         {.everyone = call.options.has("everyone")});
+  if (!first.ok()) return complain_for("compare", first.error(), 1);
+  if (first.value().front().job.id == to) std::swap(from, to);
+  const Result<std::string> changes = client::diff_sources(*call.session, from, to);
+  if (!changes.ok()) return complain_for("compare", changes.error(), 1);
+  if (changes.value().empty()) call.voice.say("both jobs have the same code");
+  return print(changes.value());
+}
+
+Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobsAndRuns& selected) {
+  const std::string metrics = call.options.last("metrics");
+  Result<std::vector<client::ComparedRun>> runs = std::vector<client::ComparedRun>();
+  if (!selected.jobs.empty()) {
+    bool is_done = false;
+    client::RunCollector collector(*call.session, metrics, 0, [&](auto collected) {
+      runs = std::move(collected);
+      is_done = true;
+    });
+    collector.start(selected.jobs);
+    if (Status waited = call.session->run_until([&] { return is_done; }); !waited.ok())
+      return std::move(waited).error();
+  }
+  if (runs.ok())
+    for (const client::KeptRun& run : selected.runs)
+      runs.value().push_back(client::read_local_run(*selected.folders, run, metrics));
+  return runs;
+}
+
+int compare_jobs(Call& call) {
+  const ParsedOptions& options = call.options;
+  const Result<JobsAndRuns> selected =
+      choose_jobs_and_runs(call, options.rest, {.details = true, .records = true});
+  if (!selected.ok()) return complain_for("compare", selected.error(), 1);
+  if (options.has("diff")) return print_code_changes(call, selected.value());
+  auto runs = collect_runs(call, selected.value());
+  if (!runs.ok()) return complain_for("compare", runs.error(), 1);
+  Result<client::Comparison> compared = client::compare_runs(
+      std::move(runs).value(), {options.last("metrics"), options.last("sort"),
+                                options.has("reverse"), options.has("all-columns")});
+  if (!compared.ok()) return complain_for("compare", compared.error(), 1);
+  client::Comparison& table = compared.value();
+  if (const auto limit = number_in<std::size_t>(options.last("limit")))
+    table.order.resize(std::min(table.order.size(), *limit));
+  const int status =
+      print(options.has("json")  ? to_text(client::comparison_json(table))
+            : options.has("csv") ? client::comparison_csv(table, terminal_width().has_value())
+                                 : client::comparison_text(table));
+  for (const std::string& warning : table.warnings) call.voice.say(warning);
+  for (const std::string& problem : table.problems) call.voice.complain(problem);
+  if (table.problems.empty()) return status;
+  if (options.has("sort")) call.voice.complain("the first row may not be the best run");
+  return 1;
+}
+
+}  // namespace
+
+const Command compare_command = {.name = "compare",
+                                 .summary = "compare the settings and metrics of jobs",
+                                 .run = compare_jobs,
+                                 .options = compare_rows,
+                                 .help = compare_help,
+                                 .takes = Takes::job,
+                                 .fault = compare_fault};
+
+}  // namespace gpl::cmd

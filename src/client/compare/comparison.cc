@@ -1,0 +1,155 @@
+// Sorts the runs, and finds the reasons why the first one may not be the best.
+#include "gpl/client/comparison.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+#include <tuple>
+#include <utility>
+
+#include "client/compare/run_columns.h"
+#include "gpl/views/table_reader.h"
+
+namespace gpl::client {
+namespace {
+
+/// Groups runs by message, so that thousands of runs need few lines.
+class RunMessages {
+ public:
+  void add(const ComparedRun& run, const std::string& message) {
+    constexpr std::size_t max_messages = 10;
+    if (message.empty()) return;
+    const bool has_room = groups_.size() < max_messages ||
+                          std::ranges::count(groups_, message, &SameWords::words) > 0;
+    add_same(groups_, run.id(), has_room ? message : "compare these alone to see their messages");
+  }
+
+  void move_to(std::vector<std::string>& lines) {
+    constexpr std::size_t max_named_runs = 5;
+    for (auto& [runs, message] : groups_) {
+      if (const std::size_t count = runs.size(); count > max_named_runs) {
+        runs.resize(max_named_runs);
+        runs.push_back(std::to_string(count - max_named_runs) + " more");
+      }
+      lines.push_back((runs.size() == 1 ? "run " : "runs ") + in_words(runs) + ": " + message);
+    }
+  }
+
+ private:
+  std::vector<SameWords> groups_;
+};
+
+/// Metrics may be absent while a task runs or after it has failed. After a success, that is a
+/// problem.
+void report_absence(ComparedRun& run, const std::string& message, RunMessages& warnings) {
+  if (!run.row.metrics.problem.empty()) return;
+  if (run.row.outcome == Outcome{Exited{0}})
+    run.row.metrics.problem = message;
+  else if (run.row.outcome || run.row.is_running)
+    warnings.add(run, message);
+}
+
+void check_run_metrics(ComparedRun& run, const std::string& pattern, RunMessages& warnings) {
+  wire::TaskMetrics& metrics = run.row.metrics;
+  warnings.add(run, metrics.note);
+  if (!run.row.outcome) warnings.add(run, "not ended, so the metrics may still change");
+  if (run.job->description->spec.staging == StagingMode::none)
+    metrics.problem = "gpl does not store the files of a job with --no-stage";
+  else if (metrics.path.empty())
+    report_absence(run, "no output file matches " + pattern, warnings);
+  else if (metrics.records.empty())
+    report_absence(run, metrics.path + " has no complete record", warnings);
+}
+
+struct RunSortKey {
+  enum class Rank { number, text, not_a_number, missing };
+  Rank rank = Rank::missing;
+  double number = 0;
+  std::string_view text = {};
+
+  static RunSortKey of(const std::string& cell) {
+    if (cell.empty()) return {};
+    const std::optional<double> value = views::table_number(cell);
+    if (!value) return {Rank::text, 0, cell};
+    return std::isnan(*value) ? RunSortKey{Rank::not_a_number} : RunSortKey{Rank::number, *value};
+  }
+};
+
+void sort_runs(Comparison& table, const ComparisonColumn& column, bool is_reversed,
+               RunMessages& warnings) {
+  using Rank = RunSortKey::Rank;
+  std::vector<RunSortKey> keys(column.cells.size());
+  std::ranges::transform(column.cells, keys.begin(), RunSortKey::of);
+  std::ranges::stable_sort(table.order, [&](std::size_t one, std::size_t other) {
+    if (keys[one].rank != keys[other].rank) return keys[one].rank < keys[other].rank;
+    if (is_reversed) std::swap(one, other);
+    return std::tie(keys[one].number, keys[one].text) <
+           std::tie(keys[other].number, keys[other].text);
+  });
+  if (column.kind != ComparisonColumn::Kind::metric) {
+    for (std::size_t i = 0; i < keys.size(); ++i)
+      if (keys[i].rank == Rank::missing) warnings.add(table.runs[i], "no value for " + column.name);
+    return;
+  }
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    wire::TaskMetrics& metrics = table.runs[i].row.metrics;
+    if (keys[i].rank == Rank::missing && !metrics.records.empty())
+      report_absence(table.runs[i],
+                     "the last record of " + metrics.path + " has no value for " + column.key,
+                     warnings);
+    if (keys[i].rank == Rank::text && metrics.problem.empty())
+      metrics.problem = column.key + " is " + in_quotes(keys[i].text) + ", which is not a number";
+  }
+  if (keys[table.order.front()].rank != Rank::number)
+    table.problems.push_back("no run has a number for " + column.key);
+}
+
+const ComparisonColumn* find_sort_column(const Comparison& table, const std::string& name) {
+  auto at = std::ranges::find(table.columns, name, &ComparisonColumn::name);
+  if (at == table.columns.end()) at = std::ranges::find(table.columns, name, qualified_name);
+  if (at == table.columns.end())
+    at = std::ranges::find(table.columns, name, &ComparisonColumn::key);
+  return at == table.columns.end() ? nullptr : &*at;
+}
+
+std::string format_unknown_column(const Comparison& table, const ComparisonOptions& options) {
+  std::vector<std::string> names(table.columns.size());
+  std::ranges::transform(table.columns, names.begin(), &ComparisonColumn::name);
+  std::string message =
+      "the rows are not sorted: no run has a value for " + in_quotes(options.sort);
+  if (const std::optional<std::string> similar = nearest(options.sort, names))
+    message += ". Did you mean " + in_quotes(*similar) + "?";
+  else if (options.metrics.empty())
+    message += ". A metric needs --metrics FILE";
+  return message;
+}
+
+}  // namespace
+
+Result<Comparison> compare_runs(std::vector<ComparedRun> runs, const ComparisonOptions& options) {
+  Result<std::vector<ComparisonColumn>> columns = make_run_columns(runs, options);
+  if (!columns.ok()) return std::move(columns).error();
+  Comparison table{std::move(runs), std::move(columns).value()};
+  table.order.resize(table.runs.size());
+  std::iota(table.order.begin(), table.order.end(), std::size_t{0});
+  RunMessages warnings;
+  for (ComparedRun& run : table.runs) {
+    warnings.add(run, run.warning);
+    if (!options.metrics.empty()) check_run_metrics(run, options.metrics, warnings);
+  }
+  const ComparisonColumn* column =
+      options.sort.empty() ? nullptr : find_sort_column(table, options.sort);
+  if (column != nullptr)
+    sort_runs(table, *column, options.is_reversed, warnings);
+  else if (!options.sort.empty() && options.sort != "job")
+    table.problems.push_back(format_unknown_column(table, options));
+  else if (options.is_reversed)
+    std::ranges::reverse(table.order);
+  RunMessages problems;
+  for (const ComparedRun& run : table.runs) problems.add(run, run.row.metrics.problem);
+  problems.move_to(table.problems);
+  warnings.move_to(table.warnings);
+  return table;
+}
+
+}  // namespace gpl::client

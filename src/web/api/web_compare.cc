@@ -1,0 +1,122 @@
+// The endpoints of `gpl web` that compare jobs.
+#include <algorithm>
+#include <cmath>
+#include <memory>
+#include <utility>
+
+#include "gpl/client/comparison.h"
+#include "gpl/views/table_reader.h"
+#include "web/api/web_endpoints.h"
+
+namespace gpl::web {
+namespace {
+
+using ComparedRuns = std::vector<client::ComparedRun>;
+
+constexpr std::size_t compared_rows_per_page = 100;
+
+void fail_comparison(WebExchange& exchange, const Error& error) {
+  exchange.fail(error.code == Code::denied      ? HttpStatus::forbidden
+                : error.code == Code::invalid   ? HttpStatus::bad_request
+                : error.code == Code::not_found ? HttpStatus::not_found
+                                                : HttpStatus::bad_gateway,
+                error.message);
+}
+
+Result<std::vector<client::ChosenJob>> apply_selector(const JobSelector& selector,
+                                                      const std::vector<wire::JobSummary>& jobs) {
+  std::vector<client::ChosenJob> chosen;
+  if (selector.kind != JobSelector::Kind::numbers)
+    for (const wire::JobSummary& job : jobs) chosen.push_back({job, selector.tasks});
+  for (const JobSelector::Range& range : selector.ranges) {
+    const std::size_t before = chosen.size();
+    for (const wire::JobSummary& job : jobs)
+      if (range.first <= job.id && job.id <= range.last) chosen.push_back({job, range.tasks});
+    if (chosen.size() == before)
+      return Error{Code::not_found, "there is no " + name_of_job(range.first)};
+  }
+  for (const auto& [job, tasks] : chosen)
+    if (tasks && job.description && tasks_among(job.description->shape, *tasks).empty())
+      return Error{Code::not_found, name_of_job(job.id) + " has no such tasks"};
+  return chosen;
+}
+
+/// Collects the runs that the parameters `jobs` and `metrics` name.
+void with_compared_runs(WebExchange& exchange, std::uint32_t points,
+                        void (*respond)(WebExchange&, ComparedRuns&)) {
+  const Result<JobSelector> selector = parse_job_selector(exchange.request().parameter("jobs"));
+  if (!selector.ok()) return fail_comparison(exchange, selector.error());
+  const auto collector = std::make_shared<client::RunCollector>(
+      exchange.session(), exchange.request().parameter("metrics"), points,
+      [&exchange, respond](Result<ComparedRuns> runs) {
+        runs.ok() ? respond(exchange, runs.value()) : fail_comparison(exchange, runs.error());
+      });
+  exchange.hold(collector);
+  exchange.query_jobs(
+      {.queries = client::queries_of(selector.value(), {}),
+       .details = true,
+       .records = points == 0},
+      [&exchange, selector, &held = *collector](const std::vector<wire::JobSummary>& jobs) {
+        const auto chosen = apply_selector(selector.value(), jobs);
+        chosen.ok() ? held.start(chosen.value()) : fail_comparison(exchange, chosen.error());
+      });
+}
+
+void respond_with_table(WebExchange& exchange, ComparedRuns& runs) {
+  const Request& request = exchange.request();
+  const auto offset = exchange.number("offset", 0, 0, client::RunCollector::max_runs);
+  if (!offset) return;
+  const bool is_active =
+      std::ranges::any_of(runs, [](const auto& run) { return !run.row.outcome; });
+  const Result<client::Comparison> compared = client::compare_runs(
+      std::move(runs), {request.parameter("metrics"), request.parameter("sort"),
+                        !request.parameter("reverse").empty()});
+  if (!compared.ok()) return fail_comparison(exchange, compared.error());
+  const client::Comparison& table = compared.value();
+  Json rows = Json::array();
+  for (std::size_t i = *offset; i < table.order.size() && rows.size() < compared_rows_per_page;
+       ++i) {
+    const client::ComparedRun& run = table.runs[table.order[i]];
+    const auto cell = [&](const auto& column) {
+      return client::format_cell(column, table.order[i]);
+    };
+    rows.push_back({{"id", run.id()},
+                    {"cells", list_of(table.columns, cell)},
+                    {"problem", or_null(run.row.metrics.problem)}});
+  }
+  exchange.succeed({{"columns", list_of(table.columns, [](const auto& each) { return each.name; })},
+                    {"rows", std::move(rows)},
+                    {"total", table.runs.size()},
+                    {"active", is_active},
+                    {"problems", table.problems},
+                    {"warnings", table.warnings}});
+}
+
+Json curve_record_json(const wire::MetricRecord& record) {
+  return list_of(record, [](const wire::MetricValue& value) {
+    const std::optional<double> number = views::table_number(value.text);
+    return Json::array({value.name, number && std::isfinite(*number) ? Json(*number) : Json()});
+  });
+}
+
+void respond_with_curves(WebExchange& exchange, ComparedRuns& runs) {
+  const auto curve = [](const client::ComparedRun& run) {
+    return Json{{"id", run.id()},
+                {"values", format_values(run.values)},
+                {"records", list_of(run.row.metrics.records, curve_record_json)},
+                {"problem", or_null(run.row.metrics.problem)}};
+  };
+  exchange.succeed({{"runs", list_of(runs, curve)}});
+}
+
+}  // namespace
+
+void get_web_comparison(WebExchange& exchange) {
+  with_compared_runs(exchange, 0, respond_with_table);
+}
+
+void get_web_curves(WebExchange& exchange) {
+  with_compared_runs(exchange, wire::AskTasks::max_points, respond_with_curves);
+}
+
+}  // namespace gpl::web
