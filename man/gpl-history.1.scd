@@ -2,7 +2,7 @@ gpl-history(1)
 
 # NAME
 
-gpl-history - list local runs that have output files
+gpl-history - list local runs that have output files, or set how long jobs are kept
 
 # SYNOPSIS
 
@@ -22,7 +22,34 @@ written until then are kept.
 Files are kept for at least a week. After that they are deleted, oldest first, while less
 than 10% of the file system is free. *gpl run* checks this at most once an hour.
 
+# CLUSTER HISTORY
+
+*gpl status --all* lists a cluster's jobs. The cluster keeps an ended job, with its logs and
+input files, until it exceeds *--keep* or *--keep-jobs*. Both limits are stored in the cluster,
+and also apply to jobs that have already ended. Lowering one deletes history permanently.
+They do not affect local runs.
+
+A job is kept beyond these limits while it has output files that *--out* has not delivered.
+Output files that were never downloaded are safe for *--keep* or a week, whichever is longer,
+even on a full disk. *gpl-forget*(1) deletes them earlier.
+
+Ages count a machine's uptime, and are checked once an hour. Every peer holds a summary of
+each job in memory.
+
 # OPTIONS
+
+*--limits*
+	Print the cluster's limits instead of the local runs.
+
+*--keep* _DUR_
+	Keep ended jobs for _DUR_, from 1h to 3650d. The default is 7d. Only for administrators.
+
+*--keep-jobs* _N_
+	Keep a job until _N_ later jobs have ended, from 1000 to 200000. The default is 20000.
+	An array counts as one job, and so does a Python call. Only for administrators.
+
+*--peers* _HOST_[:_PORT_],...
+	Connect through these peers for the three options above. See *gpl-run*(1).
 
 *--json*
 	Print one JSON object, described under JSON.
@@ -58,16 +85,22 @@ The object is {"schema": 1, "jobs": [...]}, in the order of the table. Each elem
 *files*
 	The output files, as a list of {"path", "bytes"}. *bytes* is null for a symbolic link.
 
+With *--limits*, *--keep* or *--keep-jobs*, the object has *keep_ms*, *keep_jobs* and
+*keep_files_ms* instead of *jobs*.
+
 # EXIT STATUS
 
 *0*
 	Success, even if the list is empty.
 
 *1*
-	The state directory cannot be read.
+	The state directory cannot be read, or the cluster refused the change.
 
 *2*
 	Usage error.
+
+*125*
+	No peer is reachable.
 
 # SEE ALSO
 

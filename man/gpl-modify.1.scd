@@ -28,7 +28,16 @@ that have not ended. See JOBS in *gpl*(1).
 	existing limit.
 
 *--name* _NAME_
-	Rename the job. A service cannot be renamed.
+	Rename the job, even if it has ended. A service cannot be renamed.
+
+*--array* %_N_
+	Run at most _N_ tasks of an array at a time. %0 removes the limit. Tasks that are
+	already assigned to a machine are not affected.
+
+*--gpus* _N_, *--gpu-memory* _SIZE_
+	Change the GPUs of a job that is waiting for GPUs and has no running task. The job is
+	held during the change, and keeps its place in the queue. For any other job, a service
+	or a batch script, use *gpl-rerun*(1).
 
 *--replicas* _N_
 	Set the number of replicas of a service, at least 1. A lower number drains the

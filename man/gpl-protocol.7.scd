@@ -401,7 +401,7 @@ Final response
 	starts a new tree. A committed tree is not garbage-collected while this connection
 	is open.
 
-*5 submit job* (request, job, secrets..., attached, again)
+*5 submit job* (request, job, secrets..., attached, again, packages@4)
 	Submits a job. The client must first commit the job's trees on this connection, or
 	get tree kept for them. Only an administrator may name any other stored tree.
 	_Request_ is a random idempotency key: repeating it yields the same job and the
@@ -411,7 +411,8 @@ Final response
 	sent before and its result is unknown. The peer then waits for all earlier
 	proposals, so that a refusal applies to both requests. A follower also waits in
 	this way if the job depends on a job that it has not applied yet, or if it is or uses
-	a service.
+	a service. _Packages_ has a line "NAME VERSION" for each package of the job's
+	Python environment. It is ignored if it exceeds 32 KiB.
 
 *6 follow* (job, tasks?, from..., live, attached, last bytes?, confirms@3, ran on@3)
 	Streams a job's output, one attempt after another. For an array, streams the
@@ -441,10 +442,10 @@ Final response
 	Responses: job ended for each job as it ends, then done. A job that is no longer
 	known counts as ended. With a single job, _tasks_ selects the tasks to wait for.
 
-*9 list jobs* (queries..., details, filter?@3)
+*9 list jobs* (queries..., details, filter?@3, records@4)
 	Lists the jobs that match any query, once each, ordered by ID. Responses: job
 	list, with up to 500 jobs each, or up to 50 with _details_, sent as fast as the
-	client reads them.
+	client reads them. With _records_, each description comes with its run record.
 
 *10 ask cluster* ()
 	Response: cluster status.
@@ -463,12 +464,14 @@ Final response
 	Response: done.
 
 *15 rerun job* (request, job, again, tasks..., after...@3, parent@4, resumes@4,
-description?@4, secrets...@4)
+description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	Submits a new job with the same description and tree, but with _after_ and _parent_
 	instead of its own. _Tasks_ limits an array to those ranges. A job that had
 	secrets is refused. _Again_ is as in submit job, and _resumes_ as in checkpoint wish.
 	A _description_ is submitted in place of the job's own, with _secrets_. It may name
-	only that job's trees.
+	only that job's trees. With _replaced paths_, it may also name trees that the client has
+	uploaded. The peer then adds to its tree the files of the original tree that are not at or
+	below these paths. _Packages_ is as in submit job.
 	Response: submitted.
 
 *16 signal task* (job, task, signal)
@@ -704,6 +707,10 @@ description?@4, secrets...@4)
 	it. The receiver fetches the tree's manifest from the sender, checks its hash and
 	proposes the command. Response: done once that is applied, or refused.
 
+*69 set history limits* (age?, jobs?)
+	Level 4. Only for administrators. Proposes the command of that name. Response: done, or
+	refused.
+
 *70 ask tasks* (job, tasks, metrics, points, succeeded...)
 	Level 4. Only for those who may read the job. _Tasks_ has at most 250 of its tasks.
 	_Metrics_ is a pattern for each one's metrics file, or empty. With _points_ (at most
@@ -753,7 +760,7 @@ description?@4, secrets...@4)
 
 *10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active,
 ended..., unprotected, submitted lately, ended lately, more ended, feature level@3,
-single copies@4, cannot recover@4) _(+)_
+single copies@4, cannot recover@4, history@4) _(+)_
 	_Cluster_ is the short cluster ID. _Leader_ is the leader's name, or "". _Voters_
 	is the number of voters, and _can lose_ the number of machines that can fail
 	without data loss. _Peers_ are peer summaries. _Active_ are job summaries, running
@@ -1286,8 +1293,9 @@ wireless, epoch, said at, newest level@3, cluster level@3, never votes@4) _(+)_
 Commands change the replicated state. A log entry of kind command contains a list of them,
 encoded like a message. The field _at_ is the time at which the command was created.
 
-*0 submit* (request, submitter, job, placings..., at)
-	Creates a job, with any assignments that can start immediately.
+*0 submit* (request, submitter, job, placings..., at, packages@4)
+	Creates a job, with any assignments that can start immediately. _Packages_ is as in
+	submit job, and is empty if the state already has this submitter's list.
 
 *1 place* (job, placing, at)
 	Assigns some of a job's tasks to a peer.
@@ -1338,7 +1346,7 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Starts a new epoch after *gpl peers recover*.
 
 *15 modify* (job, change, at)
-	Changes a job that has not ended.
+	Changes a job that has not ended. From level 4 on, it can also rename an ended job.
 
 *16 withdraw* (request, at)
 	Cancels the job with this request key, or refuses its submission if that arrives
@@ -1419,6 +1427,9 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Level 4. A worker reports the gpu idleness of an assignment with one task. The stage
 	stopping acts like preempt, but the attempt ends as timed out. It is refused unless
 	all nodes of the attempt were warned and the waiter is still queued.
+
+*31 set history limits* (age?, jobs?, at)
+	Level 4. Changes the given history limits, by which the leader proposes prune.
 
 # FUNCTIONS
 
@@ -1665,11 +1676,11 @@ sealed@4, is session@4, worker data...?@4, python path?@4)
 	The settings of a Slurm script; see *gpl-sbatch*(7). The script is the file
 	_.gpl/script_ in the job's tree, and _command_ holds its name and arguments.
 
-*job input* (job, path, name)
+*job input* (job, path, name, tasks?@4)
 	The output file or directory _path_ of an earlier job, to be staged at _name_. Both
 	are relative paths of at most 4,096 bytes. The job must be among _after_. A job has
 	at most 100 inputs. The worker adds them to the tree, and sends its keeper a
-	description without inputs.
+	description without inputs. _Tasks_ limits the input to the files of that range.
 
 *checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4)
 	The command of the same name.
@@ -1686,8 +1697,24 @@ sealed@4, is session@4, worker data...?@4, python path?@4)
 *exec reading* (terminal?, terminal type)
 	_Terminal_ is as in job spec. _Terminal type_ becomes TERM.
 
-*job change* (priority?, time limit?, name?, replicas?@3)
-	A time limit of 0 removes the limit.
+*job change* (priority?, time limit?, name?, replicas?@3, task limit?@4, gpus?@4,
+gpu memory bytes?@4)
+	A time limit or task limit of 0 removes the limit. The GPUs can change only while the job
+	is held and has no assignment.
+
+*history limits* (age, jobs)
+	See *--keep* and *--keep-jobs* in *gpl-history*(1).
+
+*run record* (packages, setups..., is truncated)
+	_Packages_ is as in submit job. _Setups_ are setup uses, with at most 100,000 ranges of
+	tasks in all.
+
+*setup use* (setup, tasks...)
+	An attempt setup, and the tasks whose latest attempt had it.
+
+*attempt setup* (worker, gpus..., driver, environment, python version, frameworks...)
+	A machine as its worker offered it when an attempt started. The last three fields
+	describe an environment of the worker that the scheduler chose.
 
 *environment variable* (name, value)
 
@@ -1878,7 +1905,8 @@ started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, wh
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
 description?, failed tasks..., cancelled, checkpoint, is own, status@3, user@3, copies?@3,
 submitted at level@3, service?@3, failing places...@4,
-build@4) _(+)_
+build@4, folder@4, is call@4, record?@4) _(+)_
+	_Folder_ is "" for a client that may not read the description.
 	_State_ is one of the strings queued, held, blocked, starting, running and ended.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
 	behind the first 10,000. _Left out bytes_ counts dropped output. _Description_ is

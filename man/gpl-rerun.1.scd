@@ -6,7 +6,7 @@ gpl-rerun - submit jobs again
 
 # SYNOPSIS
 
-*gpl rerun* [_OPTIONS_] _JOB_...
+*gpl rerun* [_OPTIONS_] _JOB_... [*--* _COMMAND_ [_ARG_...]]
 
 # DESCRIPTION
 
@@ -25,7 +25,7 @@ rerun tasks of _JOB_.
 
 In the directory where you submitted the job, the new job gets the current files, *--data*
 paths, Python environment and secrets. You can therefore fix a script and rerun the failed
-tasks. The options and variables are always the original ones: job files, environment
+tasks. Project defaults, job files, environment
 files, the list of *--each-line* and #SBATCH lines are not read again.
 
 Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, even if those jobs failed.
@@ -35,8 +35,8 @@ that job is rerun too.
 
 The new job gets the original files in any other directory, for another user's job, and
 for a Python function. *gpl rerun* reports which files it used. Secrets are deleted when a
-job ends, so a job that had secrets cannot be rerun with its original files. Nor can an
-actor. The rerun of a call whose arguments were in shared memory fails; see *gpulayer*(3).
+job ends, so a rerun with the original files needs each *--secret* again. An actor cannot
+be rerun. The rerun of a call whose arguments were in shared memory fails; see *gpulayer*(3).
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last* or *all*. See JOBS in
 *gpl*(1). _JOB_._TASK_ and _JOB_._FIRST-LAST_ select tasks of an array, as in *14.17* and
@@ -50,10 +50,36 @@ arrays are submitted. *SLURM_ARRAY_TASK_COUNT*, *SLURM_ARRAY_TASK_MIN* and
 The new array has only the selected tasks. To pass the files of all tasks to another job,
 download both arrays with *gpl get* and use *--data DIRECTORY*.
 
-# OPTIONS
+# CHANGING THE JOB
 
-*--stage*, *--data* and *--time-limit* are allowed only if the new job gets the current
-files.
+*gpl rerun* takes every job option of *gpl submit*; see *gpl-run*(1). The new job keeps each
+option that you do not name. _COMMAND_ replaces the whole command. The files follow the rules
+above, so pass *--as-it-was* to change an option but not the code.
+
+- An option with one value replaces the old value. A flag cannot be turned off.
+- A repeatable option adds a value. A variable, secret, label, framework, grid parameter or
+  data of the same name is replaced.
+- *--gpus 0* drops all GPU options. An empty *--on*, *--gpu-model*, *--name* or *--notify*
+  removes that option.
+- *--image* and *--environment* replace each other.
+- *--array* %_N_ changes only the limit. For a grid or *--each-line*, a range selects among the
+  job's tasks. For any other job, it gives the new task numbers.
+- With *--grid*, the new job has each point that agrees with a selected task in the other
+  parameters. *gpl rerun 14.3 --grid seed=1:5* repeats task 3 with five seeds. With *--resume*,
+  each parameter must keep its number of values, and a new one must have one value.
+- *--each-line* and *--grid-file* replace the list of tasks, so they cannot be combined with
+  *--resume* or with a selection of tasks.
+
+With the original files, only the paths that you name are uploaded. They are relative to the
+current directory. A new PYTHONPATH is passed as text, without copies of its directories.
+*--no-stage*, and an *--environment* with a lock file or editable installs, need the current
+files. Any change to a job with its original files needs a peer of *gpl* 0.3.0.
+
+An array cannot become a multi-node job, or the reverse. A batch script keeps its nodes, and
+its _COMMAND_ must start with the script. A Python call keeps its function and arguments.
+Change the options that only services have with *gpl-serve*(1).
+
+# OPTIONS
 
 *--failed*
 	Rerun only the jobs and array tasks that failed.
@@ -73,15 +99,6 @@ files.
 
 *--as-it-was*
 	Use the original files and Python environment, even in the job's own directory.
-
-*--stage* _PATH_
-	Also stage _PATH_. May be repeated.
-
-*--data* _PATH_[=_NAME_]
-	Add input data, or replace the data named _NAME_. May be repeated.
-
-*--time-limit* _DUR_
-	Replace the time limit.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.
@@ -127,6 +144,8 @@ gpl rerun $(gpl status -q --failed --since 1h)
 gpl wait $(gpl rerun last)
 gpl rerun --failed --missing 14
 gpl rerun --resume --time-limit 8h 12
+gpl rerun 12 --as-it-was --gpu-memory 40G -- python train.py --batch 64
+gpl rerun sweep --failed --grid batch=16
 ```
 
 # SEE ALSO

@@ -187,7 +187,8 @@ the handling of signals.
 	off. Needs a cluster.
 
 *--after* _JOB_[:_COND_]
-	Start only after _JOB_, a number or *last*, has ended. If the condition is not met, this
+	Start only after _JOB_ has ended: a number, *last*, a name, or a glob of names.
+	If the condition is not met, this
 	job fails to start, with exit code 125. May be repeated; all conditions must hold. In a
 	script, pass the number: *last* can miss a job that was just submitted through another
 	peer. Needs a cluster. _COND_ is one of these:
@@ -295,7 +296,9 @@ These options need a cluster. See *gpl-launcher*(5).
 	*gpl-data*(1). May be repeated.
 
 	The form _JOB_:_PATH_ uses an output file or directory of another job, given by its
-	number or *last*. For an array or a multi-node job, it takes the files of all tasks.
+	number, its name or *last*. For an array or a multi-node job, it takes the files of all
+	tasks. _JOB_._TASK_ takes those of one task, but still waits for the whole job. An
+	existing local path wins, unless _JOB_ is a plain number or *last*.
 	Files that *--out* has already downloaded count too. This form needs a cluster. A job
 	with *--no-stage* does not see the files.
 
@@ -1108,7 +1111,8 @@ early when less than 10% of the file system, and less than 10 GiB, is free.
 Files that *--out* has delivered are also deleted when the cluster forgets their job. That
 happens a week after the job ended, or after 20,000 later jobs have ended. A job with
 other stored output files is remembered until those are deleted. Files are not deleted for
-space while an unfinished job depends on their job.
+space while an unfinished job depends on their job. An administrator can change these
+limits; see *gpl-history*(1).
 
 # ENVIRONMENT OF A JOB
 

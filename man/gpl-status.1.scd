@@ -98,6 +98,36 @@ and the number of output files that *gpl get* can fetch.
 On a terminal, long commands are shortened, and USER is omitted below 70 columns. If the
 jobs do not fit the height, ended and waiting jobs are omitted before running ones.
 
+*--all* and the filters add the columns SUBMITTED and DIRECTORY, and show the command after a
+job's name. A terminal shows only the last part of the directory. Four or more successful
+Python calls in a row share one line, except with _JOB_ or *--search*.
+
+## Provenance
+
+With _JOB_, these lines show what produced the job's results. Only its owner and
+administrators see them. They last as long as the job's record; see *gpl-history*(1).
+
+*commit*
+	The git commit, and whether there were uncommitted changes. A job with *--no-git* has
+	none.
+
+*python*
+	The Python environment. For your own environment, *--json* lists every package, unless
+	the list exceeds 32 KiB. For a worker's environment, only the frameworks are known. For
+	a lock file, the versions are in the job's copy of that file.
+
+*data*
+	Each *--data* and *--worker-data*, with the size and hash of what was uploaded.
+
+*variable*
+	Each variable, except secrets. The value is "(hidden)" in another user's job, if the
+	name looks like that of a credential (as HF_TOKEN does), or if the value is a URL with a
+	login. Pass credentials with *--secret* rather than relying on this.
+
+*hardware*
+	The GPU models and driver version when each attempt started. Up to 1,024 different
+	combinations are recorded for a job.
+
 ## Services
 
 A service (see *gpl-serve*(1)) has these additional states. The first four are followed by
@@ -168,10 +198,20 @@ Each worker keeps:
 
 *--queued*
 	List jobs that are queued, held or blocked. *--failed*, *--running* and *--queued*
-	add up; *--name* and *--since* narrow the result.
+	add up; the following filters narrow the result.
 
 *--name* _GLOB_
 	List jobs whose name matches _GLOB_.
+
+*--dir* _DIR_
+	List jobs that were submitted in _DIR_ or below it. _DIR_ need not exist.
+
+*--search* _TEXT_
+	List jobs that have _TEXT_ in their name, command, directory, environment path, data
+	paths, variables or listed grid values (both as NAME=VALUE). ASCII case is ignored. Four
+	or more digits also match the start of a commit. May be repeated; all texts must occur.
+	For a job whose details you may not read, only the name and the listed part of the
+	command are searched.
 
 *--since* _DUR_
 	List jobs that are still active or that ended within the last _DUR_. A date is also
@@ -317,6 +357,32 @@ about, or null), *services* (the names given to
 beginning of a command of about 64 KiB or more. The rest is among the job's input files,
 which may be deleted, unreachable or another user's.
 
+## Keys of provenance
+
+With _JOB_ and no filter, a job has the object *provenance*, or null if you may not read it.
+
+*commit*, *dirty*
+	The git commit, and whether there were uncommitted changes.
+
+*environment*, *environment_digest*, *python_version*
+	The environment's directory, name, lock file or image; a hash of its package versions
+	or its lock file; and its Python version.
+
+*packages*, *packages_complete*
+	An object with versions by name, and whether it has more than the frameworks.
+
+*data*
+	A list of objects with *name*, *source*, *content* (a hash, which also covers modes and
+	modification times), *bytes* and *on_worker*.
+
+*variables*
+	An object with values by name.
+
+*machines*, *machines_complete*
+	A list of objects with *peer*, *gpus*, *driver*, the worker's *environment* and its
+	*frameworks*, and *tasks*. That is a list of [FIRST, LAST], for the tasks whose latest
+	attempt ran there. The lists are incomplete beyond 100,000 ranges.
+
 ## Keys of used
 
 With _JOB_ and no filter, a job has the object *used*.
@@ -424,6 +490,7 @@ usage error; 125 if no peer responds.
 ```
 gpl status
 gpl status 12
+gpl status --dir . --search 'lr 0.01' --since 7d
 gpl status --all --json | jq '.jobs[] | select(.failed > 0) | .job'
 ```
 

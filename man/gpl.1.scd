@@ -205,10 +205,12 @@ status* lists it.
 
 _NAME_
 	Any other argument that contains more than digits, dots, commas and dashes is the
-	*--name* of one of your cluster jobs. A job that has not ended is preferred. If the
-	name is still ambiguous, the command prints the candidates and does nothing. A glob
-	such as 'sweep-\*' selects every match. *gpl get* accepts a name only as its first
-	argument, and *--after* accepts no names. For the name of a service, see *gpl-serve*(1).
+	*--name* of one of your jobs. It means the job of that name that has not ended, or else
+	the newest one. If several have not ended, the command prints them and does nothing.
+	*gpl forget* does the same for several ended jobs. A glob such as 'sweep-\*' selects every
+	match. _NAME_._TASK_ and lists such as *base,sweep.3* work as with numbers. *gpl get*
+	accepts names only in its first argument. Without a cluster, a name means a local run.
+	For the name of a service, see *gpl-serve*(1).
 
 # UNITS
 

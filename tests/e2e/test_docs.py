@@ -18,7 +18,8 @@ GUIDES = [README, EXAMPLES, *(page for page in sorted(DOCS.glob("*.md")) if page
 SETUP_COMMANDS = "scripts/build && build/gpl run -- echo hello\nscripts/test\n"  # .ci/run executes these
 
 # These commands take the flags of another one, and their man pages may refer to its page.
-SHARES_FLAGS_WITH = {"dev": "run", "submit": "run", "call": "run", "map": "run", "coordinator": "worker"}
+SHARES_FLAGS_WITH = {"rerun": "run",
+                     "dev": "run", "submit": "run", "call": "run", "map": "run", "coordinator": "worker"}
 HELP_COLUMNS = 100
 
 CODE_BLOCK = re.compile(r"^(?:<!-- (?P<comment>[^\n]*) -->\n)? *```(?P<language>\w*)\n(?P<code>.*?)^ *```$",

@@ -282,7 +282,7 @@ def test_a_name_is_one_job_and_a_pattern_all_that_match(peer, run):
     assert said(run, "logs", "Llama") == "Llama\n"
     said(run, "get", "Llama", "made")
     assert (run.work / "made").read_text() == "Llama\n"
-    assert "several jobs are named 'train' (2-3)" in said(run, "rerun", "train", code=2)
+    assert "several jobs are named 'train' (2-3)" in said(run, "forget", "train", code=2)
     assert "no job is named 'trian'" in said(run, "cancel", "trian", code=2)
     said(run, "submit", "--name", "train", "--", "sleep", "600")
     assert [said(run, "status", "-q", word).split() for word in ("train", "tr*")] == [["4"], ["2", "3", "4"]]
@@ -420,7 +420,7 @@ def test_modify(one_cpu):
     said(run, "modify", "1", "--time-limit", "1s")
     said(run, "wait", "1", "2", "3", code=124)
     assert (run.base / "order").read_text() == "3\n2\n"
-    assert "has ended" in said(run, "modify", "1", "--name", "late", code=1)
+    assert "has ended" in said(run, "modify", "1", "--priority", "1", code=1)
 
 
 def test_status_and_top_fit_the_terminal(one_cpu):

@@ -105,7 +105,7 @@ def test_a_missing_path_or_a_conflict_fails_the_dependent_with_the_reason(lab):
                                for path in ("typo", "mine", "same"))
     assert f"cannot use 'typo' from job {array}: no such output file" in failure_to_start(lab[0], missing)
     assert "such as 'mine'" in failure_to_start(lab[0], missing)
-    assert b"must be a job number or 'last'" in lab[0]("submit", "--data", "prep:mine", "--", "true").stderr
+    assert b"no job is named 'prep'" in lab[0]("submit", "--data", "prep:mine", "--", "true").stderr
     assert "tasks 1 and 2 both wrote 'mine'" in failure_to_start(lab[0], conflict)
     assert output(lab[0], same) == "x\n"
 

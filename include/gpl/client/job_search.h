@@ -15,7 +15,7 @@ const std::string& directory_of(const wire::JobSummary& job);
 /// Whether the job was submitted in this absolute directory or below it.
 bool is_from_directory(const wire::JobSummary& job, const std::string& directory);
 
-/// Whether `text` occurs in the job's name, command or provenance, ignoring ASCII case. It
+/// Whether `text` occurs in the job's name, command, grid or provenance, ignoring ASCII case. It
 /// matches a commit only as a prefix of at least four digits.
 bool mentions(const wire::JobSummary& job, std::string_view text);
 

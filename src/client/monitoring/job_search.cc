@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/client/provenance.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -27,6 +28,10 @@ bool mentions(const wire::JobSummary& job, std::string_view text) {
     for (const DataOrigin& data : made->data) fields.insert(fields.end(), {data.name, data.source});
     for (const auto& [name, value] : made->variables) fields.push_back(joined({name, value}, "="));
   }
+  if (const Grid* grid = job.description ? grid_of(*job.description) : nullptr)
+    for (const GridAxis& axis : grid->axes)
+      for (std::size_t i = 0; i < axis.values.size(); ++i)
+        fields.push_back(joined({axis.names[i % axis.names.size()], axis.values[i]}, "="));
   return std::ranges::any_of(fields, [&](const std::string& field) {
     return to_lower(field).find(wanted) != std::string::npos;
   });
