@@ -86,6 +86,13 @@ class JobMirror {
     return artifact::entry_of("", status);
   }
 
+  /// The time also reveals an edit between a file's delivery and the end of that download.
+  bool is_untouched(const std::string& path, const Copy& copy) const {
+    return copy.local && local_entry(path) == copy.local &&
+           (copy.local->type == artifact::EntryType::symlink ||
+            copy.local->mtime_ns == job_.sparing.provisional(copy.local->mtime_ns));
+  }
+
   /// The caller's download reports what is still wrong at the end.
   void warn_once(const std::string& message) {
     if (has_ended_ || message.empty() || !warnings_.insert(message).second) return;
@@ -104,7 +111,7 @@ class JobMirror {
     std::erase_if(copies_, [&](const auto& each) {
       const auto& [path, copy] = each;
       if (paths.contains(path) || (copy.local && !attempts.contains(copy.attempt))) return false;
-      if (created_.erase(path) == 0 || !copy.local || local_entry(path) != copy.local) return true;
+      if (created_.erase(path) == 0 || !is_untouched(path, copy)) return true;
       ::unlink(in_target(path).c_str());
       for (std::string above = parent_of(path);
            created_.contains(above) && ::rmdir(in_target(above).c_str()) == 0;
