@@ -6,7 +6,7 @@
 
 namespace gpl::jobspec {
 
-/// Applies --array and --each-line to the request. After an error, `faulty` names the option.
+/// Applies --array, --each-line and a grid. After an error, `faulty` names the option.
 Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty);
 
 }  // namespace gpl::jobspec

@@ -21,6 +21,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/core/text.h"
@@ -232,9 +233,9 @@ Status Submission::take_data(Session& session, const Voice& voice) {
     const bool is_input = *producer.submitted_at_level >= decltype(JobSpec::inputs)::added_in &&
                           spec.staging != StagingMode::none &&
                           spec.inputs->size() < JobInput::max_count;
-    if (!is_input && chosen.value()->tasks)
+    if (!is_input && (chosen.value()->tasks || find_grid(session, producer.id)))
       return Error{Code::unsupported, "--data " + wish.job + ":" + wish.path +
-                                          ": a worker cannot fetch this task's files. Download "
+                                          ": a worker cannot fetch these files. Download "
                                           "them with 'gpl get', and pass the local path"};
     if (!is_input) request_.data.push_back(wish);
     Status taken =

@@ -132,6 +132,11 @@ Status validate_grid_job(const JobDescription& job) {
   if (tasks_of(job.shape).last.value >= count_points(*grid))
     return invalid_grid("grid: the highest task number is " +
                         std::to_string(count_points(*grid) - 1));
+  const std::string paths =
+      joined(job.spec.outputs, "\n") + "\n" + (job.checkpoint ? job.checkpoint->folder : "");
+  for (const std::string& name : parameter_names(*grid))
+    if (has_placeholder(paths, name))
+      return invalid_grid("grid: {" + name + "} is not replaced in --out or --checkpoint");
   if (has_attached_rows(*grid) && job.tree.empty())
     return invalid_grid("grid: the job's files must include its rows");
   return success();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/client/callers_python.h"
+#include "gpl/client/fetch_attachment.h"
 #include "gpl/jobspec/batch_request.h"
 #include "gpl/jobspec/job_attachments.h"
 #include "gpl/slurm/batch_directives.h"
@@ -69,7 +70,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
     if (std::ranges::count(asked.data, input.name, &client::DataWish::name) == 0)
       asked.data.push_back({client::selector_of(input), input.path, input.name});
   for (const std::string_view path : attempt::attachments_of(job)) {
-    Result<std::string> bytes = fetch_attachment(session, rerun.job.id, path);
+    Result<std::string> bytes = client::fetch_attachment(session, rerun.job.id, path);
     if (!bytes.ok()) return bytes.error();
     asked.attachments.emplace(path, std::move(bytes).value());
   }
