@@ -32,6 +32,7 @@ nav:
   - Workloads:
       - docs/commands-and-files.md
       - docs/arrays-and-pipelines.md
+      - docs/experiments.md
       - Python functions: docs/python.md
       - Lock files: docs/lock-files.md
       - docs/distributed-jobs.md
