@@ -1,0 +1,64 @@
+"""A real TensorBoard on a laptop follows a grid that runs on two other hosts."""
+import json
+import os
+import subprocess
+import urllib.parse
+
+from conftest import eventually, worker_cpus
+from machines import cluster, machines
+from members import ok
+
+TRAIN = """import argparse, os, socket, time
+from tensorboard.summary import Writer
+parser = argparse.ArgumentParser()
+for name in ("--lr", "--width", "--gates"):
+    parser.add_argument(name)
+args = parser.parse_args()
+open("host", "w").write(socket.gethostname())
+writer = Writer("runs")
+for step in range(3):
+    while not os.path.exists(f"{args.gates}/{step}"):
+        time.sleep(0.1)
+    writer.add_scalar("loss", float(args.lr) * int(args.width) - step, step)
+    writer.flush()
+writer.close()
+"""
+
+
+def curves(laptop):
+    def fetch(path):
+        done = laptop.command("curl", "-sf", f"127.0.0.1:6006/data/{path}")
+        return json.loads(done.stdout or "[]")
+    return {run: [point[2] for point in fetch("plugin/scalars/scalars?tag=loss&run=" + urllib.parse.quote(run))]
+            for run in fetch("runs")}
+
+
+def test_tensorboard_shows_each_step_of_a_grid_while_it_runs(gpl):
+    programs = os.environ["GPL_TENSORBOARD_ENV"] + "/bin"
+    with machines(gpl, 3, names=["lab1", "lab2", "laptop"]) as (lab1, lab2, laptop):
+        cluster(lab1, lab2)
+        laptop.take_key(lab1, "client")
+        (laptop.work / "train.py").write_text(TRAIN)
+        job = ok(laptop, "submit", "--environment", "none", "--cpus", str(worker_cpus()),
+                 "--grid", "lr=1,2,3", "--grid", "width=8,16,32,64", "--",
+                 f"{programs}/python", "train.py", "--lr", "{lr}", "--width", "{width}", "--gates", lab1.base)
+        follower = laptop.start("get", "--follow", job, "--into", "logs")
+        # The shell ignores the path of gpl, which `start` appends.
+        board = laptop.start(command=["sh", "-c", f"exec {programs}/tensorboard --logdir logs --host 127.0.0.1 "
+                                      "--port 6006 --reload_interval 1"], stdout=subprocess.DEVNULL, stderr=None)
+        try:
+            for step in range(2):
+                (lab1.base / str(step)).touch()
+                eventually(lambda: [len(curve) for curve in curves(laptop).values()].count(step + 1) >= 2, 120)
+            assert {path.read_text() for path in laptop.work.glob("logs/*/host")} == {"lab1", "lab2"}
+            (lab1.base / "2").touch()
+            errors = follower.communicate(timeout=300)[1]
+            assert follower.returncode == 0, errors
+            points = [(lr, width) for lr in (1, 2, 3) for width in (8, 16, 32, 64)]
+            expected = {f"{task:02}_lr={lr}_width={width}/runs": [lr * width - step for step in range(3)]
+                        for task, (lr, width) in enumerate(points)}
+            eventually(lambda: curves(laptop) == expected, 60)
+        finally:
+            for process in (follower, board):
+                process.terminate()
+                process.wait()
