@@ -588,6 +588,7 @@ other POSIX shells, *gpl* quotes it as needed, whether or not the placeholder is
 A value with special characters is refused where quoting cannot protect it:
 
 - In a script with *eval*, arithmetic, backquotes, a here-document or a nested interpreter.
+- In any script, if the value has a command in brackets, as in *a[$(x)]*.
 - In inline code, as with *python -c*, *perl -e* and *awk*.
 - In the command of a program that starts a shell, such as *ssh*, *su* and *watch*.
 

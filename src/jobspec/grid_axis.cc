@@ -102,7 +102,8 @@ std::string problem_of_row(const views::TableRecord& record,
 }
 
 bool has_invalid_utf8(const std::string& text) {
-  return std::ranges::count(printable(text), '?') != std::ranges::count(text, '?');
+  return std::ranges::any_of(text, [](char c) { return static_cast<unsigned char>(c) > 127; }) &&
+         std::ranges::count(printable(text), '?') != std::ranges::count(text, '?');
 }
 
 }  // namespace

@@ -19,6 +19,19 @@ std::string encode_grid_rows(const GridAxis& table) {
   return attempt::encode_lines({rows.begin(), rows.end()});
 }
 
+/// Only the command shows that a row of as many cells as the header is a title.
+Status refuse_title_as_header(const GridAxis& table, const JobSpec& spec) {
+  const std::string command = joined(spec.command, " ");
+  const auto is_used = [&](const std::string& name) {
+    return !name.empty() && !is_digit(name[0]) && has_placeholder(command, name);
+  };
+  const auto first_row = std::span(table.values).first(table.names.size());
+  if (std::ranges::any_of(table.names, is_used) || std::ranges::none_of(first_row, is_used))
+    return success();
+  return Error{Code::invalid, "the row " + in_quotes(joined(table.names, ",")) +
+                                  " seems to be a title above the header. Remove it"};
+}
+
 Result<Grid> read_grid_axes(const cli::ParsedOptions& options, JobRequest& request,
                             std::string& faulty) {
   Grid grid;
@@ -26,6 +39,8 @@ Result<Grid> read_grid_axes(const cli::ParsedOptions& options, JobRequest& reque
     faulty = "grid-file";
     Result<GridAxis> table = read_grid_file(options.last(faulty), request.warnings);
     if (!table.ok()) return table.error();
+    if (Status header = refuse_title_as_header(table.value(), request.job.spec); !header.ok())
+      return header.error();
     if (Status named = validate(Grid{{GridAxis{table.value().names, {}, {}, 1}}}); !named.ok())
       return Error{Code::invalid, "in the header, " + named.error().message};
     grid.axes.push_back(std::move(table).value());

@@ -107,3 +107,13 @@ def test_a_damaged_file_is_refused_with_the_cause(run, content, message):
 def test_a_flag_replaces_one_parameter_of_a_job_file(run, key):
     (run.work / "job.toml").write_text('command = ["echo", "{a}{b}"]\n' + key)
     assert [task["command"][1] for task in plan(run, "--grid", "b=y", "job.toml", command=[])] == ["1y", "2y"]
+
+
+def test_a_subscript_that_bash_would_evaluate_is_refused(run):
+    done = run("run", "--dry-run", "--grid", "v=a (b),a[$(touch x)]", "--", "bash", "-c", "test -v {v}")
+    assert done.returncode == 2 and b"could be run as code" in done.stderr
+
+
+def test_a_title_that_looks_like_the_header_is_named(run):
+    done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{lr}", input=b"Sweep\nlr\n0.1\n")
+    assert done.returncode == 2 and b"'Sweep' seems to be a title" in done.stderr

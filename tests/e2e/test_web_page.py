@@ -349,7 +349,8 @@ def test_the_page_recovers_when_its_peer_restarts(tab, gpl, base):
 
 
 def test_a_grid_lists_its_values_as_text(page, lab):
-    job = lab.node.submit("--hold", "--grid", f"tag={MARKUP}", "--grid", "seed=101:125", "--", "true")
+    job = lab.node.submit("--after", lab.jobs.train, "--grid", f"tag={MARKUP}", "--grid", "seed=101:125",
+                          "--", "true")
     page.visit(f"/jobs/{job}")
     page.wait_for(".grid-tasks", MARKUP, "120")
     page.click("Next tasks")

@@ -42,6 +42,11 @@ bool is_plain_in_shell(std::string_view text) {
 
 bool is_plain_in_source(std::string_view text) { return has_only_punctuation(text, "_-+.,/: "); }
 
+/// Bash runs the command in `a[$(x)]`, even if quoted, wherever it expects a number or a variable.
+bool has_no_active_subscript(std::string_view text) {
+  return text.find_first_of("$`", text.find('[')) == std::string_view::npos;
+}
+
 bool is_listed_in(std::string_view names, std::string_view name) {
   return std::ranges::count(split(names, ' '), name) > 0;
 }
@@ -233,7 +238,7 @@ Status check_value_in(const std::string& argument, ArgumentKind kind, const Grid
   if (kind == ArgumentKind::text || is_plain || !has_placeholder(argument, value.name))
     return success();
   std::string place = in_quotes(argument);
-  if (kind == ArgumentKind::shell_script) {
+  if (kind == ArgumentKind::shell_script && has_no_active_subscript(value.text)) {
     const std::string construct = find_unquotable(argument);
     if (construct.empty()) return success();
     place = "a shell script that uses " + in_quotes(construct);
@@ -291,7 +296,7 @@ Result<std::vector<std::string>> task_command(std::vector<std::string> command,
 
 Status check_task_commands(const std::vector<std::string>& command, const Grid& grid) {
   // One value that is not plain stands for all such values of its parameter.
-  for (const auto is_plain : {is_plain_in_shell, is_plain_in_source}) {
+  for (const auto is_plain : {is_plain_in_shell, is_plain_in_source, has_no_active_subscript}) {
     GridValues values = task_values(grid, TaskId{0});
     for (const GridAxis& axis : grid.axes)
       for (std::size_t i = axis.values.size(); i-- > 0;)
