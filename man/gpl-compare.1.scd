@@ -114,9 +114,8 @@ last record counts. Up to eight final records with the same *step* are combined,
 some loggers write training and validation metrics separately. Nested keys are joined by
 dots. Null and empty cells are missing values.
 
-The reader is that of *--grid-file*. It accepts semicolons, tabs, decimal commas,
-byte-order marks, CRLF, titles, empty rows and NaN. It skips an incomplete last record.
-Unless the run has succeeded, a CSV row is complete only with its line end.
+TABLES in *gpl*(1) lists the accepted dialects. An incomplete last record is skipped. A CSV
+row without a line end counts only if the run has succeeded, and causes a warning.
 
 # JSON
 

@@ -128,6 +128,12 @@ Result<wire::MetricRecord> merge_records(const Table& table, std::size_t first, 
   return record;
 }
 
+/// A CSV row that was cut within its last cell looks complete. Requires a file that is not empty.
+bool ends_inside_number(const MetricsSource& source) {
+  const std::string last = source.read(source.size_bytes - 1, 1).value_or("");
+  return last.find_first_of("0123456789.,") == 0;
+}
+
 wire::TaskMetrics unreadable_metrics(const MetricsSource& source, const std::string& reason) {
   return {.path = source.path, .problem = source.path + ": " + reason};
 }
@@ -139,8 +145,9 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
   if (!read.ok()) return unreadable_metrics(source, read.error().message);
   const Table& table = read.value();
   wire::TaskMetrics metrics{.path = source.path};
-  if (!source.is_growing && !table.notes.empty())
-    metrics.note = source.path + ": " + table.notes.back();
+  if (!table.notes.empty()) metrics.note = source.path + ": " + table.notes.back();
+  if (!table.records.empty() && ends_inside_number(source))
+    metrics.note = source.path + ": the last line has no line end, and may be incomplete";
   const std::size_t total = table.records.size();
   const std::size_t count = std::min<std::size_t>(std::max(points, 1U), total);
   for (std::size_t i = 0; i < count; ++i) {

@@ -176,6 +176,7 @@ class TestInOneCluster:
             '{"step": 1, "loss": 0.5}\n' * 700_000 + '{"step": 2, "loss": 0.25}\n{"st']
         table = compare(node, with_files(node, contents, "--on", "lab1"), *BY_LOSS)
         assert [run["metrics"] for run in table["runs"]] == [{"step": 2, "loss": 0.25}] * len(contents)
+        assert any("no line end" in warning for warning in table["warnings"])
 
     def test_an_unusable_file_fails_the_command_with_its_cause(self, node):
         causes = {"": "no complete record", '{"loss": 0.': "no complete record", "{'loss': 1}": "double quotes",
@@ -233,10 +234,17 @@ class TestInOneCluster:
     def test_the_values_of_a_large_file_are_read_in_pages(self, node, option, header):
         lines = [f"{'x' * 100}{number}" for number in range(1300)]
         (node.place.work / "rows").write_text(header + "\n".join(lines) + "\n")
-        job = node.submit("--hold", option, "rows", "--", "echo", "{line}")
+        job = node.submit("--allow-pending", "--cpus", 4000, option, "rows", "--", "echo", "{line}")
         table = compare(node, f"{job}.3", f"{job}.7-900", f"{job}.800-1299")
         node("cancel", job, check=True)
         assert [run["values"]["line"] for run in table["runs"]] == [lines[3], *lines[7:]]
+
+    def test_a_huge_grid_needs_a_selection(self, node):
+        job = node.submit("--allow-pending", "--cpus", 4000, "--grid", "x=1:1000000", "--", "echo", "{x}")
+        done = node("compare", job, text=True)
+        assert done.returncode == 2 and "Select tasks" in done.stderr
+        assert compare(node, f"{job}.999999")["runs"][0]["values"] == {"x": "1000000"}
+        node("cancel", job, check=True)
 
     def test_the_web_api_has_the_same_table_and_samples_long_curves(self, node):
         job = with_files(node, ["step,loss\n" + "".join(f"{i},{i}\n" for i in range(count)) for count in (99_000, 3)])

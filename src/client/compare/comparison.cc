@@ -51,8 +51,7 @@ void report_absence(ComparedRun& run, const std::string& message, RunMessages& w
 
 void check_run_metrics(ComparedRun& run, const std::string& pattern, RunMessages& warnings) {
   wire::TaskMetrics& metrics = run.row.metrics;
-  warnings.add(run, metrics.note);
-  if (!run.row.outcome) warnings.add(run, "not ended, so the metrics may still change");
+  warnings.add(run, run.row.outcome ? metrics.note : "not ended, so the metrics may still change");
   if (run.job->description->spec.staging == StagingMode::none)
     metrics.problem = "gpl does not store the files of a job with --no-stage";
   else if (metrics.path.empty())

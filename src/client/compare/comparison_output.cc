@@ -69,7 +69,7 @@ std::string format_cell(const ComparisonColumn& column, std::size_t run) {
   const std::string& cell = column.cells[run];
   const std::optional<double> number = views::table_number(cell);
   if (number && is_time_column(column))
-    return format_short(milliseconds(std::llround(*number * 1000)));
+    return *number < 10 ? cell + "s" : format_short(milliseconds(std::llround(*number * 1000)));
   if (!number || column.kind != ComparisonColumn::Kind::metric ||
       cell.size() <= max_exact_characters || cell.find('.') == std::string::npos)
     return cell;
