@@ -129,6 +129,13 @@ def test_the_worker_does_not_follow_links_in_results(system):
     assert output(system, script + " || true; find . -type f") == ""
 
 
+def test_only_the_owner_compares_the_metrics_of_a_running_job(system):
+    number, _ = start(system, "umask 77; mkdir logs; printf 'loss\n0.4242\n' > logs/m; ln -s logs/m link; echo up")
+    assert "0.4242" in output(system, f"gpl compare {number} --metrics logs/m")
+    assert "symbolic link" in output(system, f"! gpl compare {number} --metrics link 2>&1")
+    assert "permission denied" in output(system, f"! gpl compare {number} --metrics logs/m 2>&1", "bob")
+
+
 def test_a_checkpoint_is_restored_unless_it_links_outside_the_job(system):
     options = "--checkpoint saved --retries 1"
     script = "[ $GPL_ATTEMPT = 2 ] || {{ {}; exit 1; }}; cat saved/cluster.key; true"
