@@ -160,7 +160,7 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 - A record has at most 32 KiB of names and values. A value is cut after 200 bytes.
 - A file over 16 MiB must be UTF-8 with one record on each line.
 - Of a file with one record on each line, gpl parses only the start and the end.
-- A stored file is verified by its hash up to 256 KiB, and by its size above that.
+- A CSV file must not change its header. gpl scans all of it for that.
 - Jobs with *--no-stage* have no metrics, because gpl does not store their files.
 - A local run is known only while it has files that *--out* has not delivered.
 - Every peer that holds a metrics file needs gpl 0.3.0, and has 12 seconds to respond.

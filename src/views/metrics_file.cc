@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "gpl/artifact/extendable_file.h"
@@ -18,7 +19,6 @@ namespace {
 constexpr std::uint64_t first_window_bytes = 2048;
 constexpr std::uint64_t max_window_bytes = 1U << 20U;
 constexpr std::uint64_t max_whole_file_bytes = 16U << 20U;
-constexpr std::uint64_t max_verified_bytes = 256U << 10U;
 constexpr std::size_t max_metric_record_bytes = 32U << 10U;
 constexpr std::size_t max_metric_text_bytes = 200;
 constexpr std::size_t max_merged_records = 8;
@@ -65,6 +65,32 @@ TableOptions metrics_table_options(const MetricsSource& source) {
   return {.allows_cut_end = true, .is_growing = source.is_growing};
 }
 
+/// Returns the distinct lines after `offset` that name one of the columns and have no number.
+Result<std::string> find_later_headers(const MetricsSource& source, std::uint64_t offset,
+                                       const Table& head) {
+  constexpr std::size_t max_lines = 64;
+  const auto names_a_column = [&](std::string_view line) {
+    return std::ranges::any_of(
+        head.columns, [&](const std::string& name) { return line.find(name) != line.npos; });
+  };
+  const auto starts_number = [](char before, char c) {
+    return is_digit(c) && std::string_view(",;\t\"").find(before) != std::string_view::npos;
+  };
+  std::set<std::string> found;
+  while (offset < source.size_bytes) {
+    const auto bytes = source.read(offset, std::min(max_window_bytes, source.size_bytes - offset));
+    if (!bytes.ok()) return bytes.error();
+    const std::string_view lines = through_last_line_end(bytes.value());
+    offset += lines.empty() ? bytes.value().size() : lines.size();
+    for (const std::string_view line : split_lines(lines))
+      if (!line.empty() && !is_digit(line[0]) &&
+          std::ranges::adjacent_find(line, starts_number) == line.end() && names_a_column(line))
+        found.emplace(line);
+    if (found.size() > max_lines) return Error{Code::too_large, "too many lines resemble a header"};
+  }
+  return joined({found.begin(), found.end()}, "\n") + "\n";
+}
+
 /// Parses the lines in evenly spaced windows, of which the first and the last are at the ends of
 /// the file. Returns nothing if they do not certainly have the header and the last step.
 std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t count,
@@ -78,6 +104,10 @@ std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t cou
     if (i > 0) continue;
     const Result<Table> head = read_table(text, metrics_table_options(source));
     if (!head.ok() || head.value().records.size() < 2) return std::nullopt;
+    if (trimmed(text).starts_with('{') || text.starts_with("\xEF\xBB\xBF{")) continue;
+    const Result<std::string> headers = find_later_headers(source, text.size(), head.value());
+    if (!headers.ok()) return std::nullopt;
+    text += headers.value();
   }
   const auto lines_before_tail = static_cast<std::size_t>(std::ranges::count(text, '\n'));
   const Result<std::string> tail = source.read(last_offset, window_bytes);
@@ -164,18 +194,48 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
   return metrics;
 }
 
+wire::TaskMetrics read_chunked_metrics(
+    MetricsSource source, const std::function<Result<std::string>(std::uint64_t index)>& read_chunk,
+    std::uint32_t points) {
+  std::optional<std::uint64_t> cached_index;
+  std::string cached;
+  source.read = [&](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
+    std::string bytes;
+    while (bytes.size() < count) {
+      const std::uint64_t index = (offset + bytes.size()) / artifact::chunk_size_bytes;
+      const std::uint64_t start = (offset + bytes.size()) % artifact::chunk_size_bytes;
+      if (index != cached_index) {
+        Result<std::string> chunk = read_chunk(index);
+        if (!chunk.ok()) return chunk.error();
+        cached = std::move(chunk).value();
+        cached_index = index;
+      }
+      if (start >= cached.size()) return Error{Code::io, "the stored file is truncated"};
+      bytes.append(cached, start, count - bytes.size());
+    }
+    return bytes;
+  };
+  return read_metrics(source, points);
+}
+
 wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::string& hash,
                                     std::uint32_t points) {
   struct stat status = {};
   if (::fstat(file, &status) != 0 || !S_ISREG(status.st_mode))
     return unreadable_metrics(source, "it is missing, unreadable or not a regular file");
   const auto size_bytes = static_cast<std::uint64_t>(status.st_size);
-  bool is_intact = hash.empty() || size_bytes == source.size_bytes;
-  if (is_intact && !hash.empty() && size_bytes <= max_verified_bytes) {
-    const std::optional<std::string> bytes = artifact::read_exactly(file, 0, size_bytes);
-    is_intact = bytes && artifact::digest_of(*bytes) == artifact::chunk_id_at(hash, 0);
+  if (!hash.empty()) {
+    const Error damaged{Code::io, "the stored file is damaged"};
+    if (size_bytes != source.size_bytes) return unreadable_metrics(source, damaged.message);
+    const auto read_chunk = [&](std::uint64_t index) -> Result<std::string> {
+      auto bytes = artifact::read_exactly(file, index * artifact::chunk_size_bytes,
+                                          artifact::chunk_size_at(size_bytes, index));
+      if (!bytes || artifact::digest_of(*bytes) != artifact::chunk_id_at(hash, index))
+        return damaged;
+      return *std::move(bytes);
+    };
+    return read_chunked_metrics(std::move(source), read_chunk, points);
   }
-  if (!is_intact) return unreadable_metrics(source, "the stored file is damaged");
   source.size_bytes = size_bytes;
   source.read = [file](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
     if (auto bytes = artifact::read_exactly(file, offset, count)) return *std::move(bytes);

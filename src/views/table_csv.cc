@@ -211,6 +211,16 @@ Status name_csv_columns(const CsvRow& header, Table& table) {
   return success();
 }
 
+/// Whether the row has no numbers, and repeats the name of a column whose last value is one.
+bool is_another_csv_header(const CsvRow& row, const Table& table) {
+  if (table.records.empty() || row.filled < 2 || count_numbers(row) > 0) return false;
+  const std::set<std::string_view> cells(row.cells.begin(), row.cells.end());
+  return std::ranges::any_of(table.records.back().fields, [&](const TableField& field) {
+    return cells.contains(table.columns[field.column]) &&
+           (table_number(field.text) || with_decimal_point(field.text));
+  });
+}
+
 /// Adds the positions of filled cells without a column name to `unnamed`.
 Status add_csv_record(CsvRow& row, const CsvRow& header, Table& table,
                       std::set<std::size_t>& unnamed) {
@@ -258,6 +268,8 @@ Result<Table> read_csv_table(std::string_view text, const TableOptions& options)
         table.notes.push_back(at_table_line(header.line, "is the header. Skipped the text above"));
     } else if (row->cells == header.cells && header.filled > 1) {
       continue;  // a program that resumes may write its header again
+    } else if (is_another_csv_header(*row, table)) {
+      return table_error(row->line, "is a second header with other columns. Use one file for each");
     } else if (Status added = add_csv_record(*row, header, table, unnamed); !added.ok()) {
       return added.error();
     }

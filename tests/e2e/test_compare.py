@@ -181,6 +181,7 @@ class TestInOneCluster:
     def test_an_unusable_file_fails_the_command_with_its_cause(self, node):
         causes = {"": "no complete record", '{"loss": 0.': "no complete record", "{'loss': 1}": "double quotes",
                   "step,loss\n1,0,5\n": "decimal comma", "PK\x03\x04": "workbook", '{"acc": 1}': "no value for loss",
+                  **{"step,loss\n" + "1,0.5\n" * rows + "loss,step\n" + "0.5,2\n" * rows: "second header" for rows in (1, 9000)},
                   '{"loss": "tensor(0.1)"}': "not a number"}
         job = with_files(node, ['{"loss": 1}', *causes])
         good, *bad = sorted(compare(node, job, *BY_LOSS, code=1)["runs"], key=lambda run: run["task"])
@@ -198,6 +199,13 @@ class TestInOneCluster:
         assert losses(compare(node, job, "--metrics", "cop*")) == [5]
         assert "damaged" in compare(node, job, "--metrics", "sole", code=1)["problems"][0]
         assert "several files" in compare(node, job, "--metrics", "*", code=1)["problems"][0]
+
+    def test_damage_to_a_large_file_is_reported(self, node):
+        job = finish(node, "--on", "lab1", "--", "sh", "-c", "(echo loss; seq 900000) > large")
+        stored = next(node.state().glob("attempts/*/files/large"))
+        assert losses(compare(node, job, "--metrics", "large")) == [900000]
+        stored.write_text(stored.read_text().replace("900000", "100000"))
+        assert "damaged" in compare(node, job, "--metrics", "large", code=1)["problems"][0]
 
     def test_nan_and_missing_values_are_last_in_both_directions(self, node):
         job = finish(node, "--grid", "loss=none,NaN,10,-1,9,1e-3", "--", "sh", "-c",

@@ -22,6 +22,11 @@ struct MetricsSource {
 /// only parts of a large file that has one record on each line. Blocks while `read` does.
 wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points = 0);
 
+/// The same for a file that is verified chunk by chunk.
+wire::TaskMetrics read_chunked_metrics(
+    MetricsSource source, const std::function<Result<std::string>(std::uint64_t index)>& read_chunk,
+    std::uint32_t points);
+
 /// The same for an open file. `hash` is that of artifact::hash_files, for a file that must still
 /// have `size_bytes`. If it is empty, the file is read at its current size.
 wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::string& hash,

@@ -22,27 +22,12 @@ bool is_checkpoint_file(const wire::ResultFile& file) {
 /// Reads a checkpoint's file from the chunk store, which verifies it.
 wire::TaskMetrics read_saved_metrics(const artifact::ChunkStore& store, views::MetricsSource source,
                                      const std::string& hash, std::uint32_t points) {
-  std::optional<std::uint64_t> cached_index;
-  std::string cached;
-  source.read = [&](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
-    const Error unreadable{Code::io, "its checkpoint is damaged, or has just been replaced"};
-    std::string bytes;
-    while (bytes.size() < count) {
-      const std::uint64_t index = (offset + bytes.size()) / artifact::chunk_size_bytes;
-      const std::uint64_t start = (offset + bytes.size()) % artifact::chunk_size_bytes;
-      if (index != cached_index) {
-        const auto read =
-            store.chunk(artifact::chunk_id_at(hash, index).value_or(artifact::Digest()));
-        if (!read.ok()) return unreadable;
-        cached = read.value().chunk.bytes();
-        cached_index = index;
-      }
-      if (start >= cached.size()) return unreadable;
-      bytes.append(cached, start, count - bytes.size());
-    }
-    return bytes;
+  const auto read_chunk = [&](std::uint64_t index) -> Result<std::string> {
+    const auto read = store.chunk(artifact::chunk_id_at(hash, index).value_or(artifact::Digest()));
+    if (!read.ok()) return Error{Code::io, "its checkpoint is damaged, or has just been replaced"};
+    return std::string(read.value().chunk.bytes());
   };
-  return views::read_metrics(source, points);
+  return views::read_chunked_metrics(std::move(source), read_chunk, points);
 }
 
 /// Reads the metrics of one request, on the pool.
