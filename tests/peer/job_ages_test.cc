@@ -86,6 +86,19 @@ TEST_CASE("a long job that has just ended is the latest, whatever its number and
   CHECK(scene.cluster.state.find_job(oldest) == nullptr);
 }
 
+TEST_CASE("the cluster's history limit replaces the week") {
+  AgesScene scene;
+  scene.cluster.fine(command::SetFeatureLevel{4, scene.cluster.now()});
+  scene.ended(Instant{5});
+  scene.look(0);
+  scene.cluster.fine(
+      command::SetHistoryLimits{milliseconds(30 * ages_day_ms), {}, scene.cluster.now()});
+  scene.look(30 * ages_day_ms - 1);
+  CHECK(scene.prune() == 1);
+  scene.look(30 * ages_day_ms);
+  CHECK(scene.prune() == 0);
+}
+
 TEST_CASE("what has just ended stays, also when it was dated before what is old") {
   AgesScene scene;
   scene.ended(Instant{1000 * ages_day_ms});

@@ -86,7 +86,8 @@ void warn_of_old_inputs(const Call& call, const wire::JobSummary& old,
           name_of_job(rerun->second.back()) + ", run: " +
           printable(shell_words(
               {"gpl", "rerun", std::to_string(old.id.value), "--data",
-               std::to_string(rerun->second.back().value) + ":" + input.path + "=" + input.name})));
+               client::selector_of(JobInput{rerun->second.back(), "", "", input.tasks}) + ":" +
+                   input.path + "=" + input.name})));
 }
 
 /// The options that change the jobs, and what applying them needs.
