@@ -176,8 +176,12 @@ int run_in_cluster(const Command& command, Call& call) {
     // A leading `--` only ends the options, as in `gpl rerun -- 12`.
     if (!words.empty() && words.front() == "--") words.erase(words.begin());
     if (const auto dashes = std::ranges::find(words, "--"); dashes != words.end()) {
-      call.command.assign(dashes + 1, words.end());
-      words.erase(dashes, words.end());
+      // So does one before job numbers, as in `gpl rerun 11 -- 12`.
+      const bool are_jobs = std::all_of(dashes + 1, words.end(), [](const std::string& word) {
+        return word.find_first_not_of("0123456789.,-") == std::string::npos;
+      });
+      if (!are_jobs) call.command.assign(dashes + 1, words.end());
+      words.erase(dashes, are_jobs ? dashes + 1 : words.end());
     }
   }
   if (command.needs == Needs::job && words.size() != 1)

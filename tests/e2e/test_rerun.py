@@ -178,3 +178,10 @@ def test_the_original_code_runs_in_a_new_environment_and_without_git(peer, run):
     said(run, "rerun", 1, "--as-it-was", "--no-git", "--environment", python, "--worker-data", "/usr=link")
     assert f"[{python}] link s.sh" in said(run, "attach", 2)
     assert job(run, 2)["provenance"]["packages"] == {"rarelib": "1.0"}
+
+
+def test_numbers_after_dashes_are_still_jobs(peer, run):
+    for _ in range(2):
+        said(run, "run", "--", "true")
+    assert run("rerun", 1, "--", 2).stdout == b"3\n4\n"
+    said(run, "wait", "3-4")
