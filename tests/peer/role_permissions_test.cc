@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gpl/core/text.h"
+#include "peer/clients/members/permissions.h"
 #include "session_scene.h"
 
 TEST_SUITE("role permissions") {
@@ -61,6 +62,10 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
   const JobId job = record.id;
   FetchChunks results;
   results.results->emplace().job = job;
+  FetchChunks source_chunks = results;
+  source_chunks.results->value().source = true;
+  auto source = about_job<AskResults>(job);
+  source.source = true;
   return {
       {ListJobs{}, "AUXOP"},
       {AskCluster{}, "AUXOP"},
@@ -81,6 +86,8 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {about_job<FetchFile>(job), "AUP"},
       {about_job<AskTasks>(job), "AUP"},
       {results, "AUP"},
+      {source, "AUP"},
+      {source_chunks, "AUP"},
       {about_job<ForgetFiles>(job), "AUP"},
       {about_job<ForgetJob>(job), "AUP"},
       {about_job<SignalTask>(job), "AUP"},
@@ -140,16 +147,20 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
   };
 }
 
-}  // namespace
-
-TEST_CASE("each role may send exactly the requests in the table") {
-  SessionScene scene;
+void upgrade_role_scene(SessionScene& scene) {
   for (const PeerId id : {SessionScene::self, SessionScene::lab2, SessionScene::lab3}) {
     PeerOffer offer = scene.cluster->replicated().state()->find_peer(id)->offer;
     offer.feature_level = newest_feature_level;
     scene.apply(command::PeerUp{id, "life", "life", offer, Instant{1}});
   }
   scene.apply(command::SetFeatureLevel{newest_feature_level, Instant{1}});
+}
+
+}  // namespace
+
+TEST_CASE("each role may send exactly the requests in the table") {
+  SessionScene scene;
+  upgrade_role_scene(scene);
   JobDescription job;
   job.spec.command = {"true"};
   job.tree = ContentId(32, 't');
@@ -181,6 +192,32 @@ TEST_CASE("each role may send exactly the requests in the table") {
     }
   }
   CHECK(covered.size() == std::variant_size_v<wire::Question>);
+}
+
+TEST_CASE("a worker may read the output files of its job's producer, but not its source") {
+  SessionScene scene;
+  upgrade_role_scene(scene);
+  const Submitter owner = caller_with_role('U').submitter;
+  JobDescription job;
+  job.spec.command = {"true"};
+  job.tree = ContentId(32, 't');
+  const JobId producer = *scene.apply(command::Submit{{9, 8}, owner, job, {}, Instant{1}}).job;
+  scene.apply(command::Cancel{producer, std::nullopt, Instant{1}});
+  job.after = {{producer, After::any}};
+  job.spec.inputs->push_back({producer, "model", "model"});
+  scene.place(*scene.apply(command::Submit{{9, 9}, owner, job, {}, Instant{1}}).job,
+              SessionScene::lab2);
+
+  const ClusterState& state = *scene.cluster->replicated().state();
+  for (const bool is_source : {false, true}) {
+    auto listing = about_job<wire::AskResults>(producer);
+    listing.source = is_source;
+    wire::FetchChunks chunks;
+    chunks.results->emplace().job = producer;
+    chunks.results->value().source = is_source;
+    CHECK(peer::is_needed_by_worker(state, SessionScene::lab2, listing) != is_source);
+    CHECK(peer::is_needed_by_worker(state, SessionScene::lab2, chunks) != is_source);
+  }
 }
 
 TEST_CASE("a member key grants nothing by itself, and a person's key cannot act as a machine") {
