@@ -85,6 +85,7 @@ _metrics_ follow, including those that do not differ. The _details_ come last:
 *data.*_NAME_, *env.*_NAME_, *name*, *directory*
 	The hash or origin of each data set, the variables except secrets, the job's name,
 	and the directory from which it was submitted.
+	A value that *gpl-status*(1) hides is shown as "(hidden _N_)". Equal values have the same _N_.
 
 *gpu*, *driver*, *worker_environment*, *worker_frameworks*
 	The machine of the latest attempt, as it was then. Local runs lack these columns.

@@ -138,6 +138,12 @@ class TestInOneCluster:
         node.place.work = pathlib.Path(tempfile.mkdtemp(dir=node.place.base))
         return node
 
+    def test_a_hidden_variable_that_differs_is_a_column(self, node):
+        jobs = [finish(node, "--env", f"SORT_KEY={value}", "--env", "TOKEN=same", "--", "true") for value in "aba"]
+        details = [run["details"] for run in compare(node, *jobs)["runs"]]
+        assert [each["env.SORT_KEY"] for each in details] == ["(hidden 1)", "(hidden 2)", "(hidden 1)"]
+        assert "env.TOKEN" not in details[0]
+
     def test_only_differences_are_columns(self, node):
         work = node.place.work
         git = make_git(work)

@@ -52,7 +52,10 @@ RunDetails split_arguments(const std::vector<std::string>& command) {
   return details;
 }
 
-RunDetails details_of_job(const wire::JobSummary& job) {
+/// Numbers the distinct values of each hidden variable, so that a difference still shows.
+using HiddenValues = std::map<std::string, std::map<std::string, std::size_t>>;
+
+RunDetails details_of_job(const wire::JobSummary& job, HiddenValues& hidden) {
   const Provenance made = provenance_of(job).value_or(Provenance());
   RunDetails details{
       {"name", job.name},
@@ -65,6 +68,13 @@ RunDetails details_of_job(const wire::JobSummary& job) {
   for (const auto& [name, version] : made.packages) details["package." + name] = version;
   for (const auto& [name, value] : made.variables)
     details["env." + name] = value.empty() ? "''" : value;
+  for (const auto& [name, value] : job.description->spec.env) {
+    const auto shown = made.variables.find(name);
+    if (shown == made.variables.end() || shown->second != "(hidden)") continue;
+    auto& numbers = hidden[name];
+    const std::size_t number = numbers.try_emplace(value, numbers.size() + 1).first->second;
+    details["env." + name] = "(hidden " + std::to_string(number) + ")";
+  }
   for (const DataOrigin& data : made.data)
     details["data." + (data.name.empty() ? data.source : data.name)] =
         data.content.empty() ? data.source : data.content.substr(0, shown_hash_digits);
@@ -161,8 +171,10 @@ class RunColumns {
   /// A job may have hundreds of packages and thousands of tasks, so jobs are compared first.
   void add_job_details() {
     std::map<const wire::JobSummary*, RunDetails> jobs;
+    HiddenValues hidden;
     for (const ComparedRun& run : runs_)
-      if (!jobs.contains(run.job.get())) jobs.emplace(run.job.get(), details_of_job(*run.job));
+      if (!jobs.contains(run.job.get()))
+        jobs.emplace(run.job.get(), details_of_job(*run.job, hidden));
     std::map<std::string, std::pair<std::string, std::size_t>> first_values;  // and their counts
     for (const auto& [job, details] : jobs)
       for (const auto& [key, text] : details) {
