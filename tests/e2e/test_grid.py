@@ -97,3 +97,10 @@ def test_a_batch_script_takes_values_as_arguments(run):
     (run.work / "job.sh").write_text('#!/bin/sh\n#SBATCH --job-name=sweep\nprintf %s "$1" > out\n')
     ok(run, "run", "--grid", "v=a,$(b)", "--out", "out", "job.sh", "{v}")
     assert list(results(run.work, "out").values()) == ["a", "$(b)"]
+
+
+def test_a_rerun_replaces_a_file_with_one_column(run):
+    run("run", "--grid-file", "-", "--", "echo", "{a}", input=b"a\n1\n2\n", check=True)
+    run("rerun", "last", "--grid-file", "-", "--", "echo", "{b}", input=b"b\n3\n", check=True)
+    ok(run, "wait", "last")
+    assert [task["values"] for task in grid_of(run, "last")["tasks"]] == [{"b": "3"}]

@@ -74,6 +74,23 @@ Result<Grid> merge_grids(const Grid& old, const Grid& given, bool has_file) {
   return merged;
 }
 
+bool uses_grid_parameter(const JobSpec& spec, const std::string& name) {
+  std::string text = joined(spec.command, " ");
+  for (const EnvironmentVariable& variable : spec.env) text += " " + variable.value;
+  return has_placeholder(text, name) || text.find(grid_variable(name)) != std::string::npos;
+}
+
+/// A file with one column is stored like a --grid. A new file replaces it if the job no longer uses
+/// its parameter, which would otherwise repeat every task.
+Array without_replaced_column(const JobDescription& old, const JobSpec& spec, bool has_file) {
+  Array array = std::get<Array>(old.shape);
+  std::vector<GridAxis>& axes = (*array.grid)->axes;
+  const std::string name = axes.front().names.front();
+  if (has_file && uses_grid_parameter(old.spec, name) && !uses_grid_parameter(spec, name))
+    axes.erase(axes.begin());
+  return array;
+}
+
 /// Numbers the combinations of the parameters that are not among `given`.
 class KeptParameters {
  public:
@@ -193,8 +210,10 @@ Status merge_shape(JobRequest& request, const JobDescription& old,
   if (before == nullptr) return success();
   auto& array = std::get<Array>(job.shape);
   if (!array.limit) array.limit = before->limit;
+  const bool has_file = changes.has("grid-file");
   if (*before->grid && has_any_of(changes, "grid grid-file"))
-    if (Status merged = merge_grid_tasks(array, *before, changes.has("grid-file"), rerun.resumes);
+    if (Status merged = merge_grid_tasks(array, without_replaced_column(old, job.spec, has_file),
+                                         has_file, rerun.resumes);
         !merged.ok())
       return merged;
   if (refers_to_old_tasks(old, changes))
