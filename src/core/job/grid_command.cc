@@ -55,6 +55,8 @@ struct CodeRunner {
   std::string_view programs;
   std::string_view flags;  ///< the letters of the options that take code; "": no option is needed
   ArgumentKind kind;
+  /// The option for code may be repeated, or follow options whose values gpl does not know.
+  bool has_free_order = false;
 };
 
 constexpr CodeRunner code_runners[] = {
@@ -63,7 +65,8 @@ constexpr CodeRunner code_runners[] = {
     {"env", "S", ArgumentKind::shell_command},
     {"ssh watch parallel tmux hyperfine", "", ArgumentKind::shell_command},
     {"python pypy ipython", "c", ArgumentKind::source_code},
-    {"perl ruby node julia Rscript R lua octave", "eE", ArgumentKind::source_code},
+    {"perl ruby julia Rscript R lua octave", "eE", ArgumentKind::source_code, true},
+    {"node", "ep", ArgumentKind::source_code, true},
     {"php", "r", ArgumentKind::source_code},
     {"awk gawk mawk", "", ArgumentKind::source_code},
 };
@@ -82,14 +85,16 @@ std::size_t find_code(const std::vector<std::string>& command, std::size_t start
   bool has_flag = runner.flags.empty();
   for (std::size_t i = start + 1; i < command.size(); ++i) {
     const std::string& argument = command[i];
+    if (argument == "--" && runner.has_free_order && !has_flag) break;
     if (!argument.starts_with('-') && !argument.starts_with('+')) {
       if (has_flag) return i;
+      if (runner.has_free_order && command[i - 1].starts_with('-')) continue;
       // It is a script file, and the rest are its arguments.
       if (runner.kind != ArgumentKind::shell_command) break;
       continue;
     }
     const bool is_long = argument.starts_with("--");
-    const bool takes_code = is_long ? is_listed_in("--command --eval --run --split-string",
+    const bool takes_code = is_long ? is_listed_in("--command --eval --print --run --split-string",
                                                    argument.substr(0, argument.find('=')))
                                     : argument.find_first_of(runner.flags) != std::string::npos;
     has_flag = has_flag || takes_code;
@@ -121,7 +126,10 @@ std::vector<ArgumentKind> classify_arguments(const std::vector<std::string>& com
       std::fill(kinds.begin() + static_cast<std::ptrdiff_t>(code), kinds.end(), runner->kind);
       break;
     }
-    kinds[code] = runner->kind;
+    for (std::size_t at = code; at < command.size(); at = find_code(command, at, *runner)) {
+      kinds[at] = runner->kind;
+      if (!runner->has_free_order) break;
+    }
   }
   return kinds;
 }
@@ -187,6 +195,8 @@ class ShellQuoting {
     return 1;
   }
 
+  bool is_unquoted() const { return closers_.back() == ')'; }
+
   /// Returns text that expands to exactly the variable's value at the current position.
   std::string reference(const std::string& variable) const {
     if (closers_.back() == '"') return "${" + variable + "}";
@@ -204,6 +214,9 @@ std::string fill_script(std::string_view script, const GridValues& values) {
   std::string filled;
   std::set<std::string> assigned;
   ShellQuoting quoting;
+  // Quotes are ordinary characters in a here-document, and an error in arithmetic.
+  const bool may_quote =
+      script.find("<<") == std::string_view::npos && script.find("((") == std::string_view::npos;
   for (std::size_t at = 0; at < script.size();) {
     const GridValue* value = value_at(script, at, values);
     if (value == nullptr) {
@@ -213,7 +226,11 @@ std::string fill_script(std::string_view script, const GridValues& values) {
       continue;
     }
     at += value->name.size() + 2;
-    if (is_plain_in_shell(value->text)) {
+    // In `echo {n}>file`, a number would select the descriptor to redirect.
+    const bool precedes_redirection =
+        at < script.size() && (script[at] == '<' || script[at] == '>') &&
+        std::ranges::all_of(value->text, is_digit) && quoting.is_unquoted() && may_quote;
+    if (is_plain_in_shell(value->text) && !precedes_redirection) {
       // Otherwise the value in $PREFIX{n} would extend the variable's name.
       std::size_t name = filled.size();
       while (name > 0 && (is_alphanumeric(filled[name - 1]) || filled[name - 1] == '_')) --name;
