@@ -145,7 +145,8 @@ Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>
   return axis;
 }
 
-Result<GridAxis> read_grid_file(const std::string& path, std::vector<std::string>& warnings) {
+Result<GridAxis> read_grid_file(const std::string& path, std::string_view command,
+                                std::vector<std::string>& warnings) {
   constexpr std::size_t max_file_bytes = std::size_t{64} << 20U;
   const std::string prefix = (path == "-" ? "standard input" : printable(path)) + ": ";
   Result<std::string> text = read_text_file(path, max_file_bytes);
@@ -156,6 +157,15 @@ Result<GridAxis> read_grid_file(const std::string& path, std::vector<std::string
     return Error{Code::invalid,
                  prefix + "there are no rows of values, so there are no tasks to run"};
   GridAxis axis{table.value().columns};
+  const auto is_used = [&](const std::string& name) {
+    return !name.empty() && !is_digit(name[0]) && has_placeholder(command, name);
+  };
+  const std::vector<std::string>& titles = table.value().title_cells;
+  if (const auto name = std::ranges::find_if(titles, is_used);
+      name != titles.end() && std::ranges::none_of(axis.names, is_used))
+    return Error{Code::invalid,
+                 prefix + "the header with " + in_quotes(*name) +
+                     " does not match the rows below it. Quote values that contain the delimiter"};
   std::vector<std::size_t> with_empty;
   std::vector<std::size_t> with_other_encoding;
   for (views::TableRecord& record : table.value().records) {

@@ -37,7 +37,8 @@ Result<Grid> read_grid_axes(const cli::ParsedOptions& options, JobRequest& reque
   Grid grid;
   if (options.has("grid-file")) {
     faulty = "grid-file";
-    Result<GridAxis> table = read_grid_file(options.last(faulty), request.warnings);
+    Result<GridAxis> table = read_grid_file(
+        options.last(faulty), joined(request.job.spec.command, " "), request.warnings);
     if (!table.ok()) return table.error();
     if (Status header = refuse_title_as_header(table.value(), request.job.spec); !header.ok())
       return header.error();

@@ -158,6 +158,19 @@ CsvLayout detect_csv_layout(std::string_view text) {
   return best;
 }
 
+/// Beside decimal commas, "10.000" may mean ten thousand.
+void note_thousands_separators(Table& table) {
+  std::set<std::size_t> noted;
+  for (const TableRecord& record : table.records)
+    for (const auto& [column, text, is_null] : record.fields)
+      if (text.size() > 4 && text[text.size() - 4] == '.' && !text.starts_with('0') &&
+          text.find_first_not_of("-0123456789.") == std::string::npos &&
+          noted.insert(column).second)
+        table.notes.push_back("column " + in_quotes(table.columns[column]) +
+                              " may have thousands separators, but " + in_quotes(text) +
+                              " was kept as written");
+}
+
 /// "64,128" may be a list. It counts as a number if semicolons delimit the cells, or if the file
 /// has a number such as "0,5" and none with a point.
 void convert_decimal_commas(Table& table, char delimiter) {
@@ -188,6 +201,7 @@ void convert_decimal_commas(Table& table, char delimiter) {
                         with_decimal_point(text).value_or("")
                   : " may have decimal commas, but " + in_quotes(text) + " was kept as text"));
   if (!converts) return;
+  note_thousands_separators(table);
   for (TableRecord& record : table.records)
     for (TableField& field : record.fields)
       if (examples.contains(field.column))
@@ -248,8 +262,10 @@ Status add_csv_record(CsvRow& row, const CsvRow& header, Table& table,
 Result<Table> read_csv_table(std::string_view text, const TableOptions& options) {
   const CsvLayout layout = detect_csv_layout(text);
   CsvRows rows(text, layout.delimiter);
-  for (std::size_t i = 0; i < layout.header; ++i) rows.next();
   Table table;
+  for (std::size_t i = 0; i < layout.header; ++i)
+    if (const std::optional<CsvRow> title = rows.next())
+      table.title_cells.insert(table.title_cells.end(), title->cells.begin(), title->cells.end());
   CsvRow header;
   std::set<std::size_t> unnamed;
   while (std::optional<CsvRow> row = rows.next()) {

@@ -56,6 +56,7 @@ def test_values_stay_text_in_a_shell_script(run, shell):
 @pytest.mark.parametrize("command", [
     ["sh", "-c", "eval echo {v}"], ["bash", "-c", "echo $(({v}))"], ["sh", "-c", "sh -c 'echo {v}'"],
     ["sh", "-c", "echo echo {v} | sh"], ["python3", "-c", "print({v})"], ["flock", "lock", "-c", "echo {v}"],
+    ["Rscript", "-e", "library(x)", "-e", "f('{v}')"], ["julia", "-t", "4", "-e", 'f("{v}")'], ["node", "-p", "'{v}'"],
     ["watch", "echo", "{v}"], ["srun", "--pty", "watch", "echo {v}"]])
 def test_a_value_that_cannot_be_quoted_is_refused(run, command):
     assert len(plan(run, "--grid", "v=1,a/b", command=command)) == 2
@@ -117,3 +118,25 @@ def test_a_subscript_that_bash_would_evaluate_is_refused(run):
 def test_a_title_that_looks_like_the_header_is_named(run):
     done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{lr}", input=b"Sweep\nlr\n0.1\n")
     assert done.returncode == 2 and b"'Sweep' seems to be a title" in done.stderr
+
+
+def test_the_arguments_of_a_script_are_not_code(run):
+    for command in ["julia", "-t", "4", "train.jl", "-e", "{v}"], ["perl", "-e", "1", "--", "-e", "{v}"]:
+        assert plan(run, "--grid", "v=$(x)", command=command)[0]["command"][-1] == "$(x)"
+
+
+@pytest.mark.parametrize("script", ["echo {n}>out; cat out", "echo $(({n}>0))", "sh -c 'echo $(({n}>0))'"])
+def test_a_number_does_not_become_part_of_a_redirection(run, script):
+    task, = plan(run, "--grid", "n=1", command=["sh", "-c", script])
+    assert run.command(*task["command"]).stdout == b"1\n"
+
+
+@pytest.mark.parametrize("content", [b"Text\nred, green\nhot, cold\nup, down\n", b"Text,by\na, b,c\nd, e,f\ng, h,i\n"])
+def test_a_header_that_looks_like_a_title_is_named(run, content):
+    done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{Text}", input=content)
+    assert done.returncode == 2 and b"Quote values" in done.stderr
+
+
+def test_a_possible_thousands_separator_is_reported(run):
+    done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{lr}", "{n}", input=b"lr;n\n0,1;10.000\n")
+    assert b"'n' may have thousands separators" in done.stderr

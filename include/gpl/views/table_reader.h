@@ -30,6 +30,7 @@ struct Table {
   std::vector<std::string> columns;  ///< unique, in the order of their first appearance
   std::vector<TableRecord> records;
   std::vector<std::string> notes;  ///< on text that was skipped or changed; each follows "FILE: "
+  std::vector<std::string> title_cells;  ///< of the CSV rows above the header
 };
 
 struct TableOptions {
