@@ -251,6 +251,7 @@ accepted. CSV needs a header row, and is read as follows:
 - The delimiter is a comma, a semicolon or a tab. Spaces around unquoted cells are dropped.
 - Titles above the header, empty rows, repeated headers and unnamed columns are skipped.
   A title with as many cells as the header needs an empty row below it.
+- If the first column has only numbers, a row can be commented out with *#*.
 - Decimal commas become points if the delimiter is a semicolon, or if the file has a number
   such as *0,5* and none with a point. A column with other commas, as in *1,2,3*, is text.
   Use JSON Lines for values that only look like such numbers.

@@ -254,6 +254,9 @@ Result<JobRequest> read_job_request(const std::string& command,
     Result<JobRequest> asked = read_batch_request(table, given);
     if (asked.ok()) return asked;
     return Error{asked.error().code, command + ": " + asked.error().message};
+  } else if (!words.empty() && given.has("grid") && dashes != given.rest.end()) {
+    return usage("unexpected " + in_quotes(words.front()) +
+                 " before --. Write a grid as in '--grid lr=0.1,0.01 --grid seed=1,2'");
   } else if (!words.empty()) {
     return usage("put -- before the command: gpl " + command + " -- " +
                  shell_words(as_runnable(words)));

@@ -111,6 +111,12 @@ std::size_t find_csv_header(const std::vector<CsvRow>& rows) {
     const bool is_comment = row.cells[0].starts_with("# ") || row.cells[0].starts_with("sep=");
     const bool is_title =
         row.extent < width || (row.filled == 1 && width > 1) || is_comment || stands_apart;
+    // A narrower table precedes a second header. Its rows must not be dropped as titles.
+    const auto repeats_name = [&](const CsvRow& later) { return later.cells[0] == row.cells[0]; };
+    if (row.filled > 1 && !row.cells[0].empty() && count_numbers(row) == 0 &&
+        rows[i + 1].extent == row.extent && count_numbers(rows[i + 1]) > 0 &&
+        std::ranges::count_if(rows, repeats_name) > 1)
+      return i;
     if (!is_title) return count_numbers(row) == 0 ? i : 0;
   }
   // A log may have a title and a header, but no records yet.
@@ -169,6 +175,26 @@ void note_thousands_separators(Table& table) {
         table.notes.push_back("column " + in_quotes(table.columns[column]) +
                               " may have thousands separators, but " + in_quotes(text) +
                               " was kept as written");
+}
+
+/// Drops rows such as "#0.1,adam" and "# too slow" if the first column has only numbers otherwise.
+void drop_comment_rows(Table& table) {
+  const auto is_number = [](const std::string& text) {
+    return table_number(text) || with_decimal_point(text);
+  };
+  const auto is_comment = [&](const TableRecord& record) {
+    const std::string& text = record.fields.front().text;
+    return text.starts_with("# ") || (text.starts_with('#') && is_number(text.substr(1)));
+  };
+  const auto fits = [&](const TableRecord& record) {
+    return is_comment(record) || is_number(record.fields.front().text);
+  };
+  const auto first = std::ranges::find_if(table.records, is_comment);
+  if (first == table.records.end() || std::ranges::all_of(table.records, is_comment) ||
+      !std::ranges::all_of(table.records, fits))
+    return;
+  table.notes.push_back(at_table_line(first->line, "starts with #. Such rows were skipped"));
+  std::erase_if(table.records, is_comment);
 }
 
 /// "64,128" may be a list. It counts as a number if semicolons delimit the cells, or if the file
@@ -292,6 +318,7 @@ Result<Table> read_csv_table(std::string_view text, const TableOptions& options)
   }
   for (const std::size_t position : unnamed)
     table.notes.push_back("column " + std::to_string(position) + " has no name, and was skipped");
+  drop_comment_rows(table);
   convert_decimal_commas(table, layout.delimiter);
   return table;
 }

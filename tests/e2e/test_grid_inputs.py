@@ -39,7 +39,7 @@ def test_only_declared_names_are_replaced_and_the_last_varies_fastest(run):
     ("v=1 --grid v=2", "declared twice"), ("v=1 --grid V=2", "$GPL_GRID_V"), ("v=0,1:9999", "32768 bytes"),
     ("v=1:4294967296 --grid w=1:4294967296", "more than 10000000"), ("v=1,2 --array 2", "highest task number is 1"),
     ("v=1 --out {v}.pt", "Write *"), ("v=1 --checkpoint {v}", "fixed name"), ("v=1 --each-line x", "with a grid"),
-    ("v=1 --nodes 2", "cannot be combined"), ("v=1", "gpl worker")])
+    ("v=1 --nodes 2", "cannot be combined"), ("v=1 w=2", "unexpected 'w=2'"), ("v=1", "gpl worker")])
 def test_a_wrong_grid_is_refused(run, options, message):
     done = run("run", "--grid", *options.split(), "--", "echo", "{v}")
     assert done.returncode == 2 and message in done.stderr.decode()
@@ -87,6 +87,7 @@ def test_a_file_gives_the_same_tasks_however_it_was_saved(run, content):
     (b"v;n\n1.234,5;1\nNaN;2\n", ["1234.5", "NaN"]), (b"v\nred, green\nhot, cold\n", ["red, green", "hot, cold"]),
     (b'v,n\n" a ""b""\nc",1\n,2\n', [' a "b"\nc', ""]), (b"v,n\na;b,1\nc;d,2\n", ["a;b", "c;d"]),
     (b"v,n\na;b,x\nc;d,y\n", ["a;b", "c;d"]), (b"v\n1\n2\n3\na;b\n", ["1", "2", "3", "a;b"]),
+    (b"v,n\n1,a\n#2,b\n# slow\n3,c\n", ["1", "3"]), (b"v,n\n#1,a\n#2,b\n", ["#1", "#2"]),
     (b'{"v": NaN}\n{"v": {"a": [1.0]}}\n{"v": null}', ["NaN", '{"a": [1.0]}', "null"])])
 def test_unusual_cells_keep_their_meaning(run, content, values):
     assert [task["values"]["v"] for task in plan(run, "--grid-file", "-", input=content)] == values
@@ -98,7 +99,7 @@ def test_unusual_cells_keep_their_meaning(run, content, values):
     (b"a,b\n0,1,2\n0,2,3\n", "line 2 has 3 cells"), (b'a,b\n1,"x\n2,y\n', "line 2 has a quote"),
     (b'{"a": 1}\n{"a": 0.', "line 2 is incomplete"), (b'{"a": 1\n{"a": 2}', "line 1 is not a valid JSON"),
     (b'{"a": 1, "a": 2}', "'a' twice"), (b'{"a": "\\u0000"}', "NUL"), (b'{"a": ' + b"[" * 99, "nested"),
-    (b"PK\x03\x04\x00", "Save it as CSV")])
+    (b"PK\x03\x04\x00", "Save it as CSV"), (b"a,b\n1,2\na,b,c\n3,4,5\n", "line 3 is a second header")])
 def test_a_damaged_file_is_refused_with_the_cause(run, content, message):
     done = run("run", "--dry-run", "--grid-file", "-", "--", "true", input=content)
     assert done.returncode == 2 and message in done.stderr.decode()
