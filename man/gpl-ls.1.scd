@@ -12,7 +12,8 @@ gpl-ls - list a job's output files
 
 *gpl ls* lists the files that a job has created or changed, with their sizes and
 modification times. It downloads nothing. For a running job, it lists the files written so
-far. For an array, each row starts with its task. A file that cannot be downloaded is
+far. For an array or a multi-node job, each row starts with its task or node.
+A file that cannot be downloaded is
 listed with the reason.
 
 _JOB_ selects one job, some of its tasks or a local run, as in *gpl-get*(1). _PATH_ is a

@@ -73,7 +73,9 @@ Result<FileListing> listing_of_job(Call& call, const client::ChosenJob& chosen,
       client::JobFiles::ask(*call.session, client::results_so_far(chosen), chosen.tasks);
   if (!files.ok()) return files.error();
   listing.files = files.value().listed();
-  listing.has_tasks = chosen.job.tasks > 1;
+  listing.has_tasks =
+      chosen.job.tasks > 1 ||
+      std::ranges::any_of(listing.files, [](const auto& file) { return file.task != TaskId{}; });
   listing.lacking = files.value().lacking();
   return listing;
 }
