@@ -47,6 +47,25 @@ FilePairs changed_code(const std::vector<JobSource>& sources) {
   return pairs;
 }
 
+/// Whether the path is in a top-level directory with a name such as 07_lr=0.1.
+bool is_in_task_directory(const std::string& path) {
+  TextCursor cursor(path);
+  return !cursor.take_while(is_digit).empty() && cursor.take('_') &&
+         cursor.take_while([](char c) { return c != '/'; }).find('=') != std::string_view::npos &&
+         cursor.take('/');
+}
+
+/// The downloaded results of a grid are submitted with the next job, and would bury the changes
+/// to its code. Removes them, and returns a line about them.
+std::string drop_grid_results(FilePairs& pairs) {
+  const auto is_result = [](const auto& each) { return is_in_task_directory(each.first); };
+  const auto first = std::ranges::find_if(pairs, is_result);
+  if (first == pairs.end()) return "";
+  const std::string example = printable(first->first);
+  return "Not shown: " + counted(std::erase_if(pairs, is_result), "changed file") +
+         " in the result directories of grids, such as " + example + "\n";
+}
+
 /// Removes the files that exceed the limits, largest first, and returns a line about each.
 std::string drop_large_pairs(FilePairs& pairs) {
   std::multimap<std::uint64_t, std::string> by_size;
@@ -129,7 +148,8 @@ Result<std::string> diff_sources(Session& session, JobId from, JobId to) {
     names.push_back("job-" + std::to_string(job.value));
   }
   FilePairs pairs = changed_code(sources);
-  std::string notes = drop_large_pairs(pairs);
+  std::string notes = drop_grid_results(pairs);
+  notes += drop_large_pairs(pairs);
   if (pairs.empty()) return notes;
   const auto temporary = attempt::TempFolder::make_at(attempt::TempFolder::plan());
   if (!temporary.ok()) return temporary.error();
