@@ -43,7 +43,8 @@ and plots the metrics.
 *--diff*
 	Instead of the table, print a unified diff from the first job's submitted directory
 	to the second one's, including uncommitted changes. It needs *git* or *diff*, and
-	fails if a job's input files have expired.
+	fails if a job's input files have expired. Files in a grid's result directories, such
+	as *0_lr=0.1*, are only counted.
 
 *--json*
 	Print one JSON object, described under JSON.
@@ -114,6 +115,11 @@ The file is a JSON object, a JSON array of objects, JSON Lines, or CSV with a he
 last record counts. Up to eight final records with the same *step* are combined, because
 some loggers write training and validation metrics separately. Nested keys are joined by
 dots. Null and empty cells are missing values.
+
+A CSV file with a *step* column may have several kinds of rows that fill different columns,
+as Lightning's does. The newest row of each kind then supplies the metrics that the last step
+lacks, with a warning. gpl searches at most the last 1,000 rows, and in a large file the last
+MiB. A row that only lacks cells of an earlier row replaces it, because they may stand for NaN.
 
 TABLES in *gpl*(1) lists the accepted dialects. An incomplete last record is skipped. A CSV
 row without a line end counts only if the run has succeeded, and causes a warning.

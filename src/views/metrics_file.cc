@@ -22,6 +22,8 @@ constexpr std::uint64_t max_whole_file_bytes = 16U << 20U;
 constexpr std::size_t max_metric_record_bytes = 32U << 10U;
 constexpr std::size_t max_metric_text_bytes = 200;
 constexpr std::size_t max_merged_records = 8;
+constexpr std::size_t max_sparse_records = 1000;
+constexpr std::ptrdiff_t max_metrics_notes = 3;
 
 const TableField* find_step(const Table& table, const TableRecord& record) {
   for (const TableField& field : record.fields)
@@ -40,6 +42,70 @@ std::size_t start_of_last_step(const Table& table) {
     if (earlier == nullptr || earlier->text != step->text) break;
   }
   return first;
+}
+
+struct EarlierValues {
+  std::vector<TableField> fields = {};
+  std::size_t first_searched = 0;  ///< the position of the earliest record that was needed
+};
+
+/// Lightning's CSV has rows for training, validation and testing, each with the others' cells
+/// empty. Finds values for the empty cells of the last step in the newest row of each other kind.
+/// Requires a record.
+EarlierValues find_earlier_values(const Table& table) {
+  const std::size_t last_step = start_of_last_step(table);
+  EarlierValues found{.first_searched = last_step};
+  if (find_step(table, table.records.back()) == nullptr) return found;
+  std::set<std::size_t> missing;
+  for (const TableField& field : table.records.back().fields)
+    if (field.is_null && field.text.empty()) missing.insert(field.column);
+  std::set<std::vector<std::size_t>> later_kinds;
+  const std::size_t total = table.records.size();
+  for (std::size_t i = total; !missing.empty() && i-- > 0 && total - i <= max_sparse_records;) {
+    found.first_searched = std::min(i, last_step);
+    std::vector<std::size_t> kind;
+    std::vector<TableField> values;
+    for (const TableField& field : table.records[i].fields) {
+      if (field.is_null) continue;
+      kind.push_back(field.column);
+      if (missing.erase(field.column) > 0) values.push_back(field);
+    }
+    // pandas writes NaN as an empty cell. A run that diverged must not keep its last good value.
+    const auto supersedes = [&](const auto& later) { return std::ranges::includes(kind, later); };
+    if (i < last_step && !values.empty() && std::ranges::none_of(later_kinds, supersedes))
+      found.fields.insert(found.fields.end(), values.begin(), values.end());
+    later_kinds.insert(std::move(kind));
+  }
+  return found;
+}
+
+/// Fills the last record's empty cells, and adds a note. Requires a record.
+void add_earlier_values(Table& table) {
+  const EarlierValues earlier = find_earlier_values(table);
+  if (earlier.fields.empty()) return;
+  // A CSV record has a field for each column up to its last one.
+  for (const TableField& field : earlier.fields) table.records.back().fields[field.column] = field;
+  table.notes.push_back("metrics that the last step lacks, such as " +
+                        in_quotes(table.columns[earlier.fields.front().column]) +
+                        ", are from earlier steps");
+}
+
+/// Adds notes on a title or a summary that has as many cells as a record. Requires a record.
+void note_doubtful_rows(Table& table) {
+  if (table.records.size() < 2) return;
+  const auto is_number = [](const TableField& field) {
+    return table_number(field.text).has_value();
+  };
+  const std::vector<TableField>& first = table.records.front().fields;
+  const std::vector<TableField>& last = table.records.back().fields;
+  if (first.size() == table.columns.size() && std::ranges::none_of(first, is_number) &&
+      std::ranges::none_of(first, &TableField::is_null) && std::ranges::any_of(last, is_number))
+    table.notes.emplace_back(
+        "the first record has no numbers. If it is the header, put an empty row above it");
+  if (first[0].column == last[0].column && is_number(first[0]) && !last[0].is_null &&
+      !is_number(last[0]))
+    table.notes.push_back("the last record starts with " + in_quotes(last[0].text) +
+                          " instead of a number, and may be a summary");
 }
 
 std::string_view through_last_line_end(std::string_view text) {
@@ -119,6 +185,13 @@ std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t cou
   Table& table = read.value();
   const std::size_t first = start_of_last_step(table);
   if (first == 0 || table.records[first - 1].line <= lines_before_tail) return std::nullopt;
+  if (count == 2 &&
+      table.records[find_earlier_values(table).first_searched].line <= lines_before_tail) {
+    if (window_bytes < max_window_bytes) return std::nullopt;
+    // A record before the gap may not be the newest of its kind.
+    std::erase_if(table.records,
+                  [&](const TableRecord& record) { return record.line <= lines_before_tail; });
+  }
   // The notes have the line numbers of the excerpt.
   if (!table.notes.empty()) table.notes = {"some lines were skipped or converted"};
   return std::move(table);
@@ -171,13 +244,20 @@ wire::TaskMetrics unreadable_metrics(const MetricsSource& source, const std::str
 }  // namespace
 
 wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points) {
-  const Result<Table> read = read_needed_records(source, points);
+  Result<Table> read = read_needed_records(source, points);
   if (!read.ok()) return unreadable_metrics(source, read.error().message);
-  const Table& table = read.value();
+  Table& table = read.value();
+  if (points == 0 && !table.records.empty()) {
+    add_earlier_values(table);
+    note_doubtful_rows(table);
+  }
   wire::TaskMetrics metrics{.path = source.path};
-  if (!table.notes.empty()) metrics.note = source.path + ": " + table.notes.back();
   if (!table.records.empty() && ends_inside_number(source))
-    metrics.note = source.path + ": the last line has no line end, and may be incomplete";
+    table.notes.emplace_back("the last line has no line end, and may be incomplete");
+  const auto shown = std::min(std::ssize(table.notes), max_metrics_notes);
+  if (shown > 0)
+    metrics.note =
+        source.path + ": " + joined({table.notes.end() - shown, table.notes.end()}, "; ");
   const std::size_t total = table.records.size();
   const std::size_t count = std::min<std::size_t>(std::max(points, 1U), total);
   for (std::size_t i = 0; i < count; ++i) {

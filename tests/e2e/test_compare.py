@@ -184,6 +184,37 @@ class TestInOneCluster:
         assert [run["metrics"] for run in table["runs"]] == [{"step": 2, "loss": 0.25}] * len(contents)
         assert any("no line end" in warning for warning in table["warnings"])
 
+    def test_sparse_rows_supply_their_newest_values_but_hide_no_divergence(self, node):
+        start = "step,loss,train,test\n1,9,,\n"
+        train, validation = "2,,7,\n", "3,0.25,,\n"
+        job = with_files(node, [start + validation + "4,,,1\n", start + train * 9000 + validation + train * 900,
+                                start + train * 9000 + validation + train * 9000, start + "4,,,\n" + train,
+                                "step,loss,lr\n1,0.1,1\n2,,1\n"])
+        table = compare(node, job, "--metrics", "m")
+        assert losses(table) == [0.25, 0.25, None, None, None]
+        assert "from earlier steps" in table["warnings"][0]
+
+    def test_doubtful_rows_and_numbers_are_named(self, node):
+        causes = {"Run 3, adam\nstep,loss\n1,0.5\n": "If it is the header", "step,loss\n1,0.5\nMean,0.7": "a summary",
+                  "loss;lr\n1.234;0,5": "thousands separators", '{"loss": 1}\n{"event": "end"}': "include 'event'"}
+        job = with_files(node, list(causes))
+        for task, cause in enumerate(causes.values()):
+            assert cause in node("compare", f"{job}.{task}", *BY_LOSS, text=True).stderr
+
+    def test_the_diff_only_counts_the_results_of_an_earlier_grid(self, node):
+        before = finish(node, "--grid", "x=1,2", "--", "sh", "-c", "echo {x} > m")
+        node("get", before, check=True)
+        (node.place.work / "1_prepare.py").write_text("new\n")
+        diff = node("compare", "--diff", before, finish(node, "--", "true"), text=True).stdout
+        assert "+new" in diff and diff.count("+++") == 1 and "Not shown: 2 changed files" in diff
+        (node.place.work / ".gplignore").write_text("/[0-9]*_*=*/\n")
+        assert b"x=" not in node("compare", "--diff", before, finish(node, "--", "true"), check=True).stdout
+
+    def test_ls_names_the_node_of_each_file(self, node):
+        job = finish(node, "--nodes", 2, "--", "touch", "m")
+        rows = node("ls", job, text=True).stdout.splitlines()
+        assert [row.split()[0] for row in rows] == ["TASK", f"{job}.0", f"{job}.1"]
+
     def test_an_unusable_file_fails_the_command_with_its_cause(self, node):
         causes = {"": "no complete record", '{"loss": 0.': "no complete record", "{'loss': 1}": "double quotes",
                   "step,loss\n1,0,5\n": "decimal comma", "PK\x03\x04": "workbook", '{"acc": 1}': "no value for loss",

@@ -114,12 +114,19 @@ const ComparisonColumn* find_sort_column(const Comparison& table, const std::str
 std::string format_unknown_column(const Comparison& table, const ComparisonOptions& options) {
   std::vector<std::string> names(table.columns.size());
   std::ranges::transform(table.columns, names.begin(), &ComparisonColumn::name);
+  constexpr std::size_t max_named_metrics = 5;
+  std::vector<std::string> metrics;
+  for (const ComparisonColumn& column : table.columns)
+    if (column.kind == ComparisonColumn::Kind::metric && metrics.size() < max_named_metrics)
+      metrics.push_back(in_quotes(column.key));
   std::string message =
       "the rows are not sorted: no run has a value for " + in_quotes(options.sort);
   if (const std::optional<std::string> similar = nearest(options.sort, names))
     message += ". Did you mean " + in_quotes(*similar) + "?";
   else if (options.metrics.empty())
     message += ". A metric needs --metrics FILE";
+  else if (!metrics.empty())
+    message += ". Only a file's last record counts. Its metrics include " + in_words(metrics);
   return message;
 }
 
