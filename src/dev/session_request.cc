@@ -1,4 +1,5 @@
 #include "gpl/dev/session_request.h"
+#include "gpl/client/job_grid.h"
 
 #include <algorithm>
 #include <cstdlib>
@@ -154,7 +155,10 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   const Result<wire::Submitted> submitted = peer.ask_for<wire::Submitted>(request);
   if (!submitted.ok()) return submitted.error();
 
-  voice.say("job " + given.rest.back() + " ran: " + shell_words(shortened(old.spec.command)) +
+  std::vector<std::string> command = old.spec.command;
+  if (const auto grid = client::find_grid(peer, origin.job.id); grid && origin.tasks)
+    command = task_command(command, task_values(*grid, origin.tasks->first)).value_or(command);
+  voice.say("job " + given.rest.back() + " ran: " + shell_words(shortened(command)) +
             (job.has_lines ? " \"$GPL_TASK_LINE\"" : ""));
   if (job.checkpoint && !*job.checkpoint->resumes)
     voice.complain("warning: " + name_of_job(origin.job.id) + " has no saved checkpoint");

@@ -214,11 +214,13 @@ class TestInOneCluster:
         job = finish(node, "--nodes", 2, "--", "touch", "m")
         rows = node("ls", job, text=True).stdout.splitlines()
         assert [row.split()[0] for row in rows] == ["TASK", f"{job}.0", f"{job}.1"]
+        assert [run["task"] for run in compare(node, job, f"{job}.1")["runs"]] == [0, 1]
 
     def test_an_unusable_file_fails_the_command_with_its_cause(self, node):
         causes = {"": "no complete record", '{"loss": 0.': "no complete record", "{'loss': 1}": "double quotes",
                   "step,loss\n1,0,5\n": "decimal comma", "PK\x03\x04": "workbook", '{"acc": 1}': "no value for loss",
-                  **{"step,loss\n" + "1,0.5\n" * rows + "loss,step\n" + "0.5,2\n" * rows: "second header" for rows in (1, 9000)},
+                  **{"step,loss\n" + "1,0.5\n" * rows + "loss,step\n" + "0.5,2\n" * rows: "second header"
+                     for rows in (1, 9000)},
                   '{"loss": "tensor(0.1)"}': "not a number"}
         job = with_files(node, ['{"loss": 1}', *causes])
         good, *bad = sorted(compare(node, job, *BY_LOSS, code=1)["runs"], key=lambda run: run["task"])

@@ -125,6 +125,14 @@ def test_from_opens_the_failed_task_with_its_old_files_and_its_checkpoint(laptop
         assert session("cat a") == "fixed"
 
 
+def test_from_has_the_values_of_a_grid_task(laptop):
+    job = ok(laptop, "submit", "--grid", "x=good,bad", "--", "test", "{x}", "=", "good")
+    refused(laptop, "wait", job)
+    assert "ran: test bad" in laptop("dev", "--from", job, text=True).stderr
+    with Session(laptop) as session:
+        assert session("echo $GPL_GRID_X") == "bad"
+
+
 def test_get_keeps_a_local_edit_that_a_session_from_an_older_job_never_had(laptop):
     job = ok(laptop, "submit", "--", "false")
     refused(laptop, "wait", job)

@@ -75,12 +75,25 @@ Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobsAndR
   const std::string metrics = call.options.last("metrics");
   Result<std::vector<client::ComparedRun>> runs = std::vector<client::ComparedRun>();
   if (!selected.jobs.empty()) {
+    // A whole job absorbs its tasks in the selection, but a distributed one means only node 0.
+    std::vector<client::ChosenJob> jobs = selected.jobs;
+    if (std::ranges::any_of(jobs, [](const client::ChosenJob& each) {
+          return !each.tasks && each.job.description && is_gang(*each.job.description);
+        }))
+      for (const std::string& word : call.options.rest)
+        for (const std::string_view part : split(word, ',')) {
+          if (part.find('.') == std::string_view::npos) continue;
+          const auto nodes =
+              client::choose_jobs(*call.session, {std::string(part)},
+                                  {.everyone = call.options.has("everyone"), .details = true});
+          if (nodes.ok()) jobs.insert(jobs.end(), nodes.value().begin(), nodes.value().end());
+        }
     bool is_done = false;
     client::RunCollector collector(*call.session, metrics, 0, [&](auto collected) {
       runs = std::move(collected);
       is_done = true;
     });
-    collector.start(selected.jobs);
+    collector.start(jobs);
     if (Status waited = call.session->run_until([&] { return is_done; }); !waited.ok())
       return std::move(waited).error();
   }

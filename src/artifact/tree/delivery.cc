@@ -152,8 +152,8 @@ class Delivery {
 
  private:
   posix::Fd open_entry(const Entry& entry) const {
-    return posix::Fd(posix::open_job_path(from_.get(), entry.path,
-                                          O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+    return posix::open_job_path(from_.get(), entry.path,
+                                O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   }
 
   static Status refuse_parent() {
