@@ -129,7 +129,7 @@ def test_from_has_the_values_of_a_grid_task(laptop):
     job = ok(laptop, "submit", "--grid", "x=good,bad", "--", "test", "{x}", "=", "good")
     refused(laptop, "wait", job)
     assert "ran: test bad" in laptop("dev", "--from", job, text=True).stderr
-    with Session(laptop) as session:
+    with Session(laptop, "--from", job) as session:
         assert session("echo $GPL_GRID_X") == "bad"
 
 
