@@ -1539,6 +1539,10 @@ queued. For value, raised and lost, the number identifies the call. For taken, i
 ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object that says
 whether calls may be _packed_ and _streamed_. Queued lets *submit* return before the job is taken.
 
+The hello's _level_ is the highest feature level that the binary, the cluster and every keeper
+support. It is absent before gpl 0.3.0. A request that _requires_ level 4 names the feature,
+and its job has the field _has newer calls_, which keeps it from earlier keepers.
+
 # GANGS
 
 The nodes of a gang connect to node 0 with the same handshake that peers use. Each peer
@@ -1649,7 +1653,7 @@ builds for@4)
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
 batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
-sealed@4, is session@4, worker data...?@4, python path?@4)
+sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4)
 	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,

@@ -92,8 +92,12 @@ FunctionCalls::Told package_events(PackageChannel& channel, std::uint64_t id) {
 }
 
 void greet_package(PackageChannel& channel, bool has_cluster, client::CallFormats formats) {
-  channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0,
-               Json{{"packed", formats.packed}, {"streamed", formats.streamed}}.dump());
+  const FeatureLevel older = formats.packed ? decltype(JobSpec::call_format)::added_in : 1;
+  const FeatureLevel level =
+      !has_cluster || formats.streamed ? decltype(JobSpec::has_newer_calls)::added_in : older;
+  channel.send(
+      0, PackageEvent::hello, has_cluster ? 1 : 0,
+      Json{{"packed", formats.packed}, {"streamed", formats.streamed}, {"level", level}}.dump());
   channel.flush();
 }
 
@@ -236,6 +240,7 @@ class PackageServer {
     if (records.size() < 3) return wait(id, prepared.value());
     client::SubmissionRequest job = *prepared.value();
     job.job.spec.command = {asked.at("name").get<std::string>()};
+    *job.job.spec.has_newer_calls = asked.contains("requires");
     if (asked.at("only_now") && !fits_now(job.job.requirement)) {
       channel_.send(id, PackageEvent::busy);
       return success();

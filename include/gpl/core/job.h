@@ -140,6 +140,8 @@ struct JobSpec {
   Since<4, Boxed<std::vector<WorkerData>>> worker_data = {};
   /// For each entry of PYTHONPATH in `env`, its copy in the job's directory. See gpl-protocol(7).
   Hint<4, Boxed<std::string>> python_path = {};
+  /// Its calls use a feature that the runners of earlier keepers would ignore. Requires `calls`.
+  Since<4, bool> has_newer_calls = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

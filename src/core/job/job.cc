@@ -454,7 +454,7 @@ Status validate(const JobDescription& job) {
     return invalid_description("function: inline calls are limited to " +
                                std::to_string(most_inline_calls_bytes) +
                                " bytes and cannot be combined with --stdin or --each-line");
-  if (*job.spec.call_format != CallFormat::plain && !job.spec.calls)
+  if ((*job.spec.call_format != CallFormat::plain || *job.spec.has_newer_calls) && !job.spec.calls)
     return invalid_description("function: a call format requires calls");
   if (is_actor(job.spec) && is_spread(job))
     return invalid_description("actor: the job must have a single task");
@@ -560,7 +560,7 @@ Status validate_gpu_idle_limit(Duration limit) {
 
 JobDescription abridged(const JobDescription& job) {
   static_assert(
-      job_field_count == 70,
+      job_field_count == 71,
       "a job has a new field. Decide whether abridged() keeps it for an ended job, "
       "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
       "notification_for() in notification_jobs.cc and build_for() in build_jobs.cc pass it on");

@@ -59,6 +59,8 @@ class _Submission:
         self.records = records or [_pickling.dumps(function, "the class" if is_actor else "the function"),
                                    *self.writer.records(arguments)]
         self.link = link or _link.link_for(options, is_actor)
+        if "requires" in extra:
+            self.link.require(extra["requires"])
         if self.writer.needs_packing and not self.link.packs and not is_actor:
             self.writer = _arguments.Writer(packs=False)
             self.records[1:] = self.writer.records(arguments)
@@ -140,6 +142,7 @@ def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Argume
     """Submit a job with the files as they are now, or raise the cluster's refusal.
 
     `records` are the function and the arguments, if they are serialized already. `extra` is added to the request.
+    Its key `requires` names a feature of gpl 0.3.0 that the job uses. An older binary or cluster is then an Error.
     """
     if _program.loading:
         raise Error(f"{_program.loading} makes a remote call at import time. Move the call under "

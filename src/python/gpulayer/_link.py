@@ -85,8 +85,19 @@ class Link:
                          name="gpulayer", daemon=True).start()
         self.has_cluster, formats = greeted.result()
         self.packs, self.streams = formats["packed"], formats.get("streamed", False)
+        self.level = formats.get("level", 0)  # the feature level of the binary, the cluster and every keeper
         self.variables = variables
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
+
+    def require(self, feature: str) -> None:
+        """Raise an Error unless the binary and every machine support this feature of gpl 0.3.0, such as "spawn()"."""
+        if self.level >= 4:
+            return
+        self.abandon()
+        if not self.level:
+            raise Error(f"{feature} requires gpl 0.3.0 or newer, but {self.process.args[0]} is older. Upgrade it")
+        raise Error(f"{feature} requires gpl 0.3.0 or newer on every machine of the cluster. 'gpl peers' shows their "
+                    "versions. Upgrade them, and then restart this program")
 
     def _live(self, command, variables, greeted):
         """The process ends with the thread that has started it."""
