@@ -130,6 +130,8 @@ struct Allocation {
   Hint<4, std::uint64_t> unified_bytes = {};
   /// The peer has refused the job before, and no other peer could run it. A new refusal is final.
   Hint<4, bool> is_last_resort = {};
+  /// A nested call that runs on the CPUs of callers, so the peer's load may exceed its offer.
+  Hint<4, bool> borrows_cpus = {};
 
   std::uint64_t host_bytes() const {
     return memory_bytes + std::min(*unified_bytes, ~memory_bytes);  // saturates

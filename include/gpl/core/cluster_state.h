@@ -158,6 +158,8 @@ struct JobRecord {
   /// The distinct setups of its attempts, in order of first use. Read ClusterState::run_record.
   Hint<4, std::vector<AttemptSetup>> setups = {};
   Hint<4, Boxed<PackageRecord>> packages = {};
+  /// A nested call for which its caller is waiting without a timeout.
+  Hint<4, bool> is_awaited = {};
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.
@@ -382,6 +384,18 @@ inline constexpr std::size_t most_places_counted = 10'000;
 /// So many jobs are looked at in one turn of a peer's loop.
 inline constexpr std::size_t jobs_a_step = 500;
 
+/// A task that has made function calls.
+struct CallingTask {
+  JobId job;
+  TaskId task;
+  friend auto operator<=>(const CallingTask&, const CallingTask&) = default;
+};
+/// The function calls of one task that have not ended.
+struct NestedCalls {
+  std::set<JobId> all;      ///< never empty
+  std::set<JobId> awaited;  ///< the task is blocked until one of these makes progress
+};
+
 struct State;
 
 /// The replicated state machine: jobs, placings, peers. Deterministic: the same commands in the
@@ -444,6 +458,8 @@ class ClusterState {
   /// Whether the job may be unable to end until another job gets a GPU: one that it submitted, a
   /// service that it uses, or anything that those wait for. Requires a known job.
   bool waits_for_gpu_job(JobId id) const;
+  /// The calling tasks may have ended.
+  const std::map<CallingTask, NestedCalls>& nested_calls() const;
   /// How many more placings the limit of its array leaves the job.
   std::uint64_t placings_left(JobId id) const;
   /// When the first of its tasks that wait may be placed: in the past, mostly.

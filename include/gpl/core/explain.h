@@ -64,6 +64,8 @@ struct Explanation {
   std::string nearest;  ///< "lab2 could run it if jax >=0.4.30 (it has 0.4.26)"; "" none
   Hint<3, std::uint64_t> started_tasks = {};  ///< tasks of a waiting array that are assigned
   Hint<3, JobReason> reason = {};             ///< why a submitted job waits
+  /// A nested call that can never start, and that its caller should cancel to end the deadlock.
+  Hint<4, bool> is_deadlocked = {};
 };
 
 /// Returns the headline without its leading "VERDICT: ", for use as an error message.

@@ -342,6 +342,7 @@ struct JobChange {
   // Only for a held job with GPUs, of which no task is assigned:
   Since<4, std::optional<int>> gpus = {};
   Since<4, std::optional<std::uint64_t>> gpu_memory_bytes = {};
+  Since<4, std::optional<bool>> is_awaited = {};  ///< see JobRecord; excludes any other change
 
   friend bool operator==(const JobChange&, const JobChange&) = default;
 };
@@ -383,6 +384,7 @@ struct JobDescription {
   Since<4, std::optional<Duration>> gpu_idle_limit = {};
   /// Set in a job that builds the locked environment of this other job; never by a client.
   Since<4, JobId> builds_for = {};
+  Hint<4, TaskId> parent_task = {};  ///< the task of `parent` that made this function call
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

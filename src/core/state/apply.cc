@@ -405,8 +405,23 @@ static Status change_resources(const JobRecord& record, const JobChange& change,
   return success();
 }
 
+static Status set_awaited(State& state, JobId id, JobChange change, Effect& effect) {
+  if (Status live = check_live(state, id); !live.ok()) return live;
+  const bool is_awaited = std::exchange(*change.is_awaited, std::nullopt).value_or(false);
+  if (change != JobChange{} || !caller_of(*state.jobs.find(id)))
+    return Error{Code::invalid,
+                 "only a nested call can be marked as awaited, with no other change"};
+  effect.changed = *state.jobs.find(id)->is_awaited != is_awaited;
+  if (!effect.changed) return success();
+  state.jobs.write(id).is_awaited = is_awaited;
+  state.index.index_call(*state.jobs.find(id));
+  return success();
+}
+
 Status apply(State& state, const command::Modify& modify, Effect& effect) {
-  const auto& [priority, limit, name, replicas, task_limit, gpus, gpu_memory] = modify.change;
+  const auto& [priority, limit, name, replicas, task_limit, gpus, gpu_memory, awaited] =
+      modify.change;
+  if (*awaited) return set_awaited(state, modify.job, modify.change, effect);
   const JobRecord* record = state.jobs.find(modify.job);
   const bool renames_ended = record != nullptr && record->has_ended() && name &&
                              modify.change == JobChange{{}, {}, name} &&

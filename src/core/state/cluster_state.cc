@@ -269,6 +269,10 @@ bool ClusterState::waits_for_gpu_job(JobId id) const {
   return false;
 }
 
+const std::map<CallingTask, NestedCalls>& ClusterState::nested_calls() const {
+  return state_->index.nested_calls;
+}
+
 std::uint64_t ClusterState::placings_left(JobId id) const {
   const JobRecord* job = find_job(id);
   if (job == nullptr) return 0;
@@ -600,7 +604,8 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.refused_by, job.gang, job.checkpoints, job.end_number, job.is_abridged,
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
-                    job.input_copies, job.full_peers, job.builds, job.setups, job.packages);
+                    job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
+                    job.is_awaited);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

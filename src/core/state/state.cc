@@ -73,6 +73,26 @@ void StateIndex::add_live(const JobRecord& job) {
   // The number may come from another cluster, and name a job that does not exist yet.
   if (const JobId parent = *job.description->parent; parent != JobId{} && parent < job.id)
     children.emplace(parent, job.id);
+  index_call(job);
+}
+
+std::optional<CallingTask> caller_of(const JobRecord& job) {
+  const JobDescription& call = *job.description;
+  if (!call.spec.calls || call.parent.is_default() || *call.parent >= job.id || is_gang(call) ||
+      is_service(call))
+    return std::nullopt;
+  return CallingTask{*call.parent, *call.parent_task};
+}
+
+void StateIndex::index_call(const JobRecord& job) {
+  const std::optional<CallingTask> caller = caller_of(job);
+  if (!caller) return;
+  NestedCalls& calls = nested_calls[*caller];
+  calls.all.insert(job.id);
+  if (*job.is_awaited)
+    calls.awaited.insert(job.id);
+  else
+    calls.awaited.erase(job.id);
 }
 
 void StateIndex::end(const JobRecord& job) {
@@ -83,6 +103,12 @@ void StateIndex::end(const JobRecord& job) {
     task_dependents.erase({dependency.job, job.id});
   }
   children.erase({*job.description->parent, job.id});
+  if (const std::optional<CallingTask> caller = caller_of(job)) {
+    NestedCalls& calls = nested_calls[*caller];
+    calls.all.erase(job.id);
+    calls.awaited.erase(job.id);
+    if (calls.all.empty()) nested_calls.erase(*caller);
+  }
   take_from_queue(job);
   ends.emplace(job.end_number, job.id);
 }

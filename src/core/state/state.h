@@ -153,6 +153,7 @@ struct StateIndex {
   std::set<std::pair<JobId, JobId>> task_dependents;  ///< those among them with After::each
   std::set<std::pair<JobId, JobId>>
       children;  ///< (job, a later one that it submitted and that lives)
+  std::map<CallingTask, NestedCalls> nested_calls;
   // Of placings.
   std::set<AttemptId> preemptible;
   std::set<std::pair<JobId, AttemptId>> by_job;
@@ -172,6 +173,8 @@ struct StateIndex {
   void add_live(const JobRecord& job);
   /// It has ended.
   void end(const JobRecord& job);
+  /// Updates `nested_calls` for a job that has not ended.
+  void index_call(const JobRecord& job);
   void add_to_queue(const JobRecord& job);
   void take_from_queue(const JobRecord& job);
   /// Has the job reconciled at the end of the command, if it is a service.
@@ -197,6 +200,8 @@ void for_each_of(const std::set<std::pair<A, B>>& pairs, const A& first, F&& f) 
 struct State;
 
 QueuePlace place_of(const JobRecord& job);
+/// Returns the task that submitted the job, if the job is a nested function call.
+std::optional<CallingTask> caller_of(const JobRecord& job);
 
 /// How many placings of the job there are.
 std::uint64_t count_placings(const State& state, JobId job);
