@@ -233,7 +233,7 @@ class Replica:
 
     def _on_job_answer(self, _: int, kind: int, data: Any) -> None:
         """The job's one call is the constructor. It has an answer if that fails, and when the actor ends."""
-        self._end = kind, data
+        self._end = self._end or (kind, data)
 
     def _cause_of_end(self) -> BaseException:
         assert self._end
@@ -301,6 +301,10 @@ class Replica:
             hello = json.loads(data)
             with group.changed:
                 if self._identity not in ("", hello["identity"]):
+                    if not self._restarts:  # A cluster before gpl 0.3.0 runs a preempted or lost actor again.
+                        self._end = FAILED, ActorError(f"the actor {group.name} has died: its worker stopped it or was "
+                                                       "lost. Pass restarts=N to have it rebuilt")
+                        return self.cancel()
                     _warn(f"the actor {group.name} has died and was rebuilt. Its earlier state is lost")
                     self._lose_instance(ActorError(f"the actor {group.name} died during this call, which was not "
                                                    "repeated. The actor has been rebuilt"))
