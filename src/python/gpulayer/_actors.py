@@ -74,11 +74,12 @@ class ActorMethod:
         return future
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False,
-            timeout: float | None = None) -> Iterator[Any]:
+            timeout: float | None = None, kwargs: Mapping[str, Any] | None = None) -> Iterator[Any]:
         """Queue a call for each element, for all replicas, and return an iterator of the results in input order.
 
         Closing the iterator or an exception cancels the remaining calls. With `return_exceptions`, exceptions are
-        yielded instead of raised. `timeout` is in seconds, for the whole map.
+        yielded instead of raised. `timeout` is in seconds, for the whole map. Every call gets the keyword
+        arguments `kwargs`.
         """
         answers: queue.SimpleQueue[tuple[int, int, Any]] = queue.SimpleQueue()
         unanswered: dict[int, MethodCall] = {}
@@ -87,8 +88,8 @@ class ActorMethod:
         def answer(index: int, kind: int, data: Any) -> None:
             del unanswered[index]
             answers.put((index, kind, data))
-        for index, args in enumerate(zip(*iterables)):
-            unanswered[index] = self._call(args, {}, functools.partial(answer, index), is_of_map=True)
+        for index, (args, constants) in enumerate(_arguments.of_map(iterables, kwargs)):
+            unanswered[index] = self._call(args, constants, functools.partial(answer, index), is_of_map=True)
         count, calls = len(unanswered), list(unanswered.values())
         replicas.add(calls)
         _futures.avoid_deadlock(future for call in calls for future in call.writer.futures)

@@ -6,11 +6,12 @@ from __future__ import annotations
 
 import concurrent.futures
 import itertools
+import operator
 import os
 import pickle
 import sys
 import warnings
-from typing import Any, Callable, Mapping, NoReturn, Sequence, Union
+from typing import Any, Callable, Dict, Iterator, Mapping, NoReturn, Sequence, Union
 
 from . import _pickling, _segments, _values
 from ._errors import Error, SerializationError
@@ -19,6 +20,7 @@ from ._futures import Future, Stored, avoid_deadlock
 Part = Union[bytes, str]
 
 _MAX_INLINE_BYTES = 64 << 10
+_MAX_REPEATED_BYTES = 4 << 10  # A larger constant of a map gets a file.
 _MAX_STORED_INPUTS = 100  # of one job
 
 
@@ -44,14 +46,50 @@ class _Raises:
         return _raise, (self.error if _pickling.dumps_exception(self.error) else Error(repr(self.error)),)
 
 
+class _Reduced:
+    """Is pickled as the given result of `__reduce__`."""
+
+    def __init__(self, *reduced: Any) -> None:
+        self.reduced = reduced
+
+    def __reduce__(self) -> Any:
+        return self.reduced
+
+
+def _are_independent(parts: Mapping[Any, tuple[Part, Mapping[int, Any]]]) -> bool:
+    return all(one[1].keys().isdisjoint(other[1].keys()) for one, other in itertools.combinations(parts.values(), 2))
+
+
+class Constants(Dict[str, Any]):
+    """The keyword arguments of all calls of a map, serialized once. A Writer takes them as a call's kwargs."""
+
+    def __init__(self, kwargs: Mapping[str, Any]) -> None:
+        if not isinstance(kwargs, Mapping) or not all(isinstance(name, str) for name in kwargs):
+            raise TypeError("kwargs must be a dict whose keys are parameter names")
+        super().__init__(kwargs)
+        self.writer = Writer(max_inline_bytes=_MAX_REPEATED_BYTES)
+        parts = {name: self.writer._part(value, f"argument {name!r}", True) for name, value in self.items()}
+        self.parts = {name: part for name, (part, _) in parts.items()}
+        self.mutable = {key: thing for _, mutable in parts.values() for key, thing in mutable.items()}
+        self.joined: Part | None = None  # all of them, if they refer to each other
+        if not _are_independent(parts):
+            self.writer.segments.clear()
+            self.joined = self.writer._part(dict(self), "the arguments")[0]
+
+
+def of_map(iterables: Sequence[Any], kwargs: Mapping[str, Any] | None) -> Iterator[tuple[Any, Mapping[str, Any]]]:
+    """Return the positional and keyword arguments of each call."""
+    return zip(zip(*iterables), itertools.repeat({} if kwargs is None else Constants(kwargs)))
+
+
 class Writer:
     """Serializes the arguments of one job, or of one use of an actor's method. It owns their files.
 
     Without `packs`, the records are those of gpl 0.1.0, and it waits for each Future among the arguments.
     """
 
-    def __init__(self, packs: bool = True) -> None:
-        self._packs = packs
+    def __init__(self, packs: bool = True, max_inline_bytes: int = _MAX_INLINE_BYTES) -> None:
+        self._packs, self._max_inline_bytes = packs, max_inline_bytes
         self._large: dict[int, tuple[str, Mapping[int, Any], Any]] = {}  # by the value's id
         self._positions: dict[int, int] = {}  # in `futures`, by id
         self.segments: dict[str, _segments.Segment] = {}  # by name
@@ -77,7 +115,7 @@ class Writer:
         if id(value) not in self._large:
             serialized = _values.Serialized(value, what, self._packs, reduce=self._reduce, finds_mutable=has_company)
             self.needs_packing |= serialized.has_buffers
-            if serialized.size < _MAX_INLINE_BYTES:
+            if serialized.size < self._max_inline_bytes:
                 return b"".join(serialized.pieces), serialized.mutable
             try:
                 segment = _segments.store(serialized.pieces)
@@ -95,11 +133,33 @@ class Writer:
         finally:
             self._large.clear()
 
+    def _record_with(self, constants: Constants, values: dict[int | str, Any]) -> bytes | None:
+        """Return None if an input shares an object with them. All calls of a Writer must have the same constants."""
+        shared = constants.writer
+        if not self.futures:
+            self.futures, self._positions = list(shared.futures), dict(shared._positions)
+        parts = {name: self._part(value, f"argument {name!r}", True) for name, value in values.items()}
+        if not _are_independent({**parts, "": (b"", constants.mutable)}):
+            return None
+        self.segments.update(shared.segments)
+        self.needs_packing |= shared.needs_packing or constants.joined is not None
+        if constants.joined is None:
+            return pickle.dumps({**{name: part for name, (part, _) in parts.items()}, **constants.parts},
+                                _pickling.PROTOCOL)
+
+        # This loads the constants' dict and adds the inputs to it, using only what the runner of 0.2.0 has.
+        def loaded(part: Part, *rest: Any) -> _Reduced:
+            return _Reduced(operator.methodcaller("_load", part), (_Reduced(getattr, (Reader, "current")),), *rest)
+        merged = loaded(constants.joined, None, None, ((name, loaded(part)) for name, (part, _) in parts.items()))
+        return pickle.dumps(pickle.dumps(merged, _pickling.PROTOCOL), _pickling.PROTOCOL)
+
     def _record(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
         values: dict[int | str, Any] = dict(enumerate(args, 1))
+        if isinstance(kwargs, Constants) and self._packs and (record := self._record_with(kwargs, values)):
+            return record
         values.update(kwargs.items())
         parts = {name: self._part(value, f"argument {name!r}", len(values) > 1) for name, value in values.items()}
-        if all(one[1].keys().isdisjoint(other[1].keys()) for one, other in itertools.combinations(parts.values(), 2)):
+        if _are_independent(parts):
             return pickle.dumps({name: part for name, (part, _) in parts.items()}, _pickling.PROTOCOL)
         # A model and its optimizer, for example, must stay connected.
         return pickle.dumps(self._part(values, "the arguments")[0], _pickling.PROTOCOL)

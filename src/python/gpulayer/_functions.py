@@ -9,7 +9,7 @@ import sys
 import time
 from typing import Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar, overload
 
-from . import _coalescing, _futures, _jobs, _pickling, _program
+from . import _arguments, _coalescing, _futures, _jobs, _pickling, _program
 from ._errors import SerializationError
 from ._futures import Future
 
@@ -157,14 +157,14 @@ class Function(Generic[T]):
         return shared or _future_of(self, self._options, args, kwargs)
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False, timeout: float | None = None,
-            chunksize: int = 0) -> Iterator[T]:
+            chunksize: int = 0, kwargs: Mapping[str, Any] | None = None) -> Iterator[T]:
         """Submit all calls at once and return an iterator of their results, in input order.
 
         Closing the iterator or an exception cancels the remaining calls. With `return_exceptions`, exceptions are
         yielded instead of raised. `timeout` is in seconds, for the whole map. `chunksize` is the number of calls
-        per task; 0 chooses it automatically.
+        per task; 0 chooses it automatically. Every call gets the keyword arguments `kwargs`.
         """
-        return _map(self, self._options, [(args, {}) for args in zip(*iterables)], return_exceptions, timeout, chunksize)
+        return _map(self, self._options, list(_arguments.of_map(iterables, kwargs)), return_exceptions, timeout, chunksize)
 
 
 class _BySource:
