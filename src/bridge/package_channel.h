@@ -10,7 +10,19 @@
 namespace gpl::bridge {
 
 /// The first three are those of client::FunctionCalls::Answer.
-enum class PackageEvent { value, raised, lost, printed, taken, ended, busy, hello, queued };
+enum class PackageEvent {
+  value,
+  raised,
+  lost,
+  printed,
+  taken,
+  ended,
+  busy,
+  hello,
+  queued,
+  lacks_values,
+  repeatable
+};
 
 /// Standard input and output of `gpl python --serve` (gpl-protocol(7), FUNCTIONS).
 class PackageChannel {

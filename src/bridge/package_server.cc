@@ -61,6 +61,18 @@ Result<client::SubmissionRequest> package_job(const Json& asked, jobspec::Surrou
   return request;
 }
 
+std::vector<JobId> job_numbers_in(const Json& asked, const char* key) {
+  std::vector<JobId> jobs;
+  for (const Json& number : asked.value(key, Json::array())) jobs.push_back(JobId{number});
+  return jobs;
+}
+
+/// How often a call may run again because its stored result is lost.
+std::uint32_t allowed_repeats(const JobDescription& job) {
+  const bool survives_loss = job.on_loss == OnLoss::retry || job.on_loss == OnLoss::restart;
+  return std::max(job.retries, survives_loss ? 1U : 0U);
+}
+
 /// `records` are the request, the function, and the arguments of each call.
 client::CallList package_calls(const Json& asked, std::vector<std::string> records,
                                const client::SubmissionRequest& job) {
@@ -73,8 +85,9 @@ client::CallList package_calls(const Json& asked, std::vector<std::string> recor
       asked.value("files", ""),
       asked.at("batch"),
       asked.value("segments", std::vector<std::string>())};
-  for (const Json& producer : asked.value("stored", Json::array()))
-    calls.values.push_back(JobId{producer});
+  calls.values = job_numbers_in(asked, "stored");
+  calls.sources = job_numbers_in(asked, "sources");
+  calls.is_detached = asked.value("detached", false);
   if (asked.value("packed", false)) calls.format = CallFormat::packed;
   if (asked.contains("stream")) calls.format = CallFormat::streamed;
   if (asked.contains("actor")) calls.format = CallFormat::actor;
@@ -180,6 +193,7 @@ class PackageServer {
     std::uint64_t actor = 0;  ///< the same for all replicas; 0 for a function
     std::unique_ptr<FunctionCalls> calls = {};
     JobId job = {};
+    client::PreparedCalls::Prepared repeatable = {};  ///< set if its value may be computed again
   };
 
   Status handle(std::vector<std::string> records) try {
@@ -195,6 +209,12 @@ class PackageServer {
       cancel(asked.at("cancel"));
     } else if (asked.contains("release")) {
       values_.release(JobId{asked.at("release")});
+    } else if (asked.contains("forget")) {
+      repeatable_.erase(asked.at("forget").get<std::uint64_t>());
+    } else if (asked.contains("resume")) {
+      if (const auto open = open_.find(asked.at("resume").get<std::uint64_t>());
+          open != open_.end())
+        open->second.calls->resume(job_numbers_in(asked, "sources"));
     } else if (Status begun = begin(asked, std::move(records)); !begun.ok()) {
       end(asked.at("id"), begun);
     }
@@ -231,6 +251,11 @@ class PackageServer {
     const std::uint64_t id = asked.at("id");
     const std::string key =
         Json::array({asked.at("folder"), asked.at("words"), asked.value("modules", Json())}).dump();
+    if (asked.contains("repeats")) {
+      const auto first = repeatable_.find(asked.at("repeats").get<std::uint64_t>());
+      if (first == repeatable_.end()) return Error{Code::not_found, "the call cannot be repeated"};
+      waiting_.emplace(id, first->second);
+    }
     const auto waited = waiting_.extract(id);
     if (!waited && asked.value("resumes", false)) return success();  // it was cancelled
     const auto prepared =
@@ -248,9 +273,13 @@ class PackageServer {
     client::CallList list = package_calls(asked, std::move(records), job);
     const bool has_files = !list.files.empty();
     OpenCalls& open = open_[id] = {key, asked.value("group", std::uint64_t{0})};
-    open.calls = std::make_unique<FunctionCalls>(
-        std::move(job), std::move(list),
-        events_of(id, asked.value("actor", ""), asked.value("stream", "")), voice_);
+    if (asked.value("repeatable", false) && allowed_repeats(job.job) > 0)
+      open.repeatable = prepared.value();
+    FunctionCalls::Told events = events_of(id, asked.value("actor", ""), asked.value("stream", ""));
+    if (asked.value("restores", false))
+      events.lacks_values = [this, id] { channel_.send(id, PackageEvent::lacks_values); };
+    open.calls =
+        std::make_unique<FunctionCalls>(std::move(job), std::move(list), std::move(events), voice_);
     // The next call's placement of large arguments depends on this one's.
     const bool is_pipelined = asked.value("pipelines", false) && !has_files && may_pipeline(key);
     if (is_pipelined && open_.size() >= min_backlog_calls)
@@ -276,6 +305,14 @@ class PackageServer {
     return success();
   }
 
+  void note_stored(std::uint64_t id) {
+    const OpenCalls& open = open_.at(id);
+    values_.add_stored(open.job);
+    if (!open.repeatable) return;
+    repeatable_[id] = open.repeatable;
+    channel_.send(id, PackageEvent::repeatable, allowed_repeats(open.repeatable->job));
+  }
+
   bool may_pipeline(const std::string& key) {
     const Moment now = session_.loop().now();
     std::erase_if(accepted_at_, [&](auto& each) { return now - each.second > max_acceptance_age; });
@@ -287,8 +324,7 @@ class PackageServer {
     FunctionCalls::Told told = package_events(channel_, id);
     told.answer = [this, id, send = told.answer](std::size_t call, FunctionCalls::Answer kind,
                                                  std::string_view data) {
-      if (kind == FunctionCalls::Answer::value && data.starts_with('F'))
-        values_.add_stored(open_.at(id).job);
+      if (kind == FunctionCalls::Answer::value && data.starts_with('F')) note_stored(id);
       send(call, kind, data);
     };
     told.taken = [this, id, actor_directory, send = told.taken](JobId job) {
@@ -346,6 +382,8 @@ class PackageServer {
   client::ActorRelay relay_;
   std::map<std::uint64_t, OpenCalls> open_;
   std::map<std::uint64_t, client::PreparedCalls::Prepared> waiting_;
+  /// The files and options of ended calls whose stored values may have to be computed again.
+  std::map<std::uint64_t, client::PreparedCalls::Prepared> repeatable_;
   std::map<JobId, std::uint64_t> actor_jobs_;  ///< to OpenCalls::actor
   std::set<std::uint64_t> due_;
   std::set<std::uint64_t> unacknowledged_;

@@ -1,5 +1,6 @@
 // gpl python: the package gpulayer, and its way to the cluster.
 #include "commands.h"
+#include "gpl/bridge/call_queries.h"
 #include "gpl/bridge/package_server.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/job_request.h"
@@ -22,6 +23,10 @@ constexpr OptionRow python_rows[] = {
      "Used internally by the package:", "with --serve: run them here, bypassing any cluster"},
     {"no-default", Kind::list, "KEY",
      "Used internally by the package:", "with --serve: as in 'gpl run'"},
+    {"result", Kind::value, "JOB",
+     "Used internally by the package:", "print the serialized result of a call"},
+    {"locate", Kind::value, "JOB",
+     "Used internally by the package:", "report whether a call's large result can be downloaded"},
     peers_row,
 };
 
@@ -50,7 +55,19 @@ Result<std::string> site_to_install_in() {
   return std::string(trimmed(python.out()));
 }
 
+int query_call(const Call& call, const std::string& option) {
+  const auto job = number_in<std::uint64_t>(call.options.last(option));
+  if (!job || *job == 0) return usage_error("python", "--" + option + " must be a job number");
+  const auto session = open_session(call.options, call.voice);
+  if (!session.ok()) return complain_of(session.error(), 1);
+  const auto query = option == "result" ? bridge::query_call_result : bridge::locate_call_value;
+  const Result<std::string> response = query(*session.value(), JobId{*job});
+  return response.ok() ? print(response.value()) : complain_of(response.error(), 1);
+}
+
 int python_package(Call& call) {
+  for (const char* option : {"result", "locate"})
+    if (call.options.has(option)) return query_call(call, option);
   if (call.options.has("serve"))
     return bridge::serve_package(cluster_choice(call.options), call.voice);
   if (call.options.has("path")) {
@@ -68,7 +85,8 @@ int python_package(Call& call) {
 
 std::string python_fault(const ParsedOptions& options) {
   return options.values.count("install") + options.values.count("path") +
-                     options.values.count("serve") ==
+                     options.values.count("serve") + options.values.count("result") +
+                     options.values.count("locate") ==
                  1
              ? ""
              : "pass exactly one of --install and --path";

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "commands.h"
+#include "gpl/client/call_output.h"
 #include "gpl/client/grid_status.h"
 #include "gpl/client/job_resources.h"
 #include "gpl/client/job_search.h"
@@ -213,7 +214,10 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
   const Instant now = posix::wall_clock();
   std::string text;
   for (std::size_t i = 0; i < jobs.size(); ++i) {
-    text += client::job_text(jobs[i], now, used[i]);
+    constexpr std::size_t max_jobs_with_results = 10;  // each may take a second
+    text += client::job_text(
+        jobs[i], now, used[i],
+        jobs.size() <= max_jobs_with_results ? client::format_call_result(session, jobs[i]) : "");
     text += client::format_grid_status(session, jobs[i], chosen.value());
   }
   const int code = print(text);

@@ -24,7 +24,14 @@ struct CallList {
   std::vector<JobId> values = {};       ///< jobs whose stored return values are arguments
   CallFormat format = CallFormat::plain;
   std::uint32_t restarts = 0;  ///< of an actor
+  /// The job keeps its one answer and needs nothing from this process, which only submits it.
+  bool is_detached = false;
+  /// For each of `values`, the job that has it now. Empty if none was computed again.
+  std::vector<JobId> sources = {};
 };
+
+/// Explains why a task with this outcome has left a call without an answer.
+std::string format_unanswered(const Outcome& outcome);
 
 /// Makes a job of calls, an array where they are several, and tells what became of each, once.
 /// Calls that a task did not come to, since another had ended its interpreter, are a further job.
@@ -43,6 +50,8 @@ class FunctionCalls {
     std::function<std::string()> waiting_advice = {};
     /// With CallFormat::streamed: the runner waits for a connection to its socket.
     std::function<void()> awaits_connection = {};
+    /// Tasks may have failed to start because a stored argument is lost. They wait for `resume`.
+    std::function<void()> lacks_values = {};
   };
   /// The voice outlives it.
   FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);
@@ -54,9 +63,11 @@ class FunctionCalls {
   /// told from the loop. `session` and `values` outlive it.
   Status submit(Session& session, CallValues& values);
   /// Its job has ended: `go_on` is due, from outside of the loop.
-  bool is_due() const { return (ended_ && files_ != Files::checking) || refused_; }
+  bool is_due() const;
   /// Whether all calls have been told of. After an error the rest are not.
   Result<bool> go_on();
+  /// Responds to `lacks_values`. If CallList::sources changes, those tasks are submitted again.
+  void resume(std::vector<JobId> sources);
   /// Withdraws a job that is not acknowledged yet.
   void cancel();
   /// Cancels the job, and is due once the cluster has recorded that. Its worker may be unreachable.
@@ -76,6 +87,8 @@ class FunctionCalls {
   };
   /// What is known about the output files of the job that has ended.
   enum class Files { possible, checking, none };
+  /// What is known about its stored arguments.
+  enum class Sources { unchecked, checking, unchanged, replaced };
   using StreamName = std::tuple<TaskId, AttemptId, wire::OutputStream>;
 
   Result<JobDescription> plan(bool as_one_task);
@@ -90,6 +103,7 @@ class FunctionCalls {
   void take_answers(std::string& bytes);
   void lose_task(std::size_t task, const Outcome& outcome);
   void tell_held();
+  bool may_lack_values() const;
   Result<wire::JobEnded> outcome_of(TaskId task);
 
   SubmissionRequest request_;
@@ -115,6 +129,7 @@ class FunctionCalls {
   bool cancelled_ = false;
   bool is_abandoned_ = false;
   Files files_ = Files::possible;
+  Sources sources_ = Sources::unchecked;
   Asked question_;
   Asked cancelling_;
   Asked looking_;

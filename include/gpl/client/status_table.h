@@ -38,6 +38,6 @@ std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Sc
 
 /// One job with all that is known of it: a line, then a line for each thing, indented.
 std::string job_text(const wire::JobSummary& job, Instant now,
-                     const wire::JobResources& resources = {});
+                     const wire::JobResources& resources = {}, const std::string& call_result = "");
 
 }  // namespace gpl::client

@@ -22,7 +22,13 @@ namespace {
 /// A task costs some milliseconds, and a call some microseconds.
 constexpr std::size_t usual_most_tasks = 128;
 
-std::string loss_words(const Outcome& outcome) {
+bool has_ended_by_itself(const Outcome& outcome) {
+  return std::holds_alternative<Exited>(outcome) || std::holds_alternative<Signalled>(outcome);
+}
+
+}  // namespace
+
+std::string format_unanswered(const Outcome& outcome) {
   return std::visit(
       Overloaded{[](const Exited& exited) {
                    return "the Python interpreter exited with code " + std::to_string(exited.code) +
@@ -46,12 +52,6 @@ std::string loss_words(const Outcome& outcome) {
       outcome);
 }
 
-bool has_ended_by_itself(const Outcome& outcome) {
-  return std::holds_alternative<Exited>(outcome) || std::holds_alternative<Signalled>(outcome);
-}
-
-}  // namespace
-
 FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told told,
                              const Voice& voice)
     : request_(std::move(request)),
@@ -59,7 +59,17 @@ FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told tol
       told_(std::move(told)),
       voice_(voice),
       taken_at_(request_.selected_at.value_or(posix::wall_clock())),
-      answered_(calls_.arguments.size()) {}
+      answered_(calls_.arguments.size()) {
+  if (calls_.sources.size() != calls_.values.size()) calls_.sources = calls_.values;
+  // Only declared files get a second copy.
+  if (calls_.is_detached) request_.job.spec.outputs.emplace_back(CallValues::value_path);
+}
+
+bool FunctionCalls::is_due() const {
+  if (refused_) return true;
+  if (calls_.is_detached) return job_ && !cancelled_;
+  return ended_ && files_ != Files::checking && (sources_ != Sources::checking || cancelled_);
+}
 
 /// The job of all that have no answer yet. A time limit and retries are a task's: so each call is
 /// one then.
@@ -99,13 +109,14 @@ Result<JobDescription> FunctionCalls::plan(bool as_one_task) {
 }
 
 Status FunctionCalls::add_arguments(JobDescription& job) {
-  for (const JobId producer : calls_.values) {
-    job.spec.inputs->push_back(
-        {producer, CallValues::value_path, ".gpl/values/" + std::to_string(producer.value)});
+  for (std::size_t i = 0; i < calls_.values.size(); ++i) {
+    const JobId producer = calls_.sources[i];
+    job.spec.inputs->push_back({producer, CallValues::value_path,
+                                ".gpl/values/" + std::to_string(calls_.values[i].value)});
     if (std::ranges::count(job.after, producer, &Dependency::job) == 0)
       job.after.push_back({producer, After::any});
   }
-  const bool is_local = calls_.format != CallFormat::plain &&
+  const bool is_local = calls_.format != CallFormat::plain && !calls_.is_detached &&
                         values_->keep_local(calls_.files, !is_spread(job), job.requirement);
   const bool uploads_files = !is_local && calls_.format != CallFormat::streamed;
   if (calls_.folder.empty() && (!uploads_files || calls_.files.empty())) return success();
@@ -178,8 +189,9 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   job_.reset();
   ended_.reset();
   files_ = Files::possible;
+  sources_ = Sources::unchecked;
   streams_.clear();
-  first_ = {id.value(), std::move(job).value(), request_.secrets, true};
+  first_ = {id.value(), std::move(job).value(), request_.secrets, !calls_.is_detached};
   first_.job.parent = enclosing_job();
   if (request_.python && !request_.python_is_settled)
     first_.packages = request_.python->package_list;
@@ -316,7 +328,7 @@ void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
   for (std::size_t i = task * batch_; i < std::min((task + 1) * batch_, open_.size()); ++i) {
     if (answered_[open_[i]]) continue;
     answered_[open_[i]] = true;
-    held_[open_[i]] = {Answer::lost, whose + loss_words(outcome)};
+    held_[open_[i]] = {Answer::lost, whose + format_unanswered(outcome)};
     exit_status_ = std::max(gpl::exit_status(outcome), 1);
     if (has_ended_by_itself(outcome)) return;
   }
@@ -327,6 +339,20 @@ void FunctionCalls::tell_held() {
     told_.answer(call, answer.first, answer.second);
 }
 
+bool FunctionCalls::may_lack_values() const {
+  return told_.lacks_values && !cancelled_ && sources_ == Sources::unchecked &&
+         (open_.size() > batch_ || std::holds_alternative<FailedToStart>(*ended_)) &&
+         std::find(answered_.begin(), answered_.end(), false) != answered_.end();
+}
+
+void FunctionCalls::resume(std::vector<JobId> sources) {
+  if (sources_ != Sources::checking) return;
+  const bool has_moved = sources.size() == calls_.sources.size() && sources != calls_.sources;
+  sources_ = has_moved ? Sources::replaced : Sources::unchanged;
+  if (has_moved) calls_.sources = std::move(sources);
+  report_if_due();
+}
+
 Result<bool> FunctionCalls::go_on() {
   look_.cancel();
   build_.reset();
@@ -335,12 +361,20 @@ Result<bool> FunctionCalls::go_on() {
     tell_held();
     return *refused_;
   }
+  if (calls_.is_detached) return true;
+  if (may_lack_values()) {
+    sources_ = Sources::checking;
+    told_.lacks_values();
+    return false;
+  }
   for (std::size_t task = 0; task * batch_ < open_.size(); ++task) {
     if (answered_[open_[std::min((task + 1) * batch_, open_.size()) - 1]]) continue;
     Result<wire::JobEnded> end = wire::JobEnded{*job_, {}, cancelled_ ? Cancelled{} : *ended_};
     if (open_.size() > batch_ && !cancelled_) end = outcome_of(TaskId{task});
     if (!end.ok()) end = wire::JobEnded{*job_, {}, Lost{end.error().message}};
-    lose_task(task, end.value().outcome);
+    if (sources_ != Sources::replaced ||
+        !std::holds_alternative<FailedToStart>(end.value().outcome))
+      lose_task(task, end.value().outcome);
   }
   if (!cancelled_ && (files_ != Files::none || !request_.job.spec.outputs.empty())) {
     RunReport report;
@@ -377,13 +411,13 @@ void FunctionCalls::cancel() {
   if (files_ == Files::checking) files_ = Files::possible;
   if (job_ && !ended_)
     cancelling_ = session_->ask(wire::CancelJob{*job_, std::nullopt}, [this](wire::Answer&&) {
-      if (is_abandoned_) fail({Code::busy, loss_words(Cancelled{})});
+      if (is_abandoned_ || calls_.is_detached) fail({Code::busy, format_unanswered(Cancelled{})});
     });
   if (!job_ && !refused_)
     cancelling_ = session_->ask(wire::WithdrawJob{first_.request}, [this](wire::Answer&& answer) {
       if (!std::holds_alternative<wire::Done>(answer)) return;
       question_.give_up();
-      refused_ = Error{Code::busy, loss_words(Cancelled{})};
+      refused_ = Error{Code::busy, format_unanswered(Cancelled{})};
       report_if_due();
     });
   report_if_due();

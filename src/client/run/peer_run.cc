@@ -12,6 +12,7 @@
 #include "client/run/failed_prerequisites.h"
 #include "client/run/input_feed.h"
 #include "gpl/client/build_watch.h"
+#include "gpl/client/call_output.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/grid_status.h"
 #include "gpl/client/job_choice.h"
@@ -25,6 +26,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
 #include "gpl/posix/signals.h"
 
@@ -138,6 +140,7 @@ class Attendance {
 
  private:
   void told(wire::Answer&& answer);
+  void show_answers(const wire::Output& output);
   void begun(JobId job);
   wire::Question anew();
   void look();
@@ -161,6 +164,7 @@ class Attendance {
   const Attachment& attachment_;
   const Voice& voice_;
   JobOutput output_;
+  CallDecoder calls_;
   wire::Question first_;
   std::optional<JobId> job_;
   std::optional<wire::TaskEnded> task_;
@@ -200,7 +204,8 @@ Attendance::Attendance(Session& session, const Attachment& attachment, const Voi
     : session_(session),
       attachment_(attachment),
       voice_(voice),
-      output_(session.loop(), attachment.targets, std::nullopt,
+      output_(session.loop(), attachment.targets,
+              attachment.spec.calls ? std::optional(wire::OutputStream::err) : std::nullopt,
               {[this](std::uint64_t bytes) {
                  session_.say(question_.number(), wire::Taken{question_.number(), bytes});
                },
@@ -370,6 +375,7 @@ void Attendance::told(wire::Answer&& answer) {
     build_.reset();
     looks_after_end_ = 0;  // it is only much
     if (terminal_) terminal_->hand_over();
+    if (attachment_.spec.calls) show_answers(*output);
     output_.take(std::move(*output));
   } else if (auto* task = std::get_if<wire::TaskEnded>(&answer)) {
     task_ = std::move(*task);
@@ -382,6 +388,17 @@ void Attendance::told(wire::Answer&& answer) {
     refused_ = refusal(*refused);
     output_.finish();
   }
+}
+
+void Attendance::show_answers(const wire::Output& output) {
+  const bool had_gap = calls_.has_gap();
+  std::string text;
+  for (const CallAnswer& answer : calls_.take(output))
+    text += (attachment_.array ? "[" + std::to_string(output.at.task.value) + "] " : "") +
+            format_answer(answer);
+  if (calls_.has_gap() && !had_gap) voice_.say("some results were omitted from the job's output");
+  if (!has_lost_output_ && !posix::write_all(attachment_.targets.out, text).ok())
+    output_failed(wire::OutputStream::out, errno);
 }
 
 bool Attendance::done() const { return leave_ || ((refused_ || ended_) && output_.drained()); }

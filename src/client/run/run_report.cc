@@ -74,7 +74,7 @@ Results bring_results(
     const bool found = std::any_of(wanted.begin(), wanted.end(), [&](const artifact::Entry& entry) {
       return matches_any({pattern}, entry.path);
     });
-    if (!found && !failed_to_start)
+    if (!found && !failed_to_start && !(spec.calls && is_value_path(pattern)))
       voice.say("--out '" + pattern + "' matches no new or changed file");
   }
   if (wanted.empty()) return results;

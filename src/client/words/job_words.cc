@@ -148,7 +148,9 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
             printable(job.spec.folder) +
                 (job.spec.staging == StagingMode::none ? " (in place, not copied)" : ""));
   for (const auto& [label, text] : format_provenance(summary)) lines.add(label.c_str(), text);
-  lines.add("out", printable(joined(job.spec.outputs, ", ")));
+  std::vector<std::string> outputs = job.spec.outputs;
+  if (job.spec.calls) std::erase_if(outputs, is_value_path);
+  lines.add("out", printable(joined(outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {
     if (stop->grace) lines.add("grace", format_duration(*stop->grace));
@@ -362,11 +364,12 @@ std::string local_time(Instant at, Shown shown) {
   return time;
 }
 
-std::string job_text(const wire::JobSummary& job, Instant now,
-                     const wire::JobResources& resources) {
+std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobResources& resources,
+                     const std::string& call_result) {
   Lines lines;
   lines.add("name", printable(job.name));
   lines.add("command", printable(shell_words(job.command)));
+  lines.add("result", call_result);
   lines.add("user", format_user(job) +
                         (job.user->empty() ? "" : " (" + printable(job.submitter_name) + ")"));
   lines.add("submitted", at_words(job.submitted_at, now));

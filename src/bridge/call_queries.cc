@@ -1,0 +1,77 @@
+#include "gpl/bridge/call_queries.h"
+
+#include <algorithm>
+
+#include "gpl/client/call_output.h"
+#include "gpl/client/call_values.h"
+#include "gpl/client/fetch.h"
+#include "gpl/client/function_calls.h"
+#include "gpl/client/job_choice.h"
+#include "gpl/core/text.h"
+#include "gpl/views/json.h"
+
+namespace gpl::bridge {
+namespace {
+
+constexpr const char* not_in_history = "it is not in the cluster's history";
+constexpr const char* not_one_call = "it is not a single call of a Python function";
+
+std::string query_response(const char* state, const std::string& reason = "") {
+  return to_text({{"state", state}, {"reason", reason}}) + '\0';
+}
+
+}  // namespace
+
+Result<std::string> query_call_result(client::Session& session, JobId id) {
+  const auto jobs = client::list_jobs(session, client::ask_about(id).queries, true);
+  if (!jobs.ok()) return jobs.error();
+  if (jobs.value().empty()) return query_response("lost", not_in_history);
+  const wire::JobSummary& job = jobs.value().front();
+  if (!job.description && !job.is_own)
+    return query_response("lost", "permission denied: it belongs to another user");
+  const bool is_call = job.description
+                           ? job.description->spec.calls && !is_actor(job.description->spec)
+                           : *job.is_call;
+  if (!is_call || job.tasks != 1) return query_response("lost", not_one_call);
+  if (!job.outcome) return to_text({{"state", "pending"}, {"own", job.is_own}}) + '\0';
+  if (!std::holds_alternative<Exited>(*job.outcome) &&
+      !std::holds_alternative<Signalled>(*job.outcome))
+    return query_response("lost", client::format_unanswered(*job.outcome));
+  const Result<client::StoredAnswer> stored = client::read_answer(session, job);
+  if (!stored.ok()) {
+    const bool has_holder = job.copies->value_or(wire::JobCopies()).output > 0U;
+    return query_response(has_holder ? "unreachable" : "lost", stored.error().message);
+  }
+  if (stored.value().has_several_calls) return query_response("lost", not_one_call);
+  const std::optional<client::CallAnswer>& answer = stored.value().answer;
+  if (!answer && (stored.value().has_gap || job.left_out_bytes > 0))
+    return query_response("lost", "its output exceeded the log limit, or the disk was full");
+  if (!answer) return query_response("lost", client::format_unanswered(*job.outcome));
+  return to_text({{"state", answer->has_raised ? "raised" : "returned"},
+                  {"own", job.is_own},
+                  {"definitions", answer->definitions.size()}}) +
+         '\0' + answer->definitions + answer->data;
+}
+
+Result<std::string> locate_call_value(client::Session& session, JobId id) {
+  const auto jobs = client::list_jobs(session, client::ask_about(id).queries, false);
+  if (!jobs.ok()) return jobs.error();
+  if (jobs.value().empty()) return query_response("lost", not_in_history);
+  // The answer reaches the caller before the outcome reaches the log.
+  if (!jobs.value().front().outcome) return query_response("pending");
+  const Result<client::JobFiles> files = client::JobFiles::ask(session, {id, std::nullopt});
+  if (!files.ok()) return files.error();
+  std::string reason = files.value().lacking();
+  for (const wire::ResultFile& file : files.value().listed()) {
+    if (file.path != client::CallValues::value_path) continue;
+    if (!*file.stored || (*file.stored)->unavailable.empty()) return query_response("available");
+    reason = "the value " + (*file.stored)->unavailable;
+  }
+  const bool may_return =
+      std::ranges::count(files.value().missing(), wire::MissingFiles::Cause::unreachable,
+                         &wire::MissingFiles::cause) > 0;
+  return query_response(may_return ? "unreachable" : "lost",
+                        reason.empty() ? "the value has been deleted" : reason);
+}
+
+}  // namespace gpl::bridge
