@@ -7,19 +7,21 @@
     f.remote(x)  # run as a job and return the result
     f.submit(x)  # run as a job and return a Future
     f.map(xs)    # one call per element, in parallel
+    f.stream(x)  # iterate over the items of a generator
 
     @gpulayer.actor(gpus=1)
     class Model: ...
 
     model = Model.remote(path)  # an instance on a worker
-    model.predict.remote(x)     # its methods have remote, submit and map
+    model.predict.remote(x)     # its methods have remote, submit, map and stream
 """
 from ._actors import Actor, ActorMethod, actor
 from ._commands import Job, devices, job, run
 from ._errors import ActorError, Error, RemoteError, RemoteTraceback, SerializationError
 from ._functions import Executor, Function, function
 from ._futures import Future
+from ._generators import Stream
 from ._services import Endpoint, forward, serve
 
 __all__ = ["Actor", "ActorError", "ActorMethod", "Endpoint", "Error", "Executor", "Function", "Future", "Job", "RemoteError",
-           "RemoteTraceback", "SerializationError", "actor", "devices", "forward", "function", "job", "run", "serve"]
+           "RemoteTraceback", "SerializationError", "Stream", "actor", "devices", "forward", "function", "job", "run", "serve"]

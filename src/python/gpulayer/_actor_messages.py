@@ -1,25 +1,25 @@
 """The messages between a program and its actor (gpl-protocol(7), FUNCTIONS)."""
 from __future__ import annotations
 
+import io
 import select
 import socket
 import struct
-from typing import NamedTuple, Sequence
+from typing import Tuple, Union, cast
 
-from ._segments import Piece, size_of
-
-# An answer has the kind VALUE or RAISED of a function's.
-HELLO, CALL, FILE, DROP, RECEIVED, CLOSE = range(8, 14)
+# An answer has the kind VALUE or RAISED of a function's, or STOPPED.
+HELLO, CALL, FILE, DROP, RECEIVED, CLOSE, STREAM, ITEM, CREDIT, STOP, STOPPED = range(8, 19)
+VERSION = 1  # 0 is gpl 0.2.0, which has no streams and answers in order
+# A generator pauses while its unread items weigh this much. An item weighs its size in bytes, or the minimum.
+WINDOW = 16 << 20
+MIN_ITEM_WEIGHT = WINDOW // 256
 SOCKET_NAME = "actor"
 _HEAD = struct.Struct("<QQQQ")
 _MAX_JOINED_BYTES = 64 << 10
+_SEND_FLAGS = getattr(socket, "MSG_NOSIGNAL", 0)
 
-
-class Head(NamedTuple):
-    kind: int
-    number: int
-    extra: int
-    size: int
+Message = Tuple[int, int, int, bytearray]  # the kind, the number, the extra number and the data
+Outgoing = Tuple[int, int, int, Union[bytes, bytearray]]
 
 
 class Connection:
@@ -27,16 +27,24 @@ class Connection:
 
     def __init__(self, connected: socket.socket) -> None:
         connected.settimeout(None)
-        self._socket, self._input = connected, connected.makefile("rb")
+        self._socket, self._input = connected, cast(io.BufferedReader, connected.makefile("rb", _MAX_JOINED_BYTES))
 
-    def send(self, kind: int, number: int = 0, extra: int = 0, pieces: Sequence[Piece] = ()) -> None:
-        size = size_of(pieces)
-        parts = [_HEAD.pack(kind, number, extra, size), *pieces]
-        for part in [b"".join(parts)] if size <= _MAX_JOINED_BYTES else parts:
-            self._socket.sendall(part, getattr(socket, "MSG_NOSIGNAL", 0))
+    def send(self, *messages: Outgoing) -> None:
+        """Small messages share a system call."""
+        joined = bytearray()
+        for kind, number, extra, data in messages:
+            joined += _HEAD.pack(kind, number, extra, len(data))
+            if len(data) <= _MAX_JOINED_BYTES:
+                joined += data
+                continue
+            self._socket.sendall(joined, _SEND_FLAGS)
+            self._socket.sendall(data, _SEND_FLAGS)
+            joined.clear()
+        if joined:
+            self._socket.sendall(joined, _SEND_FLAGS)
 
     def send_file(self, name: str, path: str, size: int) -> None:
-        self.send(FILE, extra=size, pieces=[name.encode()])
+        self.send((FILE, 0, size, name.encode()))
         with open(path, "rb") as file:
             self._socket.sendfile(file)
 
@@ -52,9 +60,23 @@ class Connection:
             raise ConnectionError("the connection was closed")
         return data
 
-    def receive(self) -> tuple[Head, bytearray]:
-        head = Head(*_HEAD.unpack(self.read(_HEAD.size)))
-        return head, self.read(head.size)
+    def receive(self) -> Message:
+        kind, number, extra, size = _HEAD.unpack(self.read(_HEAD.size))
+        return kind, number, extra, self.read(size)
+
+    def receive_batch(self) -> list[Message]:
+        """Wait for a message, and return it with those that have arrived too. A FILE message is returned alone."""
+        arrived, start = bytearray(self._input.peek()), 0
+        messages = []
+        while start + _HEAD.size <= len(arrived):
+            kind, number, extra, size = _HEAD.unpack_from(arrived, start)
+            end = start + _HEAD.size + size
+            if end > len(arrived) or kind == FILE:
+                break
+            messages.append((kind, number, extra, arrived[end - size:end]))
+            start = end
+        self._input.read(start)
+        return messages or [self.receive()]
 
     def shut_down(self) -> None:
         """Wake the threads that use the connection. Its descriptor is closed with the last reference."""

@@ -1,23 +1,40 @@
-"""Serves the method calls of one actor, on its worker."""
+"""The worker's end of the connection to an actor, or to a generator function."""
 from __future__ import annotations
 
+import collections
 import contextlib
 import json
 import os
-import pickle
-import queue
+import shutil
 import socket
 import sys
 import tempfile
 import threading
 import time
+import weakref
+from functools import partial
 from typing import Any, Callable
 
-from . import _arguments, _jobs, _segments, _values
-from ._actor_messages import CALL, CLOSE, DROP, FILE, HELLO, RECEIVED, SOCKET_NAME, Connection
-from ._futures import RAISED, VALUE
+from . import _segments
+from ._actor_calls import CallScheduler, Context
+from ._actor_loop import MainThread
+from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, FILE, HELLO, RECEIVED, SOCKET_NAME, STOP, STREAM, VERSION,
+                              Connection, Message, Outgoing)
+from ._errors import Error
+from ._futures import RAISED
 
 _MAX_UNCONNECTED_SECONDS = 3600
+_ACCEPT_SECONDS = 1
+
+_listeners: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+
+
+def _close_listeners() -> None:
+    for listener in _listeners:
+        listener.close()
+
+
+os.register_at_fork(after_in_child=_close_listeners)
 
 
 def take_stdin() -> int:
@@ -28,100 +45,119 @@ def take_stdin() -> int:
     return taken
 
 
-def open_endpoint(directory: str | None) -> Callable[[], socket.socket]:
-    """Return a function that waits for the next connection. Call this before the user's code can read stdin.
-
-    A keeper passes a listening socket as stdin. Without a cluster, the program listens in `directory` instead.
-    """
-    if directory is None:
-        listener = socket.socket(fileno=take_stdin())
-        os.register_at_fork(after_in_child=listener.close)
-        return lambda: listener.accept()[0]
-    path, once = os.path.join(directory, SOCKET_NAME), threading.Semaphore()
-
-    def connect() -> socket.socket:
-        once.acquire()
-        connected = socket.socket(socket.AF_UNIX)
-        connected.connect(path)
-        return connected
-    return connect
-
-
 class ActorServer:
-    """Runs the calls in order, on the main thread. Other threads receive the next ones meanwhile.
+    """Receives calls on other threads, and passes them to the main one. Create it before user code can read stdin.
 
-    Calls are numbered, and answers are kept until the program confirms them. After a lost connection, each call
-    therefore still runs exactly once.
+    Calls are numbered, and answers and items are kept until the program confirms them. After a lost connection, each
+    call therefore still runs exactly once, and each item arrives exactly once.
+
+    A keeper passes a listening socket as `listener` or as stdin. Without a cluster, the program listens in `directory`.
     """
 
-    def __init__(self, instance: Any, shared: str | None, encode_error: Callable[[BaseException], bytes],
-                 after_call: Callable[[], None]) -> None:
-        self._instance, self._shared = instance, shared
-        self._encode_error, self._after_call = encode_error, after_call
-        self._identity = os.urandom(8).hex()
-        self._files = tempfile.mkdtemp(prefix="gpulayer-arguments-")
-        self._calls: queue.SimpleQueue[tuple[int, bytearray] | None] = queue.SimpleQueue()
+    def __init__(self, directory: str | None, listener: int | None, shared: str | None,
+                 encode_error: Callable[[BaseException], bytes], after_call: Callable[[], None]) -> None:
+        self._directory, self._context = directory, Context(shared, encode_error, after_call)
+        self._listener: socket.socket | None = None
+        if directory is None:
+            self._listener = socket.socket(fileno=take_stdin() if listener is None else listener)
+            self._listener.settimeout(_ACCEPT_SECONDS)
+            _listeners.add(self._listener)
+        self._identity, self._main = os.urandom(8).hex(), MainThread()
+        self._is_closed = self._has_raised = False
         self._send_lock = threading.Lock()
         self._lock = threading.Lock()  # for the rest
         self._connection: Connection | None = None
         self._unconnected_since: float | None = time.monotonic()
-        self._last_received = 0
-        self._answers: dict[int, tuple[int, int, bytes]] = {}
+        self._version = self._last_received = self._last_sent = 0
+        self._unconfirmed: collections.deque[tuple[int, Outgoing]] = collections.deque()  # with sequence numbers
 
-    def serve(self, accept: Callable[[], socket.socket]) -> None:
+    def serve_actor(self, cls: type, arguments: Callable[[], tuple[Any, Any]], concurrency: int) -> None:
         """Return when the program closes the actor, or has been unreachable for an hour."""
-        threading.Thread(target=self._accept, args=(accept,), name="gpulayer", daemon=True).start()
-        while True:
-            try:
-                call = self._calls.get(timeout=60)
-            except queue.Empty:
-                since = self._unconnected_since
-                if since is None or time.monotonic() - since < _MAX_UNCONNECTED_SECONDS:
-                    continue
-                print("gpl: ending the actor, because its program has been unreachable for an hour", file=sys.stderr)
-                call = None
-            if call is None:
-                self._instance = None
-                return
-            self._run(*call)
+        self._main.prepare_for(cls)
+        args, kwargs = arguments()
+        instance = cls(*args, **kwargs)
+        del args, kwargs
+        self._serve(instance, concurrency)
 
-    def _run(self, number: int, request: bytearray) -> None:
-        began = time.perf_counter()
+    def serve_generator(self, function: Any) -> None:
+        """The program calls the function as the method __call__. The job fails if that call does."""
+        self._serve(function, 1)
+        if self._has_raised:
+            raise Error("the generator raised an exception, which was sent to its caller")
+
+    def _serve(self, instance: Any, concurrency: int) -> None:
+        self._files = tempfile.mkdtemp(prefix="gpulayer-arguments-")
+        self._calls = CallScheduler(instance, concurrency, self._main, self._context, self._files, self._send)
+        threading.Thread(target=self._accept, name="gpulayer", daemon=True).start()
         try:
-            method, record, futures, directories = pickle.loads(request)
-            reader = _arguments.Reader([self._files, *(directories if self._shared else ())], futures)
-            args, kwargs = reader.arguments(record)
-            value = _jobs.completed(getattr(self._instance, method)(*args, **kwargs))
-            del args, kwargs
-            # A copy, because later calls may change the value before the answer is confirmed.
-            kind, data = VALUE, b"".join(_values.result_pieces(value, self._shared))
-        except BaseException as error:
-            kind, data = RAISED, self._encode_error(error)
-        self._after_call()
-        microseconds = int((time.perf_counter() - began) * 1e6)
+            while not self._is_closed:
+                self._main.run_once()
+        finally:
+            self._close()
+            self._calls.close()
+            if connection := self._connection:
+                connection.shut_down()
+            shutil.rmtree(self._files, ignore_errors=True)
+
+    def _close(self) -> None:
+        self._is_closed = True
+
+    def _send(self, kind: int, number: int, extra: int, data: bytes) -> None:
+        """The calling thread writes, because user code may hold the GIL or end the process right afterwards."""
+        message = kind, number, extra, data
         with self._send_lock:
             with self._lock:
-                self._answers[number] = kind, microseconds, data
+                self._has_raised |= kind == RAISED
+                self._last_sent = self._last_sent + 1 if self._version else number
+                self._unconfirmed.append((self._last_sent, message))
                 connection = self._connection
             if connection:
-                with contextlib.suppress(OSError):
-                    connection.send(kind, number, microseconds, [data])
+                try:
+                    connection.send(message)
+                except BaseException as error:  # Nothing may follow half a message.
+                    connection.shut_down()
+                    if not isinstance(error, OSError):
+                        raise
 
-    def _accept(self, accept: Callable[[], socket.socket]) -> None:
-        while True:
-            try:
-                connection = Connection(accept())
-            except OSError:
-                time.sleep(1)
-                continue
-            threading.Thread(target=self._receive, args=(connection,), name="gpulayer", daemon=True).start()
+    def _accept(self) -> None:
+        while not self._is_closed:
+            with contextlib.suppress(RuntimeError):  # There are too many threads. The program connects again.
+                if connection := self._next_connection():
+                    threading.Thread(target=self._receive, args=(connection,), name="gpulayer", daemon=True).start()
+            since = self._unconnected_since
+            if since is not None and time.monotonic() - since > _MAX_UNCONNECTED_SECONDS:
+                self._unconnected_since = time.monotonic()
+                self._main.post(self._close_if_unconnected)
+        if self._listener:
+            self._listener.close()
+
+    def _next_connection(self) -> Connection | None:
+        try:
+            if self._listener:
+                return Connection(self._listener.accept()[0])
+            if self._directory:
+                path, self._directory = os.path.join(self._directory, SOCKET_NAME), None
+                connected = socket.socket(socket.AF_UNIX)
+                connected.connect(path)
+                return Connection(connected)
+        except socket.timeout:
+            return None
+        except OSError:
+            pass
+        time.sleep(_ACCEPT_SECONDS)
+        return None
+
+    def _close_if_unconnected(self) -> None:
+        if not self._connection:
+            print("gpl: ending the actor, because its program has been unreachable for an hour", file=sys.stderr)
+            self._close()
 
     def _receive(self, connection: Connection) -> None:
         try:
-            head, data = connection.receive()
-            if head.kind == HELLO:
-                self._greet(connection, head.extra if data.decode() == self._identity else 0)
-                while self._take_message(connection):
+            kind, version, confirmed, identity = connection.receive()
+            if kind == HELLO and not self._is_closed:
+                self._greet(connection, version, confirmed if identity.decode() == self._identity else 0)
+                while self._take_messages(connection, connection.receive_batch()):
                     pass
         except (OSError, ValueError, MemoryError, OverflowError):
             pass
@@ -130,40 +166,47 @@ class ActorServer:
             if self._connection is connection:
                 self._connection, self._unconnected_since = None, time.monotonic()
 
-    def _greet(self, connection: Connection, last_answered: int) -> None:
+    def _greet(self, connection: Connection, version: int, confirmed: int) -> None:
         with self._lock:
             earlier, self._connection = self._connection, None
-        if earlier:  # The main thread may be blocked in a write to it.
+        if earlier:  # Another thread may be blocked in a write to it.
             earlier.shut_down()
         with self._send_lock:
             with self._lock:
-                self._connection, self._unconnected_since = connection, None
-                missed = [each for each in self._answers.items() if each[0] > last_answered]
+                self._connection, self._unconnected_since, self._version = connection, None, version
+                self._confirm(confirmed)
+                missed = [message for _, message in self._unconfirmed]
                 last_received = self._last_received
-            hello = {"identity": self._identity, "shares": bool(self._shared), "files": os.listdir(self._files)}
-            connection.send(HELLO, last_received, 0, [json.dumps(hello).encode()])
-            for number, (kind, microseconds, data) in missed:
-                connection.send(kind, number, microseconds, [data])
+            hello = {"identity": self._identity, "shares": bool(self._context.shared), "files": os.listdir(self._files)}
+            connection.send((HELLO, last_received, VERSION, json.dumps(hello).encode()), *missed)
 
-    def _take_message(self, connection: Connection) -> bool:
-        head, data = connection.receive()
-        if head.kind in (FILE, DROP):
-            path = os.path.join(self._files, os.path.basename(data.decode()))
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(path)
-            if head.kind == FILE:
-                self._store_file(connection, path, head.extra)
+    def _confirm(self, last: int) -> None:
+        while self._unconfirmed and self._unconfirmed[0][0] <= last:
+            self._unconfirmed.popleft()
+
+    def _take_messages(self, connection: Connection, messages: list[Message]) -> bool:
+        for kind, _, extra, data in messages:
+            if kind in (FILE, DROP):
+                path = os.path.join(self._files, os.path.basename(data.decode()))
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(path)
+                if kind == FILE:
+                    self._store_file(connection, path, extra)
         with self._lock:
             if self._connection is not connection:
                 return False
-            if head.kind in (CALL, RECEIVED):
-                for number in [number for number in self._answers if number <= head.extra]:
-                    del self._answers[number]
-            if head.kind == CALL and head.number > self._last_received:
-                self._last_received = head.number
-                self._calls.put((head.number, data))
-            if head.kind == CLOSE:
-                self._calls.put(None)
+            for kind, number, extra, data in messages:
+                if kind in (CALL, STREAM, RECEIVED):
+                    self._confirm(extra)
+                    if number > self._last_received:
+                        self._last_received = number
+                        self._main.post(partial(self._calls.add, number, data, kind == STREAM))
+                elif kind == CREDIT:
+                    self._main.post(partial(self._calls.credit, number, extra))
+                elif kind == STOP:
+                    self._main.post(partial(self._calls.stop, number))
+                elif kind == CLOSE:
+                    self._main.post(self._close)
         return True
 
     def _store_file(self, connection: Connection, path: str, size: int) -> None:

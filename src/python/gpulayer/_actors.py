@@ -4,25 +4,25 @@ from __future__ import annotations
 import atexit
 import functools
 import gc
-import os
 import queue
 import sys
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping
 
-from . import _arguments, _functions, _futures, _pickling
+from . import _arguments, _functions, _futures, _generators, _pickling
 from ._errors import SerializationError
 from ._futures import Future
-from ._replicas import MethodCall, Replicas
+from ._generators import Stream
+from ._method_calls import MethodCall
+from ._replicas import Replicas, live
 
 _MAX_REPLICAS = 256
 _MAX_RESTARTS = 1000
-
-_live: weakref.WeakSet[Replicas] = weakref.WeakSet()  # Their threads keep them alive until their jobs end.
+_MAX_CONCURRENCY = 10_000
 
 
 class ActorMethod:
-    """A method of an actor. Its calls run in the order in which they are made."""
+    """A method of an actor. Its calls start in the order in which they are made."""
 
     def __init__(self, handle: Actor, name: str) -> None:
         self._handle, self._replicas, self._name = handle, handle._gpl_replicas, name
@@ -34,7 +34,7 @@ class ActorMethod:
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         raise TypeError(f"{self._replicas.name}.{self._name} runs on a worker. Use .{self._name}.remote(...), "
-                        ".submit(...) or .map(...)")
+                        ".submit(...), .map(...) or .stream(...)")
 
     def remote(self, /, *args: Any, **kwargs: Any) -> Any:
         """Call the method and return its result. Its exceptions are raised here."""
@@ -72,6 +72,10 @@ class ActorMethod:
         future.add_done_callback(on_done)
         _futures.await_at_exit(future)
         return future
+
+    def stream(self, /, *args: Any, **kwargs: Any) -> Stream[Any]:
+        """Call a generator method, plain or async, and return an iterator of its items."""
+        return _generators.of_method(self._replicas, self._name, args, kwargs)
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False,
             timeout: float | None = None, kwargs: Mapping[str, Any] | None = None) -> Iterator[Any]:
@@ -112,7 +116,6 @@ class Actor:
         self._gpl_class, self._gpl_replicas = cls, replicas
         # The collector may run while a lock is held, so another thread does the closing.
         weakref.finalize(self, _futures.callback_queue().put, functools.partial(replicas.close, False)).atexit = False
-        _live.add(replicas)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_gpl_") or (name.startswith("__") and name != "__call__"):
@@ -121,7 +124,7 @@ class Actor:
         member = _member_of(self._gpl_class, name)
         if not isinstance(member, _ClassAttribute) and member is not None and callable(getattr(self._gpl_class, name)):
             return ActorMethod(self, name)
-        if name in ("remote", "submit", "map"):
+        if name in ("remote", "submit", "map", "stream"):
             raise AttributeError(f"name a method of the actor, as in handle.METHOD.{name}(...)")
         if name == "close":
             return functools.partial(self._gpl_replicas.close, True)
@@ -168,6 +171,7 @@ class ActorClass:
         self._class, self._given, self._options = cls, dict(options), dict(options)
         self._replicas = _count(self._options, "replicas", 1, _MAX_REPLICAS)
         self._restarts = _count(self._options, "restarts", 0, _MAX_RESTARTS)
+        self._concurrency = _count(self._options, "concurrency", 1, _MAX_CONCURRENCY)
         if "retries" in options:
             raise TypeError("an actor has no retries. Use restarts=N to rebuild it when it dies")
 
@@ -181,9 +185,9 @@ class ActorClass:
 
     def remote(self, /, *args: Any, **kwargs: Any) -> Actor:
         """Start an actor and return its handle once it is constructed, or raise the constructor's exception."""
-        if _live:  # An actor that only a reference cycle keeps alive may hold the resources that this one needs.
+        if live:  # An actor that only a reference cycle keeps alive may hold the resources that this one needs.
             gc.collect()
-        replicas = Replicas(self._class.__qualname__)
+        replicas = Replicas(self._class.__qualname__, self._concurrency)
         replicas.start(self._class, self._options, (args, kwargs), self._replicas, self._restarts)
         return Actor(self._class, replicas)
 
@@ -203,7 +207,7 @@ class _ClassAttribute:
 def actor(cls: Any = None, /, **options: Any) -> Any:
     """Decorate a class so that `Class.remote(...)` creates an instance on a worker.
 
-    `options` are those of `function`, and `replicas` and `restarts`.
+    `options` are those of `function`, and `replicas`, `restarts` and `concurrency`.
     """
     if cls is None:
         return functools.partial(actor, **options)
@@ -229,8 +233,5 @@ def _close_all() -> None:
     _futures.wait_for_the_rest()
     if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
         for wait in (False, True):
-            for replicas in list(_live):
+            for replicas in list(live):
                 replicas.close(wait)
-
-
-os.register_at_fork(after_in_child=_live.clear)

@@ -9,9 +9,10 @@ import sys
 import time
 from typing import Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar, overload
 
-from . import _arguments, _coalescing, _futures, _jobs, _pickling, _program
+from . import _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program
 from ._errors import SerializationError
 from ._futures import Future
+from ._generators import Stream
 
 T = TypeVar("T")
 
@@ -155,6 +156,10 @@ class Function(Generic[T]):
         """Submit the call as a job. Returns a Future, or raises the cluster's refusal."""
         shared = self._options.get("coalesce") and _coalescing.submit(self, self._options, (args, kwargs))
         return shared or _future_of(self, self._options, args, kwargs)
+
+    def stream(self, /, *args: Any, **kwargs: Any) -> Stream[Any]:
+        """Run a generator function, plain or async, as a job, and return an iterator of its items."""
+        return _generators.of_function(self, self._options, args, kwargs)
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False, timeout: float | None = None,
             chunksize: int = 0, kwargs: Mapping[str, Any] | None = None) -> Iterator[T]:

@@ -56,7 +56,8 @@ class _Submission:
         self.may_run_here = (outer_options is not None and not is_actor and
                              _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
         self.writer = _arguments.Writer()
-        self.records = records or [_pickling.dumps(function, "the class" if is_actor else "the function"),
+        what = "the class" if is_actor and "generator" not in extra else "the function"
+        self.records = records or [_pickling.dumps(function, what),
                                    *self.writer.records(arguments)]
         self.link = link or _link.link_for(options, is_actor)
         if "requires" in extra:
@@ -71,14 +72,18 @@ class _Submission:
         self.header = {**program.header, "options": words, "shared": shared, "stores": stores}
         if is_actor:
             self.header["actor"] = None if self.link.has_cluster else extra["actor"]
+            self.header.update({key: extra[key] for key in ("generator", "concurrency") if key in extra})
+            name += " (stream)" if "generator" in extra else " (actor)"
         self.request = {
-            "name": f"{program.header['main'] or 'python'}:{name}{' (actor)' if is_actor else ''}",
+            "name": f"{program.header['main'] or 'python'}:{name}",
             "words": [*(["--priority=1"] if self.may_run_here else []), f"--env=GPL_CALLER={program.identity}", *words,
                       *(f"--stage={path}" for path in program.staged),
                       # This package must know whether the job is staged, and actors have `restarts`.
                       "--no-default=no_stage" + (",retries" if is_actor else "")],
             "folder": program.folder, "modules": program.modules, "batch": 0, "only_now": self.may_run_here,
             "header": self.header, **extra}
+        if "generator" in extra and self.link.has_cluster:  # This format has a socket too, and a warm interpreter.
+            self.request["stream"] = self.request.pop("actor")
         if options.get("stream") and self.link.streams and len(arguments) == 1 and not is_actor and not records:
             self.calls.offer = _streams.Offer(self.writer.segments)
             self.header["stream"], self.request["stream"] = self.calls.offer.token, self.calls.offer.directory

@@ -112,8 +112,9 @@ class _Pickler(pickle.Pickler):
             return reduced
         if type(thing) in reducers:
             return reducers[type(thing)](thing)
-        if isinstance(thing, types.GeneratorType):
-            raise SerializationError("generators are not supported. Convert it to a list")
+        if isinstance(thing, (types.GeneratorType, types.AsyncGeneratorType)):
+            raise SerializationError("generators are not supported. Convert it to a list" +
+                                     (", or call it with .stream(...) in Python" if self.goes_back else ""))
         if isinstance(thing, io.IOBase) and not isinstance(thing, (io.BytesIO, io.StringIO)):
             raise SerializationError("open files are not supported. Pass the path or the contents")
         if isinstance(thing, types.ModuleType):

@@ -192,15 +192,20 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         answers.write(b"\n0 connect 0\n")
         answers.flush()
 
+    def serve_caller(record):
+        server = _actor_server.ActorServer(header["actor"], listener, _segments.accept(header["shared"]), encode_error,
+                                           after_call)
+        if not header.get("generator"):
+            return server.serve_actor(calls.function(), lambda: calls.arguments(record), header.get("concurrency", 1))
+        ask_for_tunnel()
+        return server.serve_generator(calls.function())
+
     def call(record):
-        accept = "actor" in header and _actor_server.open_endpoint(header["actor"])
+        if "actor" in header:
+            return calls.result(serve_caller(record))
         function = calls.function()
         args, kwargs = calls.arguments(record)
-        if not accept:
-            return calls.result(_jobs.completed(function(*args, **kwargs)))
-        server = _actor_server.ActorServer(function(*args, **kwargs), _segments.accept(header["shared"]), encode_error, after_call)
-        del args, kwargs
-        return calls.result(server.serve(accept))
+        return calls.result(_jobs.completed(function(*args, **kwargs)))
     with contextlib.ExitStack() as stack:
         file = stack.enter_context(io.BytesIO(bytes.fromhex(inline)) if inline else open(task[b"GPL_INPUT"] + b"/calls", "rb"))
         header, function = json.loads(_record(file, 0)), _record(file, 1)
