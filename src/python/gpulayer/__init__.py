@@ -15,7 +15,8 @@
     model = Model.remote(path)  # an instance on a worker
     model.predict.remote(x)     # its methods have remote, submit, map and stream
 """
-from ._actors import Actor, ActorMethod, actor
+from ._actors import Actor, ActorBase, ActorMethod, actor
+from ._annotations import method
 from ._commands import Job, devices, job, run
 from ._errors import ActorError, Error, RemoteError, RemoteTraceback, SerializationError
 from ._functions import Executor, Function, function
@@ -23,5 +24,6 @@ from ._futures import Future
 from ._generators import Stream
 from ._services import Endpoint, forward, serve
 
-__all__ = ["Actor", "ActorError", "ActorMethod", "Endpoint", "Error", "Executor", "Function", "Future", "Job", "RemoteError",
-           "RemoteTraceback", "SerializationError", "Stream", "actor", "devices", "forward", "function", "job", "run", "serve"]
+__all__ = ["Actor", "ActorBase", "ActorError", "ActorMethod", "Endpoint", "Error", "Executor", "Function", "Future",
+           "Job", "RemoteError", "RemoteTraceback", "SerializationError", "Stream", "actor", "devices", "forward",
+           "function", "job", "method", "run", "serve"]

@@ -9,7 +9,7 @@ import sys
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping
 
-from . import _arguments, _functions, _futures, _generators, _pickling
+from . import _annotations, _arguments, _functions, _futures, _generators, _pickling
 from ._errors import SerializationError
 from ._futures import Future
 from ._generators import Stream
@@ -23,6 +23,7 @@ _MAX_CONCURRENCY = 10_000
 
 class ActorMethod:
     """A method of an actor. Its calls start in the order in which they are made."""
+    __class_getitem__: Any = classmethod(_annotations.subscript)
 
     def __init__(self, handle: Actor, name: str) -> None:
         self._handle, self._replicas, self._name = handle, handle._gpl_replicas, name
@@ -202,6 +203,12 @@ class _ClassAttribute:
         if instance is not None:
             raise AttributeError(self._name)
         return getattr(ActorClass(owner, self._options), self._name)
+
+
+class ActorBase:
+    """A base class that declares `remote` and `options` to type checkers. mypy ignores what a class decorator adds."""
+    __slots__ = ()
+    remote, options = _ClassAttribute("remote", {}), _ClassAttribute("options", {})
 
 
 def actor(cls: Any = None, /, **options: Any) -> Any:

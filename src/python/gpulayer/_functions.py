@@ -7,12 +7,15 @@ import os
 import queue
 import sys
 import time
-from typing import Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar
 
-from . import _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program
+from . import _annotations, _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program
 from ._errors import SerializationError
 from ._futures import Future
 from ._generators import Stream
+
+if TYPE_CHECKING:
+    from . import _Integration
 
 T = TypeVar("T")
 
@@ -113,6 +116,7 @@ class MapResults:
 
 class Function(Generic[T]):
     """A function that can also run as a job. Created by the `function` decorator."""
+    __class_getitem__: Any = classmethod(_annotations.subscript)
 
     def __init__(self, function: Callable[..., T], options: Mapping[str, Any]) -> None:
         functools.update_wrapper(self, function, updated=())
@@ -183,14 +187,6 @@ class _BySource:
 _pickling.reducers[Function] = Function._reduce_for_worker
 
 
-@overload
-def function(function: Callable[..., T], /, **options: Any) -> Function[T]: ...
-@overload
-def function(*, gpu: str | None = None, gpus: int | None = None, cpus: int | None = None, memory: str | None = None,
-             frameworks: Mapping[str, str] | Sequence[str] | None = None, timeout: float | str | None = None,
-             **options: Any) -> Callable[[Callable[..., T]], Function[T]]: ...
-
-
 def function(function: Any = None, /, **options: Any) -> Any:
     """Decorate a function so that it can run as a job. `options` are those of gpl call, with _ for -."""
     return Function(function, options) if function is not None else lambda decorated: Function(decorated, options)
@@ -233,7 +229,7 @@ class Executor(concurrent.futures.Executor):
         self.shutdown(cancel_futures=kind is KeyboardInterrupt)
 
 
-def integration(name: str, out: Sequence[str] = ()) -> Callable[..., Any]:
+def integration(name: str, out: Sequence[str] = ()) -> _Integration:
     """The decorator of an integration: gpl knows what that adds."""
     def decorator(decorated: Any = None, /, *, accelerator: str = "any", **options: Any) -> Any:
         """Like gpulayer.function, but also require a build of this framework that supports `accelerator`.
@@ -243,7 +239,7 @@ def integration(name: str, out: Sequence[str] = ()) -> Callable[..., Any]:
         own = options.pop("out", [])
         return function(decorated, **{"integration": name, "gpu": accelerator != "cpu" and accelerator,
                                       "out": [*out, *([own] if isinstance(own, str) else own)], **options})
-    return decorator
+    return decorator  # type: ignore[return-value]
 
 
 def accelerator() -> str | None:

@@ -1,12 +1,18 @@
+# mypy: enable-incomplete-feature=Unpack
 """PyTorch integration. See gpulayer(3)."""
 import io
 import pathlib
 import subprocess
 import warnings
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ._commands import run
 from ._functions import accelerator, integration
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+    from ._options import LaunchOptions
 
 _CHECKPOINTS = "checkpoints"
 function = integration("pytorch", out=[_CHECKPOINTS])
@@ -27,10 +33,11 @@ def checkpoint_folder() -> pathlib.Path:
 
 
 def launch(script: str, *args: Any, nodes: "int | str" = 1, gpus_per_node: int = 0, check: bool = True,
-           **options: Any) -> "subprocess.CompletedProcess[Any]":
+           **options: "Unpack[LaunchOptions]") -> "subprocess.CompletedProcess[Any]":
     """Run `script` under torchrun on `nodes` machines, one process per GPU. Other options go to gpulayer.run."""
+    given: Any = options
     return run(["python3", "-m", "torch.distributed.run", script, *args], nodes=nodes, gpus=gpus_per_node or None,
-               integration="pytorch", check=check, **{"out": _CHECKPOINTS, **options})
+               integration="pytorch", check=check, **{"out": _CHECKPOINTS, **given})
 
 
 def _load_storage(data: bytes) -> Any:
