@@ -48,6 +48,10 @@ std::string service_ended(const std::string& name) {
 
 std::string exited_before_ready() { return "the command exited with code 0 before it was ready"; }
 
+std::string actor_preempted() {
+  return "it was preempted or handed back by its worker, and the actor has no restarts";
+}
+
 std::string update_timed_out() { return "the update was not complete within --update-timeout"; }
 
 }  // namespace gpl::outcome_text

@@ -22,5 +22,6 @@ std::string service_ended(const std::string& name);
 /// For an update whose command exited with code 0.
 std::string exited_before_ready();
 std::string update_timed_out();
+std::string actor_preempted();
 
 }  // namespace gpl::outcome_text

@@ -301,6 +301,15 @@ bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
 
 }  // namespace
 
+/// From level 4 on, an actor's `restarts`, which are its retries, decide whether it is rebuilt.
+static bool follows_restarts(const JobRecord& job) {
+  return is_actor(job.description->spec) && job.feature_level() >= 4;
+}
+
+static bool runs_only_once(const JobRecord& job) {
+  return follows_restarts(job) && job.description->retries == 0;
+}
+
 static bool runs_again(OnLoss on_loss, const Lost& lost) {
   return on_loss == OnLoss::retry || (on_loss == OnLoss::restart && *lost.is_gone);
 }
@@ -329,6 +338,8 @@ void StateChange::end_or_try_again(const Part& part, const Outcome& outcome) {
 void StateChange::queue_preempted(const Part& part, bool has_started) {
   constexpr std::uint32_t skipped_doublings = 3;
   if (!has_started) return queue_again(part, {});
+  if (runs_only_once(*state_.jobs.find(state_.placed.find(part.placing)->job)))
+    return end(part, Lost{outcome_text::actor_preempted()});
   for (RetriedTasks run : tried_alike(state_, state_.placed.find(part.placing)->job, part.tasks)) {
     ++run.lost;
     note_tries(state_, run);
@@ -585,7 +596,10 @@ void StateChange::lose_part(const Part& part, const Lost& lost) {
   if (is_service(*state_.jobs.find(placed.job)->description))
     return ServiceChange(*this).end_replica(placed, {part.tasks, lost});
   if (has_task(placed.cancelled, part.tasks.first)) return end(part, Cancelled{});
-  if (!runs_again(on_loss, lost)) return end(part, lost);
+  const JobRecord& job = *state_.jobs.find(placed.job);
+  if (!runs_again(on_loss, lost))
+    return follows_restarts(job) ? end_or_try_again(part, lost) : end(part, lost);
+  if (runs_only_once(job) && placed.begun) return end(part, lost);
   for (RetriedTasks run : tried_alike(state_, placed.job, part.tasks)) {
     ++run.lost;
     note_tries(state_, run);
@@ -614,7 +628,8 @@ void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost
     }
     for (const TaskRange& range : others) lose_part({part.placing, range}, lost);
     const JobRecord& job = *state_.jobs.find(placed.job);
-    if (on_loss == OnLoss::fail && !others.empty() && !job.gang && !is_service(*job.description))
+    if (on_loss == OnLoss::fail && !others.empty() && !job.gang && !is_service(*job.description) &&
+        !follows_restarts(job))
       failed.insert(placed.job);
   }
   for (const JobId job : failed)
