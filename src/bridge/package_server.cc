@@ -8,6 +8,7 @@
 #include <set>
 
 #include "bridge/abandoned_values.h"
+#include "bridge/nested_calls.h"
 #include "bridge/package_channel.h"
 #include "gpl/bridge/python_origins.h"
 #include "gpl/cli/output.h"
@@ -127,7 +128,17 @@ Status run_package_job_here(const jobspec::Surroundings& around) try {
   const std::uint64_t id = asked.at("id");
   Result<client::SubmissionRequest> job = package_job(asked, around, false);
   Status ran = job.ok() ? success() : Status(job.error());
-  if (job.ok()) {
+  const std::string deadlock =
+      job.ok() ? format_local_deadlock(job.value().job.requirement, around.configuration) : "";
+  if (!deadlock.empty() && asked.at("only_now")) {
+    channel.send(id, PackageEvent::busy);
+    return success();
+  }
+  if (!deadlock.empty()) {
+    // The call is accepted, so that only a program that waits for it gets the error.
+    channel.send(id, PackageEvent::taken);
+    ran = Error{Code::busy, deadlock};
+  } else if (job.ok()) {
     client::choose_python(job.value(), false, voice);
     ran = FunctionCalls(job.value(), package_calls(asked, std::move(records), job.value()),
                         package_events(channel, id), voice)
@@ -163,6 +174,7 @@ class PackageServer {
         relay_(session) {}
 
   Status serve() {
+    outlive_enclosing_job();
     greet_package(channel_, true, client::supported_call_formats(session_).value_or({}));
     bool has_input = false;
     posix::Watch input;
@@ -207,6 +219,8 @@ class PackageServer {
     const Json asked = Json::parse(records.front());
     if (asked.contains("cancel")) {
       cancel(asked.at("cancel"));
+    } else if (asked.contains("wait")) {
+      waits_.set(asked.at("wait"), asked.at("for").get<std::vector<std::uint64_t>>());
     } else if (asked.contains("release")) {
       values_.release(JobId{asked.at("release")});
     } else if (asked.contains("forget")) {
@@ -231,6 +245,7 @@ class PackageServer {
   void end(std::uint64_t id, const Status& status) {
     channel_.send(id, PackageEvent::ended, 0, status.ok() ? "" : status.error().message);
     unacknowledged_.erase(id);
+    waits_.remove(id);
     const auto open = open_.extract(id);
     if (!open) return;
     relay_.remove(open.mapped().job);
@@ -280,6 +295,7 @@ class PackageServer {
       events.lacks_values = [this, id] { channel_.send(id, PackageEvent::lacks_values); };
     open.calls =
         std::make_unique<FunctionCalls>(std::move(job), std::move(list), std::move(events), voice_);
+    waits_.add(id, key, *open.calls);
     // The next call's placement of large arguments depends on this one's.
     const bool is_pipelined = asked.value("pipelines", false) && !has_files && may_pipeline(key);
     if (is_pipelined && open_.size() >= min_backlog_calls)
@@ -301,6 +317,7 @@ class PackageServer {
         why.verdict == Verdict::never && !job.allow_pending)
       return client::refusal({cli::exit_failed, headline_without_verdict(why), why});
     waiting_.emplace(id, prepared);
+    waits_.defer(id);
     channel_.send(id, PackageEvent::queued);
     return success();
   }
@@ -343,6 +360,11 @@ class PackageServer {
         relay_.add(open.job, stream_directory,
                    [&open](const Error& why) { open.calls->fail(why); });
       };
+    told.deadlocked = [this, id](const std::string& reason) {
+      // A program that waits only in order to exit would not show the exception.
+      voice_.say("cancelling " + name_of_job(open_.at(id).job) + ": " + reason);
+      waits_.fail_alike(id, reason);
+    };
     told.due = [this, id] { due_.insert(id); };
     // Of many queued calls, only the first says what it waits for. Each actor says so itself.
     told.of_waiting = [this, id] {
@@ -385,6 +407,7 @@ class PackageServer {
   /// The files and options of ended calls whose stored values may have to be computed again.
   std::map<std::uint64_t, client::PreparedCalls::Prepared> repeatable_;
   std::map<JobId, std::uint64_t> actor_jobs_;  ///< to OpenCalls::actor
+  ProgramWaits waits_{session_.loop()};
   std::set<std::uint64_t> due_;
   std::set<std::uint64_t> unacknowledged_;
   std::map<std::string, Moment> accepted_at_;  ///< by key

@@ -94,6 +94,7 @@ std::string take_target(ParsedOptions& options, const std::string& here) {
 /// To its end, or to that of who listens. Returns the signal that has cancelled it, or 0.
 Result<int> stay_with(client::Session& session, client::CallValues& values, FunctionCalls& calls,
                       const int& print_failed) {
+  calls.set_awaited(true);
   if (Status submitted = calls.submit(session, values); !submitted.ok()) return submitted.error();
   for (int by = 0;;) {
     bool leaves = false;

@@ -13,6 +13,8 @@
 
 namespace gpl::client {
 
+class DeadlockWatch;
+
 /// Calls of one Python function, as the runner takes them (gpl-protocol(7), FUNCTIONS).
 struct CallList {
   std::string header;  ///< a JSON object, to which "count" and "batch" are added
@@ -52,9 +54,12 @@ class FunctionCalls {
     std::function<void()> awaits_connection = {};
     /// Tasks may have failed to start because a stored argument is lost. They wait for `resume`.
     std::function<void()> lacks_values = {};
+    /// The job is being cancelled to end a deadlock of nested calls.
+    std::function<void(const std::string& reason)> deadlocked = {};
   };
   /// The voice outlives it.
   FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);
+  ~FunctionCalls();
 
   /// Without a cluster: all of it, one call after the other.
   Status run_here(const config::Configuration& configuration, const std::string& state_folder);
@@ -72,6 +77,11 @@ class FunctionCalls {
   void cancel();
   /// Cancels the job, and is due once the cluster has recorded that. Its worker may be unreachable.
   void abandon();
+  /// Sets whether the enclosing job, if any, is blocked until these calls make progress. If they
+  /// then cannot start because of a deadlock, they fail.
+  void set_awaited(bool is_awaited);
+  /// Cancels the job. The calls without an answer are lost for this reason.
+  void cancel_for_deadlock(const std::string& reason);
   /// Cancels the job, and makes `go_on` return this error.
   void fail(Error error);
   /// For who leaves before a cancel has had its effect; from outside of the loop.
@@ -135,6 +145,9 @@ class FunctionCalls {
   Asked looking_;
   posix::Timer look_;
   std::optional<BuildWatch> build_;
+  bool is_awaited_ = false;
+  std::unique_ptr<DeadlockWatch> deadlock_watch_;
+  std::string deadlock_;
 };
 
 }  // namespace gpl::client

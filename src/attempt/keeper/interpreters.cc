@@ -40,6 +40,7 @@ std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::St
   // A new field of a job fails the assertion in abridged(), which refers here.
   AttemptOrder same;
   same.allocation = order.allocation;
+  same.allocation.borrows_cpus = false;
   same.description.spec.folder = order.description.spec.folder;
   same.description.spec.worker_data = order.description.spec.worker_data;
   same.description.spec.python_path = order.description.spec.python_path;

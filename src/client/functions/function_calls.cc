@@ -5,8 +5,10 @@
 
 #include <algorithm>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 
+#include "client/functions/deadlock_watch.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/peer_run.h"
@@ -64,6 +66,8 @@ FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told tol
   // Only declared files get a second copy.
   if (calls_.is_detached) request_.job.spec.outputs.emplace_back(CallValues::value_path);
 }
+
+FunctionCalls::~FunctionCalls() = default;
 
 bool FunctionCalls::is_due() const {
   if (refused_) return true;
@@ -193,6 +197,8 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   streams_.clear();
   first_ = {id.value(), std::move(job).value(), request_.secrets, !calls_.is_detached};
   first_.job.parent = enclosing_job();
+  if (const char* task = std::getenv("GPL_TASK_ID"))
+    first_.job.parent_task = TaskId{number_in<std::uint64_t>(task).value_or(0)};
   if (request_.python && !request_.python_is_settled)
     first_.packages = request_.python->package_list;
   question_ = session.ask(
@@ -235,6 +241,7 @@ void FunctionCalls::heard(wire::Answer&& answer) {
     if (*request_.job.requirement.locked && told_.of_waiting && told_.of_waiting())
       build_.emplace(*session_, *job_, voice_);
     if (told_.taken) told_.taken(*job_);
+    set_awaited(is_awaited_);
     if (cancelled_) cancel();
   } else if (auto* output = std::get_if<wire::Output>(&answer)) {
     take_output(std::move(*output));
@@ -328,8 +335,9 @@ void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
   for (std::size_t i = task * batch_; i < std::min((task + 1) * batch_, open_.size()); ++i) {
     if (answered_[open_[i]]) continue;
     answered_[open_[i]] = true;
-    held_[open_[i]] = {Answer::lost, whose + format_unanswered(outcome)};
-    exit_status_ = std::max(gpl::exit_status(outcome), 1);
+    held_[open_[i]] = {Answer::lost,
+                       whose + (deadlock_.empty() ? format_unanswered(outcome) : deadlock_)};
+    exit_status_ = deadlock_.empty() ? std::max(gpl::exit_status(outcome), 1) : 125;
     if (has_ended_by_itself(outcome)) return;
   }
 }
@@ -356,6 +364,7 @@ void FunctionCalls::resume(std::vector<JobId> sources) {
 Result<bool> FunctionCalls::go_on() {
   look_.cancel();
   build_.reset();
+  deadlock_watch_.reset();
   if (refused_) {
     cancel();
     tell_held();
@@ -421,6 +430,25 @@ void FunctionCalls::cancel() {
       report_if_due();
     });
   report_if_due();
+}
+
+void FunctionCalls::set_awaited(bool is_awaited) {
+  is_awaited_ = is_awaited;
+  if (!job_ || ended_ || first_.job.parent.is_default() ||
+      session_->level() < decltype(JobChange::is_awaited)::added_in)
+    return;
+  if (!deadlock_watch_)
+    deadlock_watch_ =
+        std::make_unique<DeadlockWatch>(*session_, *job_, [this](const std::string& reason) {
+          cancel_for_deadlock(reason);
+          if (told_.deadlocked) told_.deadlocked(reason);
+        });
+  deadlock_watch_->set_awaited(is_awaited);
+}
+
+void FunctionCalls::cancel_for_deadlock(const std::string& reason) {
+  deadlock_ = reason;
+  cancel();
 }
 
 void FunctionCalls::abandon() {

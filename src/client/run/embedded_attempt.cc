@@ -36,6 +36,8 @@ void EmbeddedAttempt::on_signal(int number) {
     exit_instead_ = 128 + SIGHUP;
     return end(site().options.times.grace);
   }
+  // This is how a call is cancelled, and its function may be slow to unwind.
+  if (number == SIGTERM && order().description.spec.calls) return end(grace_period());
   if (number == SIGINT && ++interrupts_ > 1) {
     exit_instead_ = 128 + SIGINT;
     return end_as(Cancelled{}, Duration{});

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "core/place/call_deadlock.h"
 #include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
 #include "core/place/steering.h"
@@ -258,6 +259,11 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
   explanation.reason = why_it_waits(state, id, now).reason;
   if (*explanation.reason == JobReason::fair_share && explanation.verdict == Verdict::waiting)
     explanation.headline += "; " + format_share_wait(state, *job, now) + " (see 'gpl usage')";
+  if (const std::string deadlock = format_deadlock(state, *job, now); !deadlock.empty()) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + deadlock;
+    explanation.is_deadlocked = true;
+  }
   explanation.started_tasks = job->under_way_count;
   if (job->under_way_count > 0)
     explanation.headline += "; " + counted(job->under_way_count, "task") + " in progress";

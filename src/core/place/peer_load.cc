@@ -147,7 +147,7 @@ Status check_amounts(const PeerOffer& offer, const PeerLoad& load, const Allocat
   const std::int64_t cpus = std::max<std::int64_t>(offer.host.cpus, 0);
   const std::int64_t cpus_left = std::max<std::int64_t>(cpus - load.cpus, 0);
   if (allocation.cpus < 0) return Error{Code::invalid, "a negative number of cpus"};
-  if (allocation.cpus > cpus_left)
+  if (allocation.cpus > (*allocation.borrows_cpus ? cpus : cpus_left))
     return Error{allocation.cpus > cpus ? Code::invalid : Code::busy,
                  std::to_string(allocation.cpus) + " CPUs requested, " + std::to_string(cpus_left) +
                      " of " + std::to_string(cpus) + " are free"};

@@ -23,6 +23,14 @@ bool QuotaLedger::allows(const JobRecord& job, const ResourceAmounts& demand) co
   return fits_caps(caps, used, demand);
 }
 
+bool QuotaLedger::allows_ignoring_earmarks(const JobRecord& job) const {
+  const std::string_view person = person_of(job);
+  return *job.description->preemptible ||
+         fits_caps(state_.accounts().quota_of(person).caps,
+                   state_.accounts().use_of(person).regular + planned_for(person).regular,
+                   demand_of(*job.description));
+}
+
 void QuotaLedger::add(const JobRecord& job, const Allocation& allocation) {
   CurrentUse& use = planned_[person_of(job)];
   ResourceAmounts& amounts = *job.description->preemptible ? use.preemptible : use.regular;

@@ -17,6 +17,9 @@ class QuotaLedger {
 
   /// Whether the caps of the job's owner have room for `demand`.
   bool allows(const JobRecord& job, const ResourceAmounts& demand) const;
+  /// The same for one task of a nested call. The job with the earmark may be waiting for its
+  /// caller.
+  bool allows_ignoring_earmarks(const JobRecord& job) const;
   void add(const JobRecord& job, const Allocation& allocation);
   /// Whether the job's owner has caps, and no earmark for this job or an earlier one.
   bool may_earmark(const JobRecord& job) const;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/place/assign_ahead.h"
+#include "core/place/cpu_lending.h"
 #include "core/place/device_fit.h"
 #include "core/place/fair_pass.h"
 #include "core/place/replica_replacement.h"
@@ -165,6 +166,7 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
     pass.complete = go_on(state, work);
     if (kept_) claim_reservation(state, kept_->job, now, fair_);
   }
+  if (pass.complete) place_nested_calls(state, now, work);
   pass.places = work.take_places();
   if (pass.complete) pass.ahead = plan_ahead(state, now, work.search(), pass.places);
   pass.checks = work.checks();

@@ -152,11 +152,14 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
     return job.refused_by.empty() && running_build(*state_, job) == nullptr ? Look::stuck
                                                                             : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
-  Allocation allocation = *wish.seen[*room].allocation;
-  allocation.is_last_resort = is_last_resort(*state_, job, search_.rooms()[*room].peer(), now_);
-  places_.push_back(
-      {job.id, {remaining.take_batch(), take(job.id, *room, allocation), allocation}, now_});
+  assign(job, remaining.take_batch(), *room, *wish.seen[*room].allocation);
   return Look::placed;
+}
+
+void PassAtWork::assign(const JobRecord& job, TaskRange tasks, std::size_t room,
+                        Allocation allocation) {
+  allocation.is_last_resort = is_last_resort(*state_, job, search_.rooms()[room].peer(), now_);
+  places_.push_back({job.id, {tasks, take(job.id, room, allocation), allocation}, now_});
 }
 
 Wish& PassAtWork::wish_of(const JobRecord& job) {
@@ -193,9 +196,7 @@ bool PassAtWork::place_on_trial(const JobRecord& job, const Steering& steering,
     --tasks->last.value;
   --remaining.assignments;
   remaining.has_trial = true;
-  Allocation allocation = *wish.seen[*room].allocation;
-  allocation.is_last_resort = is_last_resort(*state_, job, search_.rooms()[*room].peer(), now_);
-  places_.push_back({job.id, {task, take(job.id, *room, allocation), allocation}, now_});
+  assign(job, task, *room, *wish.seen[*room].allocation);
   return true;
 }
 

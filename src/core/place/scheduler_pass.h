@@ -32,6 +32,7 @@ class Reservation {
               PeerId peer, const PeerView& view, std::optional<Instant> free_by);
 
   PeerId peer() const { return peer_; }
+  const Requirement& asked() const { return asked_; }
   bool lets_end_before(const std::optional<Duration>& time_limit, Instant now) const;
   /// Calls `judge` once.
   bool lets_beside(JobId job, const Allocation& allocation, Instant now);
@@ -101,10 +102,19 @@ class PassAtWork {
   bool refuses(const JobRecord& job, std::size_t room, bool for_good) const;
   /// Counts the allocation as used for the rest of the pass, and returns its peer.
   PeerId take(JobId job, std::size_t room, const Allocation& allocation);
+  /// Takes the allocation, and adds the assignment to `places`.
+  void assign(const JobRecord& job, TaskRange tasks, std::size_t room, Allocation allocation);
+  /// Whether the job can do without the peers that have refused it permanently.
+  bool has_enough_others(const JobRecord& job, const Wish& wish);
+  /// Requests another pass for when a peer that has refused the job may be tried again.
+  void await_refusers(const JobRecord& job);
+  /// Returns null unless this pass has reserved the peer.
+  Reservation* reservation_of(PeerId peer);
   /// Requests another pass at that time.
   void come_back(std::optional<Instant> at);
 
   std::size_t checks() const { return search_.checks(); }
+  const std::vector<command::Place>& places() const { return places_; }
   std::vector<command::Place> take_places() { return std::move(places_); }
   std::vector<command::PlaceGang> take_gangs() { return std::move(gangs_); }
   /// Before, nothing more may be placed of the jobs that it has looked at.
@@ -128,13 +138,10 @@ class PassAtWork {
   bool may_look() const;
   Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
   void keep_connected(std::vector<std::size_t>& rooms, std::size_t wanted) const;
-  bool has_enough_others(const JobRecord& job, const Wish& wish);
   bool blocks_own_service(const JobRecord& job, Room& room, const Allocation& allocation);
-  void await_refusers(const JobRecord& job);
   bool lets(Wish& wish, std::size_t room, const JobRecord& job);
   std::uint64_t batch_of(const JobRecord& job, const Wish& wish) const;
   std::optional<std::size_t> find_room(Wish& wish, const JobRecord& job);
-  Reservation* reservation_of(PeerId peer);
 
   const ClusterState* state_;
   Instant now_;

@@ -72,9 +72,10 @@ bool Neighbours::claim(const AttemptOrder& order, const HostFacts& machine, Mome
   if (!claimed_.try_emplace(order.fence.attempt, order.allocation).second) return true;
   const LoadHold own = publish();
   const LoadHold others = theirs(now);
-  if (others.cpus == 0 || (own.cpus + others.cpus <= machine.cpus &&
-                           (order.allocation.host_bytes() == 0 ||
-                            own.memory_bytes + others.memory_bytes <= machine.memory_bytes)))
+  if (others.cpus == 0 ||
+      ((*order.allocation.borrows_cpus || own.cpus + others.cpus <= machine.cpus) &&
+       (order.allocation.host_bytes() == 0 ||
+        own.memory_bytes + others.memory_bytes <= machine.memory_bytes)))
     return true;
   claimed_.erase(order.fence.attempt);
   publish();

@@ -100,7 +100,9 @@ const char* reason_for_denial(const Caller& caller) {
                      : "an observer key can only view status. Use a client key or the cluster key";
   if (is_local && caller.rights != Rights::all)
     return "this machine has the role worker, so it can only run jobs and view status. To use the "
-           "cluster from here, pass a ticket in your own name to 'gpl join'";
+           "cluster from here, pass a ticket in your own name to 'gpl join'. A job here cannot "
+           "make nested calls: make them from the main program, or run the job on another machine "
+           "with --on or --exclude";
   return "this request is not allowed on this kind of connection";
 }
 

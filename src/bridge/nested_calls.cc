@@ -1,0 +1,97 @@
+#include "bridge/nested_calls.h"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdlib>
+#include <set>
+
+#include "gpl/client/embedded_run.h"
+
+namespace gpl::bridge {
+
+void ProgramWaits::add(std::uint64_t request, const std::string& key,
+                       client::FunctionCalls& calls) {
+  requests_[request] = {key, &calls};
+  if (!waits_.empty()) schedule_update();
+}
+
+void ProgramWaits::defer(std::uint64_t request) { requests_[request] = {}; }
+
+void ProgramWaits::remove(std::uint64_t request) {
+  requests_.erase(request);
+  if (std::erase(representatives_, request) > 0) schedule_update();
+}
+
+void ProgramWaits::set(std::uint64_t token, std::vector<std::uint64_t> requests) {
+  if (requests.empty())
+    waits_.erase(token);
+  else
+    waits_[token] = std::move(requests);
+  schedule_update();
+}
+
+/// An update takes time in proportion to the awaited calls, of which thousands may end each second.
+void ProgramWaits::schedule_update() {
+  if (!std::exchange(is_update_due_, true))
+    update_ = loop_.after(milliseconds(50), [this] { update(); });
+}
+
+std::vector<std::uint64_t> ProgramWaits::awaited() const {
+  std::set<std::uint64_t> ids;
+  std::uint64_t all_below = 0;
+  for (const auto& [token, wanted] : waits_)
+    for (const std::uint64_t id : wanted) {
+      if (id == 0) all_below = UINT64_MAX;
+      const auto request = requests_.find(id);
+      if (request == requests_.end()) continue;
+      if (request->second.calls != nullptr)
+        ids.insert(id);
+      else
+        all_below = std::max(all_below, id);
+    }
+  for (auto at = requests_.begin(); at != requests_.end() && at->first < all_below; ++at)
+    if (at->second.calls != nullptr) ids.insert(at->first);
+  return {ids.begin(), ids.end()};
+}
+
+void ProgramWaits::update() {
+  constexpr std::size_t max_representatives = 64;
+  is_update_due_ = false;
+  std::vector<std::uint64_t> chosen;
+  std::set<std::string_view> keys;
+  for (const std::uint64_t id : awaited())
+    if (chosen.size() < max_representatives && keys.insert(requests_.at(id).key).second)
+      chosen.push_back(id);
+  for (const std::uint64_t id : representatives_)
+    if (!std::ranges::binary_search(chosen, id)) requests_.at(id).calls->set_awaited(false);
+  for (const std::uint64_t id : chosen) requests_.at(id).calls->set_awaited(true);
+  representatives_ = std::move(chosen);
+}
+
+void ProgramWaits::fail_alike(std::uint64_t request, const std::string& reason) {
+  for (const std::uint64_t id : awaited())
+    if (id != request && requests_.at(id).key == requests_.at(request).key)
+      requests_.at(id).calls->cancel_for_deadlock(reason);
+}
+
+std::string format_local_deadlock(const Requirement& requirement,
+                                  const config::Configuration& configuration) {
+  const char* own = std::getenv("GPL_GPUS");
+  if (requirement.gpus == 0 || own == nullptr || *own == '\0') return "";
+  const std::size_t needed = split(own, ',').size() + static_cast<std::size_t>(requirement.gpus);
+  const Result<Explanation> here = client::explain_here(requirement, configuration);
+  if (!here.ok() || here.value().verdict != Verdict::waiting) return "";
+  for (const Reason& reason : here.value().peers.front().fit.reasons)
+    if (reason.code == ReasonCode::gpu_held && std::string_view(own).starts_with(reason.subject) &&
+        number_in<std::size_t>(reason.has).value_or(needed) < needed)
+      return "deadlock: this nested call needs a GPU that its caller holds: " + reason.text +
+             ". Call the function directly, or make the call from the main program";
+  return "";
+}
+
+void outlive_enclosing_job() {
+  // Child processes would inherit SIG_IGN.
+  if (client::enclosing_job() != JobId{}) ::signal(SIGTERM, [](int) {});
+}
+
+}  // namespace gpl::bridge

@@ -1,0 +1,53 @@
+#include "core/place/callers.h"
+
+#include <limits>
+
+namespace gpl {
+namespace {
+
+RunningCaller make_running_caller(const ClusterState& state, const PlacedTasks& placed, TaskId task,
+                                  const NestedCalls& calls) {
+  RunningCaller caller{&placed, &calls};
+  // An earlier attempt that was killed may have left calls behind.
+  for (const JobId id : calls.awaited)
+    if (const JobRecord* call = state.find_job(id);
+        state.try_of(placed.job, task) == 1 || placed.placed_at <= call->submitted_at)
+      caller.awaited.push_back(call);
+  return caller;
+}
+
+}  // namespace
+
+RunningCallers running_callers(const ClusterState& state) {
+  constexpr TaskId beyond_all{std::numeric_limits<std::uint64_t>::max()};
+  RunningCallers callers;
+  const auto& all = state.nested_calls();
+  for (auto job = all.begin(); job != all.end();
+       job = all.upper_bound({job->first.job, beyond_all}))
+    for (const AttemptId id : state.placed_of(job->first.job)) {
+      const PlacedTasks& placed = *state.find_placed(id);
+      const auto end = all.upper_bound({placed.job, placed.tasks.back().last});
+      for (auto at = all.lower_bound({placed.job, placed.tasks.front().first}); at != end; ++at)
+        if (const TaskId task = at->first.task; has_task(placed.tasks, task) &&
+                                                !has_task(placed.cancelled, task) &&
+                                                !*placed.is_preempted)
+          callers[id] = make_running_caller(state, placed, task, at->second);
+    }
+  return callers;
+}
+
+std::vector<const PlacedTasks*> actors_of(const ClusterState& state, const RunningCaller& caller) {
+  constexpr std::size_t max_examined_calls = 1024;
+  std::vector<const PlacedTasks*> actors;
+  std::size_t examined = 0;
+  for (const JobId id : caller.calls->all) {
+    if (++examined > max_examined_calls) break;
+    if (const JobRecord& job = *state.find_job(id);
+        is_actor(job.description->spec) && !job.cancelled)
+      for (const AttemptId placed : state.placed_of(id))
+        actors.push_back(state.find_placed(placed));
+  }
+  return actors;
+}
+
+}  // namespace gpl
