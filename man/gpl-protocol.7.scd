@@ -1472,12 +1472,12 @@ on a connection is a kind, a number, an extra number, a size and that many bytes
 :[ *Extra*
 :[ *Bytes*
 |  8 hello
-:  0
+:  version
 :  last answer received
 :  the instance's ID, if known
 |  8 its response
 :  last call received
-:  0
+:  version
 :  JSON: identity, shares, files
 |  9 call
 :  from 1
@@ -1503,8 +1503,37 @@ on a connection is a kind, a number, an extra number, a size and that many bytes
 :  0
 :  last answer received
 :  none
+|  14 stream
+:  as for a call
+:  last answer received
+:  as for a call
+|  15 item
+:  the call's
+:  its weight
+:  a value
+|  16 credit
+:  the call's
+:  total weight consumed
+:  none
+|  17 stop
+:  the call's
+:  ignored
+:  none
+|  18 stopped
+:  the call's
+:  0
+:  none, or the cleanup's exception
 
-After a hello, each side repeats what the other has not received.
+After a hello, each side repeats what the other has not received. If both have version 1,
+"last answer received" is the count of answers and items. With version 0, it is the number
+of a call, answers are in order, and kinds 14 to 18 do not exist. The header's _concurrency_
+is the number of calls that may run at once.
+
+A stream ends with an empty value, with raised, or with stopped. An item's weight is its
+size, but at least 64 KiB. A generator pauses while it is 16 MiB ahead of its credit.
+
+If the header has _generator_, the job's function takes the place of the object. On a
+cluster, such a job has the call format _streamed_ and prints its "connect" line at once.
 
 ## Streamed values
 

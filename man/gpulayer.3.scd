@@ -92,6 +92,9 @@ f.*map*(xs, ..., return_exceptions=False, timeout=None, chunksize=0)
 	_return_exceptions_, exceptions are yielded instead of raised. _timeout_ limits the
 	whole map, in seconds. Terminals and notebooks show a progress line.
 
+f.*stream*(x)
+	Run a generator function as a job and return a *Stream* of its items. See GENERATORS.
+
 f.*options*(options)
 	Return a copy of the function with these options added or replaced.
 
@@ -140,6 +143,11 @@ _replicas_
 _restarts_
 	How often each instance is constructed again after its process has died, from 0 to 1000.
 
+_concurrency_
+	The number of calls that each instance runs at once, from 1, the default, to 10000.
+	Calls still start in order. Above 1, plain methods run in threads, which lack the
+	thread-local state of the constructor. This needs gpl 0.3.0 on all machines.
+
 The decorator adds *remote* and *options* to the class, which otherwise stays as it is.
 Applied to an existing class, as in *actor*(Class), it returns an object with these two
 methods instead. _timeout_ limits an instance's life, and _out_ files are downloaded when
@@ -153,16 +161,19 @@ Class.*options*(options)
 	Return an object whose *remote* uses these options in addition.
 
 handle.method.*remote*(x), *submit*(x), *map*(xs, ..., return_exceptions=False, timeout=None)
-	Call a method, like the function calls of the same names. An instance runs one call at a
+	Call a method, like the function calls of the same names. By default, an instance runs one call at a
 	time, in the order in which they were made. *map* reads all its inputs first, and uses
 	all replicas. *remote* and *submit* use one replica for as long as that lives. A Future
 	can be cancelled until its call is sent. Calls of a slow method are sent one at a time,
 	and short ones up to 10 ms in advance.
 
+handle.method.*stream*(x)
+	Call a generator method on the replica that *remote* uses. See GENERATORS.
+
 handle.*close*()
-	Wait for the queued calls and end the actor. So do the end of a *with* block and of the
+	Stop the open streams, wait for the queued calls and end the actor. So do the end of a *with* block and of the
 	program. An exception in the block ends the actor at once. When the last reference to
-	the handle is gone, the actor ends after its queued calls.
+	the handle is gone, the actor ends after its queued calls and open streams.
 
 handle.*job*, handle.*jobs*
 	The job number of the replica that *remote* uses, and a list of those of all replicas.
@@ -189,6 +200,40 @@ method does not end it. After Ctrl-C in a call, the method keeps running and lat
 wait for it; the queued calls of that *map* are cancelled. To call the object itself, such
 as a torch module, use *handle.\_\_call\_\_.remote(x)*. Without a cluster, the actor runs
 in a process on your machine.
+
+Async methods share one event loop, on the thread of the constructor. The loop pauses
+during the constructor and, with a _concurrency_ of 1, during plain methods. Such code can
+call asyncio.create_task, asyncio.get_event_loop and asyncio.run, but not
+asyncio.get_running_loop. When the actor is closed, its tasks are cancelled and get 10
+seconds to end.
+
+# GENERATORS
+
+*stream* calls a function or method that returns a generator or another iterator, plain or
+async. It needs gpl 0.3.0. The resulting *Stream* is an iterator and a context manager, in
+both the plain and the async form. It works only in the process that created it. Its _job_
+attribute is the job number.
+
+The generator starts without waiting for the first read. It pauses while 256 items or
+16 MiB are unread; a larger item is still sent. Its exception is raised after the earlier
+items, and again by each later read. A lost connection repeats and loses no items. If the
+process dies or is restarted, the stream raises *ActorError*, or *Error* for a function.
+Closing an actor makes its unfinished streams raise *ActorError*.
+
+stream.*close*(), stream.*aclose*()
+	Stop the generator, wait up to 10 seconds for it to end, and raise any exception of its
+	cleanup. A plain generator is closed at its next yield, and an async one is cancelled.
+	After the 10 seconds, a function's job is cancelled. Dropping the last reference, or
+	Ctrl-C during a plain read, stops the generator without waiting.
+
+A method's stream counts against _concurrency_ only until its first item. To limit the
+number of active generators, use a semaphore in them. An async generator runs as a task. A
+plain one has its own thread if _concurrency_ is above 1. Otherwise it takes turns with
+other calls on one thread, and must not block until one of them has run.
+
+A function's *stream* waits for the futures among its arguments, and refuses _retries_.
+Its _out_ files are downloaded before the stream ends. To read the streams of several
+functions in turn, the cluster needs room for all their jobs.
 
 # FUTURES
 

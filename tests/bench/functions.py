@@ -20,6 +20,7 @@ from machines import cluster, machines  # noqa: E402
 
 CASES = {"call": "one warm call", "submit": "2,000 submit calls", "map": "map of 10,000",
          "ahead": "2,000 assigned ahead", "coalesced": "2,000 coalesced submits", "method": "one actor method call",
+         "items": "stream of 10,000 items", "overlapping": "10,000 async actor calls",
          "argument-first": "first three arguments", "argument": "256 MiB argument", "argument-streamed": "the same, streamed",
          "repeated": "the same argument again", "result-first": "first three results", "result": "256 MiB result",
          "result-streamed": "the same, streamed"}

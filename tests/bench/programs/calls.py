@@ -9,6 +9,7 @@ import time
 import numpy
 
 LARGE_BYTES = 256 << 20
+CONCURRENCY = 1000  # Ray's default for async actors
 
 
 def negate(n):
@@ -30,6 +31,18 @@ class Counter:
     def add(self, n):
         self.count += n
         return self.count
+
+
+class Source:
+    def items(self, count):
+        yield from range(count)
+
+
+class Echo:
+    async def echo(self, n):
+        import asyncio  # The workers of the other cases do not pay for this import.
+        await asyncio.sleep(0.001)
+        return n
 
 
 class Executor:
@@ -66,6 +79,14 @@ class Gpl(Executor):
     def method(self):
         return self.package.actor(Counter).remote().add.remote
 
+    def items(self):
+        source = self.package.actor(Source).remote()
+        return lambda count: list(source.items.stream(count))
+
+    def overlapping(self):
+        actor = self.package.actor(Echo, concurrency=CONCURRENCY).remote()
+        return lambda count: [future.result() for future in [actor.echo.submit(n) for n in range(count)]]
+
 
 class Ray:
     def __init__(self):
@@ -86,6 +107,14 @@ class Ray:
         counter = self.ray.remote(num_cpus=1)(Counter).remote()
         return lambda n: self.ray.get(counter.add.remote(n))
 
+    def items(self):
+        source = self.ray.remote(num_cpus=1)(Source).remote()
+        return lambda count: [self.ray.get(item) for item in source.items.remote(count)]
+
+    def overlapping(self):
+        actor = self.ray.remote(num_cpus=1, max_concurrency=CONCURRENCY)(Echo).remote()
+        return lambda count: self.ray.get([actor.echo.remote(n) for n in range(count)])
+
 
 def dask():
     import distributed
@@ -103,6 +132,10 @@ def time_case(tool, case, rounds):
     if case in ("call", "method"):
         call = tool.method() if case == "method" else lambda n: tool.call(negate, n)
         return [timed(call, n) for n in range(300 * (rounds + 1))][300:]
+    if case in ("items", "overlapping"):
+        run = getattr(tool, case)()
+        assert run(1000) == list(range(1000))
+        return [timed(run, 10_000) for _ in range(rounds)]
     if case == "submit":
         return [timed(tool.submit_all, negate, range(2000)) for _ in range(rounds)]
     if case in ("coalesced", "ahead"):
