@@ -106,9 +106,10 @@ int print_logs(Call& call) {
   for (const auto& [job, tasks] : call.jobs)
     if (job.failed > 0 && job.description && job.description->spec.calls &&
         !call.options.has("stdout"))
-      call.voice.say("the function's exceptions are stored with its results. To see them, run: " +
-                     std::string(job.tasks == 1 ? "gpl attach " : "gpl logs --stdout ") +
-                     std::to_string(job.id.value));
+      call.voice.say(
+          "the function's exceptions are stored with its results. To see them, run: gpl logs "
+          "--stdout " +
+          std::to_string(job.id.value));
   return code.value();
 }
 

@@ -111,6 +111,15 @@ class Job:
         words = [program(), "wait", *self._options, str(self.id)]
         return subprocess.run(words, env=variables(), timeout=timeout).returncode
 
+    def result(self, timeout: float | None = None, *, trust: bool = False) -> Any:
+        """Wait for a spawned call and return its value, or raise its exception. This can be repeated.
+
+        Raises concurrent.futures.TimeoutError after `timeout` seconds, and the job keeps running. Unpickling can run
+        code, so the result of another user's job requires `trust`.
+        """
+        from . import _spawning
+        return _spawning.result(self.id, self._options, timeout, trust)
+
     def logs(self, stream: str = "stdout") -> str:
         """Return the job's "stdout" or "stderr". Anything a Python function prints is in "stderr"."""
         words = [program(), "logs", "--" + stream, *self._options, str(self.id)]
@@ -125,9 +134,9 @@ class Job:
         _gpl("get", "--into", into, *self._options, self.id, *patterns)
 
 
-def job(id: int | str) -> Job:
+def job(id: int | str, *, peers: str | None = None) -> Job:
     """Look up a job by its number, its name or "last"."""
-    return Job(json.loads(_gpl("status", "--json", id))["jobs"][0]["job"])
+    return Job(json.loads(_gpl("status", "--json", *peers_option(peers), id))["jobs"][0]["job"])._through(peers)
 
 
 def devices() -> dict[str, Any]:

@@ -10,6 +10,7 @@ import time
 from typing import TYPE_CHECKING, Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar
 
 from . import _annotations, _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program
+from ._commands import Job
 from ._errors import SerializationError
 from ._futures import Future
 from ._generators import Stream
@@ -164,6 +165,11 @@ class Function(Generic[T]):
     def stream(self, /, *args: Any, **kwargs: Any) -> Stream[Any]:
         """Run a generator function, plain or async, as a job, and return an iterator of its items."""
         return _generators.of_function(self, self._options, args, kwargs)
+
+    def spawn(self, /, *args: Any, **kwargs: Any) -> Job:
+        """Submit a call that outlives this program. Any program can read its value with `gpulayer.job(N).result()`."""
+        from . import _spawning
+        return Job(_spawning.spawn(self, self._options, (args, kwargs)))._through(self._options.get("peers"))
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False, timeout: float | None = None,
             chunksize: int = 0, kwargs: Mapping[str, Any] | None = None) -> Iterator[T]:

@@ -45,10 +45,15 @@ def _download_slots(_pid: int) -> threading.Semaphore:
 
 class Stored:
     """A large result that is still on its worker. It is deleted there with the last reference."""
+    # For _lineage:
+    recipe: Any = None  # if its call allows retries
+    replacement: Stored | None = None  # the result of the repeated call, whose number `job` then is
+    check: concurrent.futures.Future[None] | None = None
+    is_only_here = False  # it was downloaded, and the cluster has lost it
 
     def __init__(self, link: Any, job: int, has_ended: threading.Event, size: int, main_names: list[str]) -> None:
         self.link, self.job, self.main_names, self._has_ended, self._size = link, job, main_names, has_ended, size
-        self._lock = threading.Lock()
+        self._lock, self.restoring = threading.Lock(), threading.Lock()
         self._download: concurrent.futures.Future[Any] | None = None
         self._pid = os.getpid()
         weakref.finalize(self, link.release, job).atexit = False
@@ -67,16 +72,29 @@ class Stored:
                     self._fetch(download)
             return download
 
+    def is_downloaded(self) -> bool:
+        return bool(self._download and self._download.done() and not self._download.exception())
+
+    def _download_into(self, directory: str) -> str:
+        from . import _lineage
+        path, failed_jobs = os.path.join(directory, _values.STORED_PATH), set()
+        while True:
+            job = self.job
+            with _download_slots(os.getpid()):
+                problem = self.link.download(job, directory)
+            if os.path.isfile(path):
+                return path
+            if job in failed_jobs or not self.link.level:
+                raise Error(f"cannot download the result of job {job}: {problem}")
+            failed_jobs.add(job)
+            _lineage.restore(self)
+
     def _fetch(self, download: concurrent.futures.Future[Any]) -> None:
         # The answer arrives shortly before the worker has collected the file.
         self._has_ended.wait(_COLLECTION_SECONDS)
         try:
             with tempfile.TemporaryDirectory(dir=_segments.directory_for(self._size)) as directory:
-                with _download_slots(os.getpid()):
-                    problem = self.link.download(self.job, directory)
-                if problem:
-                    raise Error(f"cannot download the result of job {self.job}: {problem}")
-                value, error = _deserialized(_values.load_file, os.path.join(directory, _values.STORED_PATH))
+                value, error = _deserialized(_values.load_file, self._download_into(directory))
         except Exception as failure:
             value, error = None, failure
         download.set_exception(error) if error else download.set_result(value)
@@ -147,7 +165,15 @@ def _deserialized(load: Callable[..., Any], *source: Any) -> tuple[Any, BaseExce
         return None, SerializationError(f"cannot deserialize the result: {error!r}")
 
 
-def _exception_in(data: bytes) -> BaseException:
+class Raised(bytearray):
+    """The data of a RAISED answer, with the job that its traceback should name."""
+
+    def __init__(self, job: int, data: bytes) -> None:
+        super().__init__(data)
+        self.job = job
+
+
+def exception_in(data: bytes) -> BaseException:
     encoded, _, pickled = data.partition(b"\0")
     text = encoded.decode(errors="replace").rstrip()
     try:
@@ -157,7 +183,7 @@ def _exception_in(data: bytes) -> BaseException:
     if not isinstance(error, Exception):  # The function's SystemExit must not end this program.
         lines = text.rsplit("\n  File ", 1)[-1].split("\n")
         error = RemoteError("\n".join(itertools.dropwhile(lambda line: line.startswith((" ", '"')), lines)))
-    error.__cause__ = RemoteTraceback("\n" + text)
+    error.__cause__ = RemoteTraceback((f"in job {data.job}\n" if isinstance(data, Raised) else "\n") + text)
     return error
 
 
@@ -168,7 +194,7 @@ def outcome_of(kind: int, data: Any) -> tuple[Any, BaseException | None]:
     if kind == LOST:
         return None, Error(data.decode(errors="replace"))
     if kind == RAISED:
-        return None, _exception_in(data)
+        return None, exception_in(data)
     if isinstance(data, Stored):
         return data, None
     if isinstance(data, _segments.Segment):

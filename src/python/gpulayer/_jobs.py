@@ -2,10 +2,11 @@
 from __future__ import annotations
 
 import concurrent.futures
+import functools
 import threading
 from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
-from . import _arguments, _commands, _futures, _link, _pickling, _program, _segments, _streams
+from . import _arguments, _commands, _futures, _lineage, _link, _pickling, _program, _segments, _streams
 from ._errors import Error
 from ._futures import FAILED, RAISED, VALUE
 
@@ -52,8 +53,9 @@ class _Submission:
                  records: list[bytes] | None, context: Context, extra: Mapping[str, Any]) -> None:
         is_actor, self.is_staged = "actor" in extra, not options.get("no_stage")
         program, words, link = context
+        is_detached = "detached" in extra
         # Calls that wait for their own calls could hold every CPU. If none is free, the inner ones run in place.
-        self.may_run_here = (outer_options is not None and not is_actor and
+        self.may_run_here = (outer_options is not None and not is_actor and not is_detached and
                              _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
         self.writer = _arguments.Writer()
         what = "the class" if is_actor and "generator" not in extra else "the function"
@@ -62,6 +64,10 @@ class _Submission:
         self.link = link or _link.link_for(options, is_actor)
         if "requires" in extra:
             self.link.require(extra["requires"])
+        if is_detached and not self.link.has_cluster:
+            self.link.abandon()
+            raise Error("spawn() needs a cluster, because a local call ends with this program. Start one with "
+                        "'gpl worker --detach' and do not pass local=True, or use submit()")
         if self.writer.needs_packing and not self.link.packs and not is_actor:
             self.writer = _arguments.Writer(packs=False)
             self.records[1:] = self.writer.records(arguments)
@@ -70,6 +76,8 @@ class _Submission:
         name = getattr(function, "__qualname__", type(function).__name__)
         stores = bool(extra.get("pipelines")) and self.link.packs and self.link.has_cluster and self.is_staged
         self.header = {**program.header, "options": words, "shared": shared, "stores": stores}
+        if is_detached:
+            self.header.update(shared=None, stores=True, detached=True)
         if is_actor:
             self.header["actor"] = None if self.link.has_cluster else extra["actor"]
             self.header.update({key: extra[key] for key in ("generator", "concurrency") if key in extra})
@@ -89,9 +97,10 @@ class _Submission:
             self.header["stream"], self.request["stream"] = self.calls.offer.token, self.calls.offer.directory
 
     def start(self) -> None:
+        awaited = self.writer.futures and [*self.writer.futures, *_lineage.checks_for(self.writer.futures)]
         if not self.request.get("pipelines"):  # The caller is going to wait for the answers.
-            _futures.avoid_deadlock(self.writer.futures)
-        pending = [future for future in self.writer.futures if not future.done()]
+            _futures.avoid_deadlock(awaited)
+        pending = [future for future in awaited if not future.done()]
         if not pending or not self.link.has_cluster or self.may_run_here:
             return self._send()
         # This first request only fixes the job's files, and checks its options.
@@ -120,6 +129,10 @@ class _Submission:
             self.calls.tell(FAILED, index, error)
         self.calls.cancel()
 
+    def _takes_stored(self, value: _futures.Stored) -> bool:
+        """A spawned call gets its own copy, because only this program could compute the value again."""
+        return value.link is self.link and self.is_staged and not value.is_only_here and "detached" not in self.request
+
     def _send(self) -> None:
         writer = self.writer
         if writer.futures:
@@ -133,8 +146,14 @@ class _Submission:
                     self.calls.tell(_link.QUEUED, 0, b"")
                     self.calls.tell(_link.ENDED, 0, b"")
                 return
-            self.header["futures"] = writer.resolve_futures(lambda value: value.link is self.link and self.is_staged)
-            self.request["stored"] = [value.job for value in writer.stored]
+            self.header["futures"] = writer.resolve_futures(self._takes_stored)
+            self.request["stored"] = [int(job) for _, _, job in self.header["futures"] if job]
+            self.request["restores"] = any(value.recipe for value in writer.stored)
+            self.calls.restore_inputs = functools.partial(_lineage.restore_for_job, self.link, self.request, writer.stored)
+        if self.header["stores"] and self.link.level >= 4:
+            self.request["repeatable"] = True
+            self.calls.make_recipe = functools.partial(_lineage.Recipe, self.link, self.request, self.records,
+                                                       list(writer.segments.values()), writer.stored)
         if writer.segments:
             self.header["directories"] = writer.directories()
             self.request["segments"] = [segment.path for segment in writer.segments.values()]

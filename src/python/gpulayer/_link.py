@@ -17,9 +17,9 @@ from typing import Any
 
 from . import _commands, _futures, _ssh, _streams, _values
 from ._errors import Error
-from ._futures import LOST, VALUE
+from ._futures import LOST, RAISED, VALUE
 
-PRINTED, TAKEN, ENDED, BUSY, HELLO, QUEUED = range(3, 9)
+PRINTED, TAKEN, ENDED, BUSY, HELLO, QUEUED, LACKS_VALUES, REPEATABLE = range(3, 11)
 _EVENT = struct.Struct("<QQQQ")
 
 
@@ -28,6 +28,9 @@ class Calls:
 
     `arguments` is kept alive until the job ends. `shared` is the directory for results in shared memory.
     """
+    make_recipe: Any = None  # takes the number of repeats, and returns a _lineage.Recipe
+    recipe: Any = None
+    restore_inputs: Any = None  # is called if the job may have lost a stored argument
 
     def __init__(self, count, answer, arguments=None, shared=""):
         self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
@@ -47,6 +50,10 @@ class Calls:
                 self.number.value = number or None
                 self.number.known.set()
             self.accepted.set()
+        elif kind == LACKS_VALUES:
+            self.restore_inputs()
+        elif kind == REPEATABLE:
+            self.recipe = self.make_recipe(number)
         elif kind in (ENDED, BUSY):
             if not self.accepted.is_set():
                 self.refusal, self.is_busy = Error(data.decode(errors="replace")), kind == BUSY
@@ -54,6 +61,7 @@ class Calls:
             for index in sorted(self.open):
                 self.tell(LOST, index, data)
             self.answer = self.arguments = self.offer = None
+            self.make_recipe = self.recipe = self.restore_inputs = None
             self.has_ended.set()
             with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
                 self.ended.set_result(None)
@@ -62,6 +70,9 @@ class Calls:
         else:
             if kind == VALUE and data[:1] == _values.STORED:
                 data = _futures.Stored(self.link, self.number.value, self.has_ended, *json.loads(data[1:]))
+                data.recipe = self.recipe
+            elif kind == RAISED and self.number.value:
+                data = _futures.Raised(self.number.value, data)
             elif kind == VALUE and self.offer and data[:1] == _streams.STREAMED:
                 data = self.offer.take_result(data[1:].decode(errors="replace"))
             elif kind == VALUE:
@@ -87,6 +98,7 @@ class Link:
         self.packs, self.streams = formats["packed"], formats.get("streamed", False)
         self.level = formats.get("level", 0)  # the feature level of the binary, the cluster and every keeper
         self.variables = variables
+        self.cluster_options = _commands.peers_option(words[words.index("--peers") + 1] if "--peers" in words else None)
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
     def require(self, feature: str) -> None:
@@ -177,7 +189,7 @@ class Link:
 
     def download(self, job, directory):
         """Fetch a stored result, in a process of its own so that other calls continue. Returns the problem, or ""."""
-        done = subprocess.run([self.process.args[0], "get", "--quiet", "--into", directory, *self.process.args[3:], str(job),
+        done = subprocess.run([self.process.args[0], "get", "--quiet", "--into", directory, *self.cluster_options, str(job),
                                _values.STORED_PATH], env=self.variables, stdin=subprocess.DEVNULL, capture_output=True,
                               start_new_session=True)
         return "" if done.returncode == 0 else done.stderr.decode(errors="replace").strip() or "gpl get failed"
@@ -185,6 +197,14 @@ class Link:
     def release(self, job):
         """Let the cluster delete a stored result. This is safe in a finalizer."""
         self._send({"release": job})
+
+    def forget(self, request):
+        """This request will not be repeated. This is safe in a finalizer."""
+        self._send({"forget": request})
+
+    def resume(self, request, sources):
+        """Respond to LACKS_VALUES with the jobs that now have the request's stored arguments."""
+        self._send({"resume": request, "sources": sources})
 
 
 _links: dict[Any, Link] = {}

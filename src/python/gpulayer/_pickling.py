@@ -1,10 +1,12 @@
 """Values between interpreters that may be of different versions: by reference, else by source, else by cloudpickle."""
+import contextlib
 import functools
 import importlib
 import io
 import os
 import pickle
 import sys
+import threading
 import types
 import typing
 
@@ -14,6 +16,38 @@ from ._errors import SerializationError
 PROTOCOL = 4  # for all but out-of-band buffers, which need 5
 MOST_CAPTURED_BYTES = 64 << 20
 reducers = {}  # for this package's own types, which other picklers treat differently
+_thread = threading.local()
+_rebuilt: "dict[str, object]" = {}  # from other programs' main modules, by name
+
+
+@contextlib.contextmanager
+def main_by_source():
+    """Let this thread pickle the script's functions and classes for a program that does not have the script."""
+    _thread.sends_main = True
+    try:
+        yield
+    finally:
+        _thread.sends_main = False
+
+
+@contextlib.contextmanager
+def definitions_for_main(data):
+    """Let this thread load names that the main module lacks. `data` is a pickled map of such pickles, or empty."""
+    _thread.definitions = pickle.loads(data) if data else {}
+    try:
+        yield
+    finally:
+        _thread.definitions = None
+
+
+def _find_foreign(name):
+    definitions = getattr(_thread, "definitions", None)
+    if definitions is None:  # A rebuilt class was passed to a call, and comes back in its result.
+        return _rebuilt.get(name)
+    if not definitions.get(name):
+        return None
+    found = _rebuilt[name] = loads(definitions[name])
+    return found
 
 
 def main_script():
@@ -41,7 +75,7 @@ def is_in_main(thing):
 def has_name(thing):
     """Whether a worker finds it by its module and name."""
     if is_in_main(thing):
-        script = main_script()
+        script = not getattr(_thread, "sends_main", False) and main_script()
         if not script or getattr(thing, "__qualname__", "?").partition(".")[0] in _source.names_under_guard(script):
             return False
     return is_bound(thing)
@@ -147,6 +181,10 @@ class _Unpickler(pickle.Unpickler):
             module = "__main__"
             if _Unpickler.load_main:
                 _Unpickler.load_main()
+            outer, *inner = name.split(".")
+            foreign = None if hasattr(sys.modules[module], outer) else _find_foreign(outer)
+            if foreign is not None:
+                return functools.reduce(getattr, inner, foreign)
         if (module, name) == ("torch.storage", "_load_from_bytes"):
             module, name = "gpulayer.pytorch", "_load_storage"
         if module == "pathlib._local":  # as 3.13 alone calls it

@@ -52,6 +52,7 @@ def _plain(value):
 
 class ShellCalls:
     """Of gpl call and gpl map: words or a line in; JSON, or a file's content, out."""
+    notes = b""
 
     def __init__(self, header, _):
         self.header = header
@@ -105,6 +106,7 @@ class ShellCalls:
 class PythonCalls:
     """Of gpulayer: pickles in and out."""
     caller = None  # the _streams.CallerLink of a call that streams its values
+    notes = b""  # the records that precede the answer of a spawned call
 
     def __init__(self, header, function):
         self.header, self.data, self.paths, self.here = header, function, header["paths"], os.getcwd()
@@ -134,10 +136,17 @@ class PythonCalls:
     def result(self, value):
         if "shared" not in self.header:  # the package of gpl 0.1.0
             return [_pickling.dumps(value, "the result", True)]
-        return _values.result_pieces(value, _segments.accept(self.header["shared"]), self.header["stores"] and self.here,
-                                     self.caller and self.caller.put)
+        serialized = _values.serialize_result(value)
+        if "detached" in self.header:
+            from . import _result_notes
+            self.notes = _result_notes.for_value(value, serialized.main_names)
+        return _values.place_result(serialized, _segments.accept(self.header["shared"]), self.header["stores"] and self.here,
+                                    self.caller and self.caller.put, "always_stores" in self.header)
 
     def exception(self, error):
+        if "detached" in self.header:
+            from . import _result_notes
+            self.notes = _result_notes.for_exception(error)
         return _pickling.dumps_exception(error)
 
 
@@ -224,7 +233,7 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
             except BaseException as error:
                 kind, pieces, code = RAISED, [encode_error(error)], 1
             after_call()
-            answers.writelines([b"\n%d %d %d\n" % (number, kind, _segments.size_of(pieces)), *pieces])
+            answers.writelines([calls.notes, b"\n%d %d %d\n" % (number, kind, _segments.size_of(pieces)), *pieces])
             answers.flush()
             del pieces
     return code

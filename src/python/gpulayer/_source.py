@@ -166,7 +166,10 @@ def reduce_class(cls, script):
     around, (outer, _, name) = vars(sys.modules["__main__"]), cls.__qualname__.rpartition(".")
     if outer and getattr(around.get(outer), name, None) is cls:
         return getattr, (around[outer], name)
-    definition = cls.__module__ == "__main__" and _definition_of(cls, script)
+    # A class that has arrived as source has globals of its own.
+    definition, around = next((each for each in list(_classes.items()) if each[1].get(name) is cls
+                               and any(getattr(node, "name", "") == name for node in _nodes_in(each[0][0]))), (None, around))
+    definition = definition or (cls.__module__ in ("__main__", "__mp_main__") and _definition_of(cls, script))
     if not definition:
         return None
     code = compile(*definition, "exec", dont_inherit=True)
@@ -197,7 +200,10 @@ def _make_class(source, file, name, captured, modules):
     names.update(captured, __name__="__main__")
     if name not in names:
         _remember(source, file)
-        exec(compile(source, file, "exec"), names)
+        try:
+            exec(compile(source, file, "exec"), names)
+        except (NameError, TypeError):  # Its module may have had `from __future__ import annotations`.
+            exec(compile(source, file, "exec", __future__.annotations.compiler_flag), names)
     return _known(names[name])
 
 

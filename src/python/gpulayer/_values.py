@@ -96,7 +96,15 @@ def result_pieces(value: Any, shared: str | None, store_in: str | None = None,
                   stream: Callable[[Sequence[Piece]], bytes | None] | None = None) -> list[Piece]:
     """Serialize a return value. A large one goes to the caller's directory `shared`, or else into `stream`, or else
     stays in `store_in`."""
-    serialized = Serialized(value, "the result", True, goes_back=True)
+    return place_result(serialize_result(value), shared, store_in, stream)
+
+
+def serialize_result(value: Any) -> Serialized:
+    return Serialized(value, "the result", True, goes_back=True)
+
+
+def place_result(serialized: Serialized, shared: str | None, store_in: str | None,
+                 stream: Callable[[Sequence[Piece]], bytes | None] | None, always_stores: bool = False) -> list[Piece]:
     if serialized.size >= _segments.MIN_SHARED_BYTES and shared:
         with contextlib.suppress(OSError):
             if _segments.has_room(shared, serialized.size):
@@ -107,7 +115,7 @@ def result_pieces(value: Any, shared: str | None, store_in: str | None = None,
         answer = stream(serialized.pieces)
         if answer:
             return [answer]
-    if serialized.size >= _segments.MIN_SHARED_BYTES and store_in:
+    if (serialized.size >= _segments.MIN_SHARED_BYTES or always_stores) and store_in:
         with contextlib.suppress(OSError):
             path = os.path.join(store_in, STORED_PATH)
             os.makedirs(os.path.dirname(path), exist_ok=True)

@@ -1,0 +1,74 @@
+"""Queries about the result of a call, each in a gpl process of its own (gpl-protocol(7), FUNCTIONS)."""
+from __future__ import annotations
+
+import concurrent.futures
+import contextlib
+import json
+import subprocess
+import sys
+import time
+from typing import Any, Mapping, Sequence
+
+from . import _commands
+from ._errors import Error
+
+UNREACHABLE_SECONDS = 60  # how long the machine that holds a result may be away
+_MIN_QUERY_SECONDS = 5  # so that timeout=0 still reads a result that exists
+_RETRY_SECONDS = 0.5
+_USAGE_ERROR = 2
+
+
+def report(message: str) -> None:
+    with contextlib.suppress(Exception):  # A closed stream ends no call.
+        print("gpl: " + message, file=sys.stderr, flush=True)
+
+
+class Queries:
+    """The queries about one job. `timeout` is in seconds, for all of them together."""
+
+    def __init__(self, job: int, options: Sequence[str], variables: Mapping[str, str],
+                 timeout: float | None = None) -> None:
+        self.job, self._options, self._variables = job, options, variables
+        self._deadline = None if timeout is None else time.monotonic() + timeout
+
+    def _timed_out(self) -> Exception:
+        return concurrent.futures.TimeoutError(f"timed out while waiting for the result of job {self.job}")
+
+    def _run(self, arguments: Sequence[str], min_seconds: float) -> subprocess.CompletedProcess[bytes]:
+        seconds = None if self._deadline is None else max(self._deadline - time.monotonic(), min_seconds)
+        try:
+            return subprocess.run([_commands.program(), *arguments, str(self.job), *self._options], env=self._variables,
+                                  stdin=subprocess.DEVNULL, capture_output=True, timeout=seconds and min(seconds, 2e6))
+        except subprocess.TimeoutExpired:
+            raise self._timed_out() from None
+
+    def once(self, flag: str) -> tuple[dict[str, Any], bytes]:
+        """Return the header and the bytes of the response to --result or --locate."""
+        done = self._run(["python", flag], _MIN_QUERY_SECONDS)
+        if done.returncode == _USAGE_ERROR and flag.encode() not in self._run(["python", "--help"], 5).stdout:
+            raise Error(f"reading the result of job {self.job} requires gpl 0.3.0 or newer, but {done.args[0]} is older. "
+                        "Upgrade it")
+        if done.returncode:
+            raise Error(f"cannot read the result of job {self.job}: {done.stderr.decode(errors='replace').strip()}")
+        header, _, data = done.stdout.partition(b"\0")
+        return json.loads(header), data
+
+    def settled(self, flag: str) -> tuple[dict[str, Any], bytes]:
+        """Like `once`, but waits for the end of the job, and for a machine that is briefly unreachable."""
+        gives_up_at, has_waited = None, False
+        while True:
+            header, data = self.once(flag)
+            if header["state"] == "pending":
+                time.sleep(_RETRY_SECONDS if has_waited else 0)
+                self._run(["wait"], 0)
+                has_waited = True
+                continue
+            now = time.monotonic()
+            if header["state"] != "unreachable" or (gives_up_at is not None and now >= gives_up_at):
+                return header, data
+            if self._deadline is not None and now >= self._deadline:
+                raise self._timed_out()
+            if gives_up_at is None:
+                gives_up_at = now + UNREACHABLE_SECONDS
+                report(f"the result of job {self.job} is on an unreachable machine. Waiting up to {UNREACHABLE_SECONDS}s")
+            time.sleep(_RETRY_SECONDS)

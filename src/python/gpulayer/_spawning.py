@@ -1,0 +1,87 @@
+"""Calls that outlive their caller: submitting one, and reading its result in any program."""
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import tempfile
+from typing import Any, Mapping, Sequence
+
+from . import _commands, _futures, _jobs, _pickling, _segments, _values
+from ._errors import Error, SerializationError
+from ._queries import Queries
+
+_MAX_DOWNLOAD_ATTEMPTS = 3
+
+
+def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> int:
+    """Return the job's number once the cluster has committed it, with all its arguments."""
+    if options.get("stream"):
+        raise Error("spawn() cannot be combined with stream=True, which keeps values in the caller's memory. "
+                    "Use .options(stream=False).spawn(...)")
+    if options.get("no_stage"):
+        raise Error("spawn() cannot be combined with no_stage=True, because it stores the result in the job's private "
+                    "directory. Use .options(no_stage=False).spawn(...)")
+    answers: list[Any] = []
+    calls = _jobs.submit(function, options, [arguments], lambda _, __, data: answers.append(data),
+                         requires="spawn()", detached=True)
+    try:
+        calls.has_ended.wait()
+    except BaseException:
+        calls.cancel()
+        raise
+    # The request ends without a value: with the exception of a Future among the arguments, an error, or nothing.
+    if isinstance(answers[0], BaseException):
+        raise answers[0]
+    if answers[0]:
+        raise Error(answers[0].decode(errors="replace"))
+    return int(calls.number.value)
+
+
+def _download(queries: Queries, options: Sequence[str], directory: str) -> str:
+    for _ in range(_MAX_DOWNLOAD_ATTEMPTS):
+        place = queries.settled("--locate")[0]
+        problem = place["reason"]
+        if place["state"] != "available":
+            break
+        done = subprocess.run([_commands.program(), "get", "--quiet", "--into", directory, *options, str(queries.job),
+                               _values.STORED_PATH], env=_commands.variables(), stdin=subprocess.DEVNULL, capture_output=True)
+        path, problem = os.path.join(directory, _values.STORED_PATH), done.stderr.decode(errors="replace").strip()
+        # The file appears only when it is verified. gpl get also fails if the files of an earlier attempt are lost.
+        if os.path.isfile(path):
+            return path
+    raise Error(f"cannot download the result of job {queries.job}: {problem}")
+
+
+def _load(job: int, definitions: bytes, load: Any, source: Any) -> Any:
+    try:
+        with _pickling.definitions_for_main(definitions):
+            return load(source)
+    except Exception as error:
+        advice = ". Define or import it in this program" if isinstance(error, (AttributeError, ImportError)) else ""
+        raise SerializationError(f"cannot deserialize the result of job {job}: {error!r}{advice}") from error
+
+
+def result(job: int, options: Sequence[str], timeout: float | None, trust: bool) -> Any:
+    """Implements Job.result. `options` select the cluster."""
+    def check_owner() -> None:
+        if not trust and not header.get("own", True):
+            raise Error(f"job {job} was submitted by another user or from another machine's account, and unpickling its "
+                        "result can run any code. If you trust its submitter, call result(trust=True)")
+    queries = Queries(job, options, _commands.variables(), timeout)
+    header, data = queries.once("--result")
+    check_owner()
+    if header["state"] in ("pending", "unreachable"):
+        header, data = queries.settled("--result")
+        check_owner()
+    if header["state"] not in ("returned", "raised"):
+        raise Error(f"cannot read the result of job {job}: {header['reason']}")
+    definitions, data = data[:header["definitions"]], data[header["definitions"]:]
+    if header["state"] == "raised":
+        raise _load(job, definitions, _futures.exception_in, _futures.Raised(job, data))
+    if data.startswith(_values.STORED + b"["):
+        with tempfile.TemporaryDirectory(dir=_segments.directory_for(json.loads(data[1:])[0])) as directory:
+            return _load(job, definitions, _values.load_file, _download(queries, options, directory))
+    if not data.startswith((b"\x80", _values.BUFFERS)):
+        raise Error(f"the result of job {job} went only to its caller. Use spawn() to keep a result in the cluster")
+    return _load(job, definitions, _values.loads, data)
