@@ -21,10 +21,11 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-def _future_of(function, options, args, kwargs):
+def _future_of(function, options, args, kwargs, **extra):
     future, callbacks = Future(), _futures.callback_queue()
     calls = _jobs.submit(function, options, [(args, kwargs)],
-                         lambda _, *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)), pipelines=True)
+                         lambda _, *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)),
+                         pipelines=True, **extra)
     future._number = calls.number
     # The program's exit also waits for the end of the job, when its output files are announced.
     _futures.awaited(calls.ended, calls)

@@ -1,0 +1,110 @@
+"""Carries a Hydra application to a worker, and runs one configuration there."""
+from __future__ import annotations
+
+import contextlib
+import inspect
+import logging
+import os
+import sys
+from typing import Any, Sequence
+
+from hydra._internal.config_search_path_impl import ConfigSearchPathImpl
+from hydra._internal.hydra import Hydra
+from hydra.core.global_hydra import GlobalHydra
+from hydra.core.utils import JobRuntime, JobStatus, run_job, setup_globals
+from hydra.types import HydraContext
+from hydra.version import VersionBase
+from omegaconf import OmegaConf, read_write
+from omegaconf.basecontainer import BaseContainer
+
+from . import _pickling, _run_directory
+from ._errors import SerializationError
+
+
+def _find_wrapper(function: Any) -> tuple[Any, int]:
+    """@hydra.main binds the function's name to a wrapper. Return that, and the number of layers around the function."""
+    outer: Any = sys.modules.get(getattr(function, "__module__", ""))
+    for name in getattr(function, "__qualname__", "?").split("."):
+        outer = getattr(outer, name, None)
+    inner, depth = outer, 0
+    while inner is not function and hasattr(inner, "__wrapped__"):
+        inner, depth = inner.__wrapped__, depth + 1
+    return (outer, depth) if inner is function and _pickling.has_name(outer) else (function, 0)
+
+
+def _custom_resolvers() -> dict[str, tuple[bytes, bool]]:
+    """Return each resolver and whether it is cached. A worker does not run the main block, which may register some."""
+    found = {}
+    for name, wrapper in BaseContainer._resolvers.items():
+        # If one cannot be sent and no import registers it, OmegaConf names it in the run's error.
+        with contextlib.suppress(SerializationError, KeyError, TypeError):
+            closure = inspect.getclosurevars(wrapper).nonlocals
+            if not str(getattr(closure["resolver"], "__module__", "")).startswith(("hydra.", "omegaconf.")):
+                found[name] = _pickling.dumps(closure["resolver"], name), closure["use_cache"]
+    return found
+
+
+class Application:
+    """The task function and Hydra's global state. It is created in the caller, whose job directory is `root`."""
+
+    def __init__(self, context: Any, function: Any, root: str) -> None:
+        self._wrapper, self._depth = _find_wrapper(function)
+        self._callbacks, self._resolvers = context.callbacks, _custom_resolvers()
+        self._name, self._version = JobRuntime.instance().get("name"), VersionBase.instance()
+        self._root = root
+        self._search_path = [(each.provider, each.path) for each in context.config_loader.get_search_path().get_path()]
+
+    def restore(self) -> tuple[Any, Any]:
+        """Set up Hydra in this process. Returns the task function and its HydraContext."""
+        VersionBase.set_instance(self._version)
+        setup_globals()
+        for name, (data, is_cached) in self._resolvers.items():
+            if not OmegaConf.has_resolver(name) or name in _received_resolvers:
+                OmegaConf.register_new_resolver(name, _pickling.loads(data), use_cache=is_cached, replace=True)
+                _received_resolvers.add(name)
+        search_path = ConfigSearchPathImpl()  # for hydra.compose() in the task
+        for provider, path in self._search_path:
+            plain = path.replace("file://", "", 1)
+            relative = os.path.isabs(plain) and _run_directory.relative_to(plain, self._root)
+            search_path.append(provider, os.path.abspath(relative) if relative else path)
+        GlobalHydra.instance().clear()
+        loader = Hydra.create_main_hydra2(self._name, search_path).config_loader
+        function = self._wrapper
+        for _ in range(self._depth):
+            function = function.__wrapped__
+        return function, HydraContext(config_loader=loader, callbacks=self._callbacks)
+
+
+_received_resolvers: set[str] = set()  # A warm interpreter has those of an earlier sweep.
+
+
+def hydra_run(application: Application, config: Any, directory: _run_directory.OnWorker,
+              variables: Sequence[str]) -> tuple[Any, dict[str, int]]:
+    """Return the task's value and the sizes of the files that it wrote in its directory, or raise its exception.
+
+    `variables` are those of the caller's environment that the configuration refers to.
+    """
+    function, context = application.restore()
+    with read_write(config.hydra):
+        config.hydra.runtime.cwd = os.getcwd()
+        config.hydra.sweep.dir = os.path.abspath(directory.sweep) if directory.is_absolute else directory.sweep
+        config.hydra.sweep.subdir = directory.subdir
+    for name in variables:
+        if name not in os.environ and name not in config.hydra.job.env_set:
+            print(f"gpl: warning: the configuration refers to ${name}, which this job does not inherit. "
+                  f"Add 'hydra.launcher.env=[{name}]'", file=sys.stderr)
+    path = os.path.abspath(os.path.join(directory.sweep, directory.subdir))
+    before = _run_directory.list_files(path)
+    try:
+        outcome = run_job(task_function=function, config=config, job_dir_key="hydra.sweep.dir",
+                          job_subdir_key="hydra.sweep.subdir", hydra_context=context)
+    finally:
+        # An open log file would keep the interpreter from being reused.
+        for handler in logging.root.handlers[:]:
+            if isinstance(handler, logging.FileHandler):
+                logging.root.removeHandler(handler)
+                handler.close()
+    if outcome.status != JobStatus.COMPLETED:
+        raise outcome._return_value  # The job must fail too, for `retries` and gpl status.
+    after = _run_directory.list_files(path)
+    return outcome.return_value, {name: state[0] for name, state in after.items() if state != before.get(name)}
