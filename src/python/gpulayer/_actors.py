@@ -9,7 +9,7 @@ import sys
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping
 
-from . import _annotations, _arguments, _functions, _futures, _generators, _pickling
+from . import _annotations, _arguments, _functions, _futures, _generators, _pickling, _waits
 from ._errors import SerializationError
 from ._futures import Future
 from ._generators import Stream
@@ -44,7 +44,8 @@ class ActorMethod:
         try:
             self._replicas.add([call])
             _futures.avoid_deadlock(call.writer.futures)
-            value, error = _futures.outcome_of(*answers.get())
+            answer = _waits.get(answers, [each.number for each in self._replicas.all]) if _waits.is_nested else answers.get()
+            value, error = _futures.outcome_of(*answer)
         except KeyboardInterrupt:
             self._replicas.withdraw([call])
             raise
@@ -61,7 +62,7 @@ class ActorMethod:
         """Queue the call and return a Future. It can be cancelled until the call is sent to the actor."""
         future: Future[Any] = Future()
         replicas, callbacks = self._replicas, _futures.callback_queue()
-        future._number = (replicas.primary or replicas.all[0]).number
+        future._belong_to((replicas.primary or replicas.all[0]).number)
         call = self._call(args, kwargs, future=future,
                           answer=lambda *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)))
         queued = weakref.ref(call)
@@ -99,7 +100,8 @@ class ActorMethod:
         replicas.add(calls)
         _futures.avoid_deadlock(future for call in calls for future in call.writer.futures)
         return _functions.MapResults(self._name, count, answers, unanswered,
-                                     lambda: replicas.withdraw(list(unanswered.values())), return_exceptions, timeout)
+                                     lambda: replicas.withdraw(list(unanswered.values())), return_exceptions, timeout,
+                                     [each.number for each in replicas.all])
 
 
 def _member_of(cls: type, name: str) -> Any:

@@ -30,12 +30,13 @@ class _Batch:
         self.calls: list[tuple[bytes, Future[Any]]] = []
         self.created_at = time.monotonic()
         self._number = _futures.JobNumber()
+        self._number.request = context.link, 0  # It has no ID yet, and 0 stands for all requests.
         self._sent: Future[None] = Future()
         _futures.await_at_exit(self._sent)
 
     def add(self, record: bytes) -> Future[Any]:
         future: Future[Any] = Future()
-        future._number = self._number
+        future._belong_to(self._number)
         future.add_done_callback(lambda done: done.cancelled() and done.set_running_or_notify_cancel())
         _futures.await_at_exit(future)
         self.calls.append((record, future))

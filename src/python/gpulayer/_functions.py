@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import functools
 import os
 import queue
@@ -9,7 +10,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar
 
-from . import _annotations, _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program
+from . import _annotations, _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program, _waits
 from ._commands import Job
 from ._errors import SerializationError
 from ._futures import Future
@@ -26,7 +27,7 @@ def _future_of(function, options, args, kwargs, **extra):
     calls = _jobs.submit(function, options, [(args, kwargs)],
                          lambda _, *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)),
                          pipelines=True, **extra)
-    future._number = calls.number
+    future._belong_to(calls.number)
     # The program's exit also waits for the end of the job, when its output files are announced.
     _futures.awaited(calls.ended, calls)
     future.add_done_callback(lambda done: done.cancelled() and calls.ended.cancel())
@@ -65,15 +66,17 @@ def _map(function, options, arguments, return_exceptions=False, timeout=None, ba
     answers, began = queue.SimpleQueue(), time.monotonic()
     calls = _jobs.submit(function, options, arguments, lambda *answer: answers.put(answer), batch=batch)
     results = MapResults(getattr(function, "__name__", "map"), len(arguments), answers, calls.open, calls.cancel,
-                         return_exceptions, None if timeout is None else began + timeout - time.monotonic())
+                         return_exceptions, None if timeout is None else began + timeout - time.monotonic(), [calls.number])
     results.ended = _futures.awaited(calls.ended, calls)
     return results
 
 
-def _in_order(name, count, answers, unanswered, cancel, until):
+def _in_order(name, count, answers, unanswered, cancel, until, jobs):
     early, progress = {}, _Progress(name, count)
-    try:
-        for index in range(count):
+
+    def receive(index):
+        wait = None  # It is reported only once it has lasted for a while.
+        try:
             while index not in early:
                 progress.show(count - len(unanswered))
                 try:
@@ -81,6 +84,16 @@ def _in_order(name, count, answers, unanswered, cancel, until):
                 except queue.Empty:
                     if time.monotonic() >= until:
                         raise concurrent.futures.TimeoutError(f"the map of {name} has timed out") from None
+                    if not wait:
+                        wait = contextlib.ExitStack()
+                        wait.enter_context(_waits.waiting_for(jobs))
+        finally:
+            if wait:
+                wait.close()
+    try:
+        for index in range(count):
+            if index not in early:
+                receive(index)
             if progress.is_in_the_way:
                 progress.clear()
             yield _futures.outcome_of(*early.pop(index))
@@ -94,9 +107,9 @@ class MapResults:
     """The iterator of a map. `answers` is a queue of (index, kind, data), and `unanswered` shrinks as they arrive."""
     ended = None  # a future of the job, if the map is one
 
-    def __init__(self, name, count, answers, unanswered, cancel, return_exceptions, timeout):
+    def __init__(self, name, count, answers, unanswered, cancel, return_exceptions, timeout, jobs):
         until = time.monotonic() + (float("inf") if timeout is None else timeout)
-        self.outcomes = _in_order(name, count, answers, unanswered, cancel, until)
+        self.outcomes = _in_order(name, count, answers, unanswered, cancel, until, jobs if timeout is None else [])
         self.cancel, self.return_exceptions = cancel, return_exceptions
 
     def __iter__(self):

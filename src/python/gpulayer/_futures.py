@@ -15,7 +15,7 @@ import time
 import weakref
 from typing import Any, Callable, Generator, Generic, Iterable, TypeVar
 
-from . import _pickling, _segments, _values
+from . import _pickling, _segments, _values, _waits
 from ._errors import Error, RemoteError, RemoteTraceback, SerializationError
 
 T = TypeVar("T")
@@ -32,6 +32,7 @@ class JobNumber:
     def __init__(self) -> None:
         self.value: int | None = None
         self.known = threading.Event()
+        self.request: tuple[Any, int] | None = None  # the link and its ID for the job, until the job ends
 
     def wait(self) -> int | None:
         self.known.wait()
@@ -116,6 +117,16 @@ class Future(concurrent.futures.Future, Generic[T]):
         """The job number, or None without a cluster. Waits until the cluster has accepted the call."""
         return self._number.wait() if self._number else None
 
+    def _belong_to(self, number: JobNumber | None) -> None:
+        self._number = number
+        if _waits.is_nested:
+            self._waiters = _waits.Waiters(number)
+
+    def _wait_as_nested(self, timeout: float | None) -> None:
+        if _waits.is_nested and timeout is None and not self.done():
+            with _waits.waiting_for([self._number]):
+                super().exception()
+
     def _failure(self) -> BaseException | None:
         """Like `exception`, without a download. Requires a future that is done."""
         return Error("a Future among the arguments was cancelled") if self.cancelled() else super().exception()
@@ -127,11 +138,13 @@ class Future(concurrent.futures.Future, Generic[T]):
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Agrees with `result`, so it also downloads a result that is still on its worker."""
         began = time.monotonic()
+        self._wait_as_nested(timeout)
         error, stored = super().exception(timeout), self._stored()
         return stored.download().exception(_time_left(began, timeout)) if stored else error
 
     def result(self, timeout: float | None = None) -> T:
         began = time.monotonic()
+        self._wait_as_nested(timeout)
         value = super().result(timeout)
         if isinstance(value, Stored):
             return value.download().result(_time_left(began, timeout))
@@ -155,7 +168,8 @@ class Future(concurrent.futures.Future, Generic[T]):
                     arrived.set_result(source.result())
         arrived.add_done_callback(lambda done: done.cancelled() and self.cancel())
         self.add_done_callback(copy)
-        return asyncio.wrap_future(arrived).__await__()
+        with _waits.waiting_for([self._number]):
+            return (yield from asyncio.wrap_future(arrived).__await__())
 
 
 def _deserialized(load: Callable[..., Any], *source: Any) -> tuple[Any, BaseException | None]:

@@ -10,7 +10,7 @@ import time
 import weakref
 from typing import Any, Callable, Generic, Mapping, TypeVar
 
-from . import _futures
+from . import _futures, _waits
 from ._actor_messages import STOPPED, WINDOW
 from ._errors import ActorError, Error, SerializationError
 from ._futures import FAILED, VALUE
@@ -50,7 +50,8 @@ class Stream(Generic[T_co]):
         try:
             while (item := self._take()) is _NOT_YET:
                 _futures.avoid_deadlock(self._call.writer.futures)
-                self._wait(self._can_take)
+                with _waits.waiting_for([self._number]):
+                    self._wait(self._can_take)
         except KeyboardInterrupt:  # A notebook keeps the traceback, and with it this stream.
             self._stop()
             self._call.end = FAILED, Error("the stream was stopped by Ctrl-C")
@@ -61,7 +62,8 @@ class Stream(Generic[T_co]):
 
     async def __anext__(self) -> T_co:
         while (item := self._take()) is _NOT_YET:
-            await self._wait_async(self._can_take)
+            with _waits.waiting_for([self._number]):
+                await self._wait_async(self._can_take)
         if item is _END:
             raise StopAsyncIteration
         return item

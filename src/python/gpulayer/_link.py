@@ -36,6 +36,7 @@ class Calls:
         self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
         self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _futures.JobNumber(), None, False
         self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
+        self.ended._belong_to(self.number)
         self.has_ended = threading.Event()
         self.offer = None  # the _streams.Offer of a call that streams its values
         self.text = codecs.getincrementaldecoder("utf-8")("replace")
@@ -62,6 +63,7 @@ class Calls:
                 self.tell(LOST, index, data)
             self.answer = self.arguments = self.offer = None
             self.make_recipe = self.recipe = self.restore_inputs = None
+            self.number.request = None
             self.has_ended.set()
             with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
                 self.ended.set_result(None)
@@ -173,6 +175,7 @@ class Link:
         if "id" not in request:
             number = request["id"] = next(self.numbers)
             self.jobs[number], calls.link = calls, self
+            calls.number.request = self, number
             calls.cancel = (lambda: self._send({"cancel": number})) if self.has_cluster else self.process.terminate
         try:
             self._send(request, records)
@@ -181,6 +184,11 @@ class Link:
             raise Error("an option or the script's path is not valid UTF-8") from None
         if not self.lives and self.jobs.pop(request["id"], None):
             calls.tell(ENDED, 0, b"gpl has exited")
+
+    def report_wait(self, token, requests):
+        """The wait `token` lasts until one of these requests makes progress. Without requests, it is over."""
+        if self.has_cluster and self.level >= 4:
+            self._send({"wait": token, "for": requests})
 
     def abandon(self):
         """No job will be submitted after all. Only a link without a cluster waits for one."""

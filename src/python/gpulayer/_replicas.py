@@ -8,7 +8,7 @@ import threading
 import weakref
 from typing import Any, Iterator, Mapping, Sequence
 
-from . import _jobs
+from . import _jobs, _waits
 from ._actor_messages import STOPPED
 from ._errors import ActorError
 from ._futures import FAILED
@@ -48,7 +48,7 @@ class Replicas:
         try:
             for _ in range(count):
                 self.add_replica(cls, options, arguments, restarts)
-            with self.changed:
+            with _waits.waiting_for(each.number for each in self.all), self.changed:
                 self.changed.wait_for(lambda: self.primary or self._failure)
                 if self._failure:
                     raise self._failure

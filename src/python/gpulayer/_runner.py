@@ -19,8 +19,8 @@ import threading
 import traceback
 import types
 
-from . import (_actor_server, _arguments, _functions, _jobs, _link, _pickling, _program, _segments, _source, _streams,
-               _system, _values, _warm)
+from . import (_actor_server, _arguments, _functions, _gpu_context, _interrupts, _jobs, _link, _pickling, _program,
+               _replacement, _segments, _source, _streams, _system, _values, _waits, _warm)
 from ._errors import SerializationError
 from ._futures import RAISED, VALUE
 
@@ -182,20 +182,26 @@ def _record(file, number):
     return file.read(end - begin)
 
 
-def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.environb, listener=None):
+def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.environb, listener=None, held=(),
+             next_call=0, code=0):
     """Its exit code. `task` has the task's variables, which `variables_of(function)` sets.
 
     A call that streams its values accepts the caller on the descriptor `listener`, or else on standard input.
+    `held`, `next_call` and `code` are those of _replacement.resume_task.
     """
-    inline, here, own_pid, code = task.pop(b"GPL_CALLS").decode(), os.getcwd(), os.getpid(), 0
+    variables = dict(task)
+    inline, here, own_pid = task.pop(b"GPL_CALLS").decode(), os.getcwd(), os.getpid()
 
     def encode_error(error):
-        return _traceback_of(error, here, header) + b"\0" + calls.exception(error)
+        text = _traceback_of(error, here, header)
+        _gpu_context.note_exception(text)
+        return text + b"\0" + calls.exception(error)
 
     def after_call():
         _flush()
         if os.getpid() != own_pid:
             os._exit(code)
+        _interrupts.end_if_interrupted()
 
     def ask_for_tunnel():
         answers.write(b"\n0 connect 0\n")
@@ -205,6 +211,7 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         server = _actor_server.ActorServer(header["actor"], listener, _segments.accept(header["shared"]), encode_error,
                                            after_call)
         if not header.get("generator"):
+            _interrupts.uninstall()
             return server.serve_actor(calls.function(), lambda: calls.arguments(record), header.get("concurrency", 1))
         ask_for_tunnel()
         return server.serve_generator(calls.function())
@@ -226,17 +233,23 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
             calls.caller = _streams.CallerLink(listener, header["stream"], ask_for_tunnel)
             stack.callback(calls.caller.close)
         sys.path[1:1] = [path for path in map(os.path.abspath, calls.paths) if path not in sys.path]
-        for number in range(first, min(first + header["batch"], header["count"])):
+        end = min(first + header["batch"], header["count"])
+        for number in range(max(first, next_call), end):
             try:
                 os.chdir(here)
-                kind, pieces = VALUE, call(_record(file, 2 + number))
+                kind, pieces = VALUE, _interrupts.run(call, _record(file, 2 + number))
             except BaseException as error:
                 kind, pieces, code = RAISED, [encode_error(error)], 1
             after_call()
+            if is_ruined := ("actor" not in header or header.get("generator")) and _gpu_context.is_ruined():
+                os.write(2, b"gpl: an unrecoverable GPU error occurred, so later calls get a new Python interpreter\n")
             answers.writelines([calls.notes, b"\n%d %d %d\n" % (number, kind, _segments.size_of(pieces)), *pieces])
             answers.flush()
             del pieces
-    return code
+            if is_ruined and number + 1 < end:
+                os.chdir(here)
+                _replacement.resume_task(number + 1, code, variables, answers.fileno(), held)
+    return _replacement.exit_now(code) if is_ruined else code
 
 
 def _has_left_something(here, keeper):
@@ -248,6 +261,8 @@ def _has_left_something(here, keeper):
 
 def _leave(code):
     """Not waiting long for threads."""
+    _waits.is_nested = False  # The timer limits the wait for calls that the function has left behind.
+    _interrupts.uninstall()
     timer = threading.Timer(10, os._exit, [code])
     timer.daemon = True
     timer.start()
@@ -278,7 +293,8 @@ def serve(changed=None):
             name = re.sub(r"^\.gpl/modules/\w+/", "", os.path.relpath(changed, here) if changed.startswith(here + "/") else changed)
             print(f"gpl: restarted the Python interpreter on {variables.get('GPL_PEER')}, because {name!r} has changed", file=sys.stderr)
         with open(out, "wb") as answers:
-            code = run_task(answers, lambda function: state.variables_of(function, task), task, *listener)
+            code = run_task(answers, lambda function: state.variables_of(function, task), task, *listener,
+                            held=[keeper.fileno(), lock])
         if _has_left_something(here, keeper):
             if is_warm and not _link.has_links():
                 os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "
@@ -291,13 +307,18 @@ def serve(changed=None):
 
 
 def main():
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    _interrupts.install()
+    _waits.is_nested = True
     for stream in (sys.stdout, sys.stderr):  # whole lines, among those of other tasks
         stream.reconfigure(write_through=False, line_buffering=True)
     _source.on_worker = True
     _program.scripts[None] = sys.modules["__main__"] = types.ModuleType("__main__")  # a notebook's
     if sys.argv[1:2] == ["--warm"]:
         return serve(*sys.argv[2:])
+    next_call, code, *held = map(int, sys.argv[2:]) if sys.argv[1:2] == ["--resume"] else (0, 0)
+    for descriptor in held:
+        os.set_inheritable(descriptor, False)
+    os.register_at_fork(after_in_child=lambda: held and os.close(held.pop(0)))  # The keeper waits for its socket to close.
     with open(os.dup(1), "wb") as answers:
         os.dup2(2, 1)
-        return _leave(run_task(answers))
+        return _leave(run_task(answers, held=held, next_call=next_call, code=code))
