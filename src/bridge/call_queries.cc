@@ -4,6 +4,7 @@
 
 #include "gpl/client/call_output.h"
 #include "gpl/client/call_values.h"
+#include "gpl/client/deadlock_watch.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/job_choice.h"
@@ -72,6 +73,22 @@ Result<std::string> locate_call_value(client::Session& session, JobId id) {
                          &wire::MissingFiles::cause) > 0;
   return query_response(may_return ? "unreachable" : "lost",
                         reason.empty() ? "the value has been deleted" : reason);
+}
+
+Result<std::string> await_nested_call(client::Session& session, JobId id) {
+  std::string deadlock;
+  client::DeadlockWatch watch(session, id, [&](const std::string& reason) {
+    deadlock = reason;
+    watch.set_awaited(false);
+  });
+  watch.set_awaited(true);
+  bool has_ended = false;
+  const client::Asked end =
+      session.ask(wire::WaitFor{{id}, std::nullopt}, [&](wire::Answer&&) { has_ended = true; });
+  const Status waited =
+      session.run_until([&] { return has_ended || (!deadlock.empty() && !watch.is_marked()); });
+  if (!waited.ok()) return waited.error();
+  return has_ended ? query_response("ended") : query_response("deadlocked", deadlock);
 }
 
 }  // namespace gpl::bridge

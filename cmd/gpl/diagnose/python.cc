@@ -27,6 +27,8 @@ constexpr OptionRow python_rows[] = {
      "Used internally by the package:", "print the serialized result of a call"},
     {"locate", Kind::value, "JOB",
      "Used internally by the package:", "report whether a call's large result can be downloaded"},
+    {"await", Kind::value, "JOB",
+     "Used internally by the package:", "wait for a call that the current job has spawned"},
     peers_row,
 };
 
@@ -60,13 +62,15 @@ int query_call(const Call& call, const std::string& option) {
   if (!job || *job == 0) return usage_error("python", "--" + option + " must be a job number");
   const auto session = open_session(call.options, call.voice);
   if (!session.ok()) return complain_of(session.error(), 1);
-  const auto query = option == "result" ? bridge::query_call_result : bridge::locate_call_value;
+  const auto query = option == "result"   ? bridge::query_call_result
+                     : option == "locate" ? bridge::locate_call_value
+                                          : bridge::await_nested_call;
   const Result<std::string> response = query(*session.value(), JobId{*job});
   return response.ok() ? print(response.value()) : complain_of(response.error(), 1);
 }
 
 int python_package(Call& call) {
-  for (const char* option : {"result", "locate"})
+  for (const char* option : {"result", "locate", "await"})
     if (call.options.has(option)) return query_call(call, option);
   if (call.options.has("serve"))
     return bridge::serve_package(cluster_choice(call.options), call.voice);
@@ -86,7 +90,7 @@ int python_package(Call& call) {
 std::string python_fault(const ParsedOptions& options) {
   return options.values.count("install") + options.values.count("path") +
                      options.values.count("serve") + options.values.count("result") +
-                     options.values.count("locate") ==
+                     options.values.count("locate") + options.values.count("await") ==
                  1
              ? ""
              : "pass exactly one of --install and --path";

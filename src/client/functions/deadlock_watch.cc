@@ -1,4 +1,4 @@
-#include "client/functions/deadlock_watch.h"
+#include "gpl/client/deadlock_watch.h"
 
 #include <algorithm>
 #include <utility>

@@ -8,8 +8,8 @@
 #include <cstdlib>
 #include <cstring>
 
-#include "client/functions/deadlock_watch.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/client/deadlock_watch.h"
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/peer_run.h"
 #include "gpl/core/gpu_idle.h"

@@ -7,11 +7,12 @@ import subprocess
 import tempfile
 from typing import Any, Mapping, Sequence
 
-from . import _commands, _futures, _jobs, _pickling, _segments, _values
+from . import _commands, _futures, _jobs, _pickling, _segments, _values, _waits
 from ._errors import Error, SerializationError
 from ._queries import Queries
 
 _MAX_DOWNLOAD_ATTEMPTS = 3
+_nested: set[int] = set()  # the calls that this process has spawned from inside a job
 
 
 def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> int:
@@ -35,6 +36,8 @@ def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments)
         raise answers[0]
     if answers[0]:
         raise Error(answers[0].decode(errors="replace"))
+    if _waits.is_nested:
+        _nested.add(calls.number.value)
     return int(calls.number.value)
 
 
@@ -71,6 +74,9 @@ def result(job: int, options: Sequence[str], timeout: float | None, trust: bool)
     queries = Queries(job, options, _commands.variables(), timeout)
     header, data = queries.once("--result")
     check_owner()
+    if header["state"] == "pending" and timeout is None and job in _nested:
+        if deadlock := queries.once("--await")[0]["reason"]:
+            raise Error(f"job {job}: {deadlock}")
     if header["state"] in ("pending", "unreachable"):
         header, data = queries.settled("--result")
         check_owner()

@@ -16,6 +16,8 @@ class DeadlockWatch {
       : session_(session), call_(call), on_deadlock_(std::move(on_deadlock)) {}
 
   void set_awaited(bool is_awaited);
+  /// Whether the cluster has recorded the call as awaited.
+  bool is_marked() const { return is_marked_; }
 
  private:
   void step();
