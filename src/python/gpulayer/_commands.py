@@ -18,7 +18,7 @@ def program() -> str:
     for path in (os.environ.get("GPL_PROGRAM"), os.path.join(os.path.dirname(__file__), "gpl"),
                  os.path.join(sys.prefix, "bin", "gpl"), shutil.which("gpl")):
         if path and os.access(path, os.X_OK):
-            return path
+            return os.path.abspath(path)
     raise Error("cannot find the gpl binary. Add it to PATH, or set GPL_PROGRAM to its path")
 
 
@@ -70,9 +70,22 @@ def peers_option(peers: str | None) -> list[str]:
     return [f"--peers={peers}"] if peers else []
 
 
-def _gpl(*words: Any) -> str:
-    done = subprocess.run([program(), *map(str, words)], env=variables(), stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, errors="replace")
+class Cluster:
+    """Runs gpl commands on one cluster, which `peers` or else the project in `directory` selects."""
+
+    def __init__(self, peers: str | None = None, directory: str | None = None,
+                 environment: Mapping[str, str] | None = None) -> None:
+        self.peers, self.directory, self._environment = peers, directory, environment
+
+    def run(self, command: str, *words: Any, **options: Any) -> subprocess.CompletedProcess[Any]:
+        """`options` are those of subprocess.run."""
+        return subprocess.run([program(), command, *peers_option(self.peers), *map(str, words)],
+                              cwd=self.directory if self.directory and os.path.isdir(self.directory) else None,
+                              env=self._environment or variables(), stdin=subprocess.DEVNULL, **options)
+
+
+def _gpl(*words: Any, cluster: Cluster = Cluster()) -> str:
+    done = cluster.run(*words, capture_output=True, text=True, errors="replace")
     if done.returncode:
         raise Error(done.stderr.strip())
     return done.stdout
@@ -93,10 +106,10 @@ class Job:
 
     def __init__(self, id: int) -> None:
         self.id = id
-        self._options: list[str] = []
+        self._cluster = Cluster()
 
-    def _through(self, peers: str | None) -> Job:
-        self._options = peers_option(peers)
+    def _through(self, peers: str | None, directory: str | None = None) -> Job:
+        self._cluster = Cluster(peers, directory)
         return self
 
     def __repr__(self) -> str:
@@ -104,12 +117,11 @@ class Job:
 
     def status(self) -> dict[str, Any]:
         """Return the job's object from gpl status --json."""
-        return json.loads(_gpl("status", "--json", *self._options, self.id))["jobs"][0]
+        return json.loads(_gpl("status", "--json", self.id, cluster=self._cluster))["jobs"][0]
 
     def wait(self, timeout: float | None = None) -> int:
         """Wait for the job and return its exit code. Raises subprocess.TimeoutExpired after `timeout` seconds."""
-        words = [program(), "wait", *self._options, str(self.id)]
-        return subprocess.run(words, env=variables(), timeout=timeout).returncode
+        return self._cluster.run("wait", self.id, timeout=timeout).returncode
 
     def result(self, timeout: float | None = None, *, trust: bool = False) -> Any:
         """Wait for a spawned call and return its value, or raise its exception. This can be repeated.
@@ -118,20 +130,20 @@ class Job:
         code, so the result of another user's job requires `trust`.
         """
         from . import _spawning
-        return _spawning.result(self.id, self._options, timeout, trust)
+        return _spawning.result(self.id, self._cluster, timeout, trust)
 
     def logs(self, stream: str = "stdout") -> str:
         """Return the job's "stdout" or "stderr". Anything a Python function prints is in "stderr"."""
-        words = [program(), "logs", "--" + stream, *self._options, str(self.id)]
-        return subprocess.check_output(words, env=variables(), stderr=subprocess.STDOUT, text=True, errors="replace")
+        return self._cluster.run("logs", "--" + stream, self.id, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                 check=True, text=True, errors="replace").stdout
 
     def cancel(self) -> None:
         """Cancel the job without waiting for it to end."""
-        _gpl("cancel", *self._options, self.id)
+        _gpl("cancel", self.id, cluster=self._cluster)
 
     def get(self, *patterns: str, into: str = ".") -> None:
         """Download the output files that match `patterns` (default: all) into the directory `into`."""
-        _gpl("get", "--into", into, *self._options, self.id, *patterns)
+        _gpl("get", "--into", os.path.join(os.getcwd(), into), self.id, *patterns, cluster=self._cluster)
 
 
 def job(id: int | str, *, peers: str | None = None) -> Job:

@@ -183,7 +183,7 @@ class Function(Generic[T]):
     def spawn(self, /, *args: Any, **kwargs: Any) -> Job:
         """Submit a call that outlives this program. Any program can read its value with `gpulayer.job(N).result()`."""
         from . import _spawning
-        return Job(_spawning.spawn(self, self._options, (args, kwargs)))._through(self._options.get("peers"))
+        return _spawning.spawn(self, self._options, (args, kwargs))
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False, timeout: float | None = None,
             chunksize: int = 0, kwargs: Mapping[str, Any] | None = None) -> Iterator[T]:

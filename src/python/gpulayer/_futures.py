@@ -77,13 +77,13 @@ class Stored:
         return bool(self._download and self._download.done() and not self._download.exception())
 
     def _download_into(self, directory: str) -> str:
-        from . import _lineage
+        from . import _lineage, _queries
         path, failed_jobs = os.path.join(directory, _values.STORED_PATH), set()
         while True:
             job = self.job
             with _download_slots(os.getpid()):
-                problem = self.link.download(job, directory)
-            if os.path.isfile(path):
+                problem = _queries.Queries(job, self.link.cluster).download(directory)
+            if not problem:
                 return path
             if job in failed_jobs or not self.link.level:
                 raise Error(f"cannot download the result of job {job}: {problem}")

@@ -146,10 +146,11 @@ class _Submission:
                     self.calls.tell(_link.QUEUED, 0, b"")
                     self.calls.tell(_link.ENDED, 0, b"")
                 return
-            self.header["futures"] = writer.resolve_futures(self._takes_stored)
-            self.request["stored"] = [int(job) for _, _, job in self.header["futures"] if job]
+            entries = self.header["futures"] = writer.resolve_futures(self._takes_stored)
+            self.request["stored"] = [int(job) for _, _, job in entries if job]
             self.request["restores"] = any(value.recipe for value in writer.stored)
-            self.calls.restore_inputs = functools.partial(_lineage.restore_for_job, self.link, self.request, writer.stored)
+            self.calls.restore_inputs = functools.partial(_lineage.restore_for_job, self.link, self.request,
+                                                          writer.stored)
         if self.header["stores"] and self.link.level >= 4:
             self.request["repeatable"] = True
             self.calls.make_recipe = functools.partial(_lineage.Recipe, self.link, self.request, self.records,

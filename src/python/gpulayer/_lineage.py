@@ -25,7 +25,8 @@ class Recipe:
 
     def __init__(self, link: Any, request: dict[str, Any], records: list[bytes], segments: Sequence[Any],
                  inputs: Sequence[Stored], repeats: int) -> None:
-        self._link, self._request, self._records, self._segments, self.repeats = link, request, records, segments, repeats
+        self._link, self._request, self._records, self._segments = link, request, records, segments
+        self.repeats = repeats
         self._pid, self._lock = os.getpid(), threading.Lock()
         self._latest: Callable[[], Stored | None] = lambda: None
         earlier: list[Recipe] = [each.recipe for each in inputs if each.recipe]
@@ -64,8 +65,8 @@ class Recipe:
             # Other jobs expect a file, even if the value is small this time or is made on this machine.
             header = {**request["header"], "shared": None, "always_stores": True}
             header.pop("stream", None)
-            request.update(header=header, repeats=self._request["id"], sources=self._restore_inputs(held), only_now=False,
-                           requires="computing a result again")
+            request.update(header=header, repeats=self._request["id"], sources=self._restore_inputs(held),
+                           only_now=False, requires="computing a result again")
             answers: list[Any] = []
             calls = _link.Calls(1, lambda _, *answer: answers.append(answer))
             self._link.submit(request, self._records, calls)
@@ -84,18 +85,18 @@ def restore(value: Stored, held: list[Stored] | None = None, recomputes: bool = 
     """Return once the job `value.job` can supply the value, or raise Error. This may wait for a machine or a job."""
     from . import _queries
     with value.restoring:
-        place = _queries.Queries(value.job, value.link.cluster_options, value.link.variables).settled("--locate")[0]
+        place = _queries.Queries(value.job, value.link.cluster).settled("--locate")[0]
         if place["state"] == "available":
             return
         if not recomputes or not value.recipe or not value.recipe.repeats:
             raise Error(f"cannot download the result of job {value.job}: {place['reason']}")
         _queries.report(f"the result of job {value.job} is lost. Computing it again")
         try:
-            value.replacement = value.recipe.run([] if held is None else held, value.job)
+            replacement = value.recipe.run([] if held is None else held, value.job)
         except Exception as error:
             raise Error(f"the result of job {value.job} is lost, and computing it again has failed: {error}") from error
         value.recipe.repeats = max(value.recipe.repeats - 1, 0)
-        value.job = value.replacement.job
+        value.replacement, value.job = replacement, replacement.job
 
 
 def _in_background(work: Callable[[], None]) -> None:

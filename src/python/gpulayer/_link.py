@@ -87,6 +87,13 @@ class Calls:
             answer(number, kind, data)
 
 
+def _cluster_of(words, variables):
+    """Only the commands that submit have --no-default. The others avoid a project's peers by running outside it."""
+    pairs = list(zip(words, words[1:]))
+    disabled = {key.strip() for flag, keys in pairs if flag == "--no-default" for key in keys.split(",")}
+    return _commands.Cluster(dict(pairs).get("--peers"), "/" if disabled & {"peers", "all"} else os.getcwd(), variables)
+
+
 class Link:
     """Without a cluster it runs one job itself, and ends."""
 
@@ -99,8 +106,7 @@ class Link:
         self.has_cluster, formats = greeted.result()
         self.packs, self.streams = formats["packed"], formats.get("streamed", False)
         self.level = formats.get("level", 0)  # the feature level of the binary, the cluster and every keeper
-        self.variables = variables
-        self.cluster_options = _commands.peers_option(words[words.index("--peers") + 1] if "--peers" in words else None)
+        self.cluster = _cluster_of(words, variables)
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
     def require(self, feature: str) -> None:
@@ -194,13 +200,6 @@ class Link:
         """No job will be submitted after all. Only a link without a cluster waits for one."""
         if not self.has_cluster:
             self.process.terminate()
-
-    def download(self, job, directory):
-        """Fetch a stored result, in a process of its own so that other calls continue. Returns the problem, or ""."""
-        done = subprocess.run([self.process.args[0], "get", "--quiet", "--into", directory, *self.cluster_options, str(job),
-                               _values.STORED_PATH], env=self.variables, stdin=subprocess.DEVNULL, capture_output=True,
-                              start_new_session=True)
-        return "" if done.returncode == 0 else done.stderr.decode(errors="replace").strip() or "gpl get failed"
 
     def release(self, job):
         """Let the cluster delete a stored result. This is safe in a finalizer."""

@@ -3,9 +3,8 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
 import tempfile
-from typing import Any, Mapping, Sequence
+from typing import Any, Mapping
 
 from . import _commands, _futures, _jobs, _pickling, _segments, _values, _waits
 from ._errors import Error, SerializationError
@@ -15,8 +14,8 @@ _MAX_DOWNLOAD_ATTEMPTS = 3
 _nested: set[int] = set()  # the calls that this process has spawned from inside a job
 
 
-def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> int:
-    """Return the job's number once the cluster has committed it, with all its arguments."""
+def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> _commands.Job:
+    """Return the job once the cluster has committed it, with all its arguments."""
     if options.get("stream"):
         raise Error("spawn() cannot be combined with stream=True, which keeps values in the caller's memory. "
                     "Use .options(stream=False).spawn(...)")
@@ -38,21 +37,18 @@ def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments)
         raise Error(answers[0].decode(errors="replace"))
     if _waits.is_nested:
         _nested.add(calls.number.value)
-    return int(calls.number.value)
+    return _commands.Job(calls.number.value)._through(calls.link.cluster.peers, calls.link.cluster.directory)
 
 
-def _download(queries: Queries, options: Sequence[str], directory: str) -> str:
+def _download(queries: Queries, directory: str) -> str:
     for _ in range(_MAX_DOWNLOAD_ATTEMPTS):
         place = queries.settled("--locate")[0]
         problem = place["reason"]
         if place["state"] != "available":
             break
-        done = subprocess.run([_commands.program(), "get", "--quiet", "--into", directory, *options, str(queries.job),
-                               _values.STORED_PATH], env=_commands.variables(), stdin=subprocess.DEVNULL, capture_output=True)
-        path, problem = os.path.join(directory, _values.STORED_PATH), done.stderr.decode(errors="replace").strip()
-        # The file appears only when it is verified. gpl get also fails if the files of an earlier attempt are lost.
-        if os.path.isfile(path):
-            return path
+        problem = queries.download(directory)
+        if not problem:
+            return os.path.join(directory, _values.STORED_PATH)
     raise Error(f"cannot download the result of job {queries.job}: {problem}")
 
 
@@ -65,13 +61,13 @@ def _load(job: int, definitions: bytes, load: Any, source: Any) -> Any:
         raise SerializationError(f"cannot deserialize the result of job {job}: {error!r}{advice}") from error
 
 
-def result(job: int, options: Sequence[str], timeout: float | None, trust: bool) -> Any:
-    """Implements Job.result. `options` select the cluster."""
+def result(job: int, cluster: _commands.Cluster, timeout: float | None, trust: bool) -> Any:
+    """Implements Job.result."""
     def check_owner() -> None:
         if not trust and not header.get("own", True):
-            raise Error(f"job {job} was submitted by another user or from another machine's account, and unpickling its "
-                        "result can run any code. If you trust its submitter, call result(trust=True)")
-    queries = Queries(job, options, _commands.variables(), timeout)
+            raise Error(f"job {job} was submitted by another user or from another machine's account, and unpickling "
+                        "its result can run any code. If you trust its submitter, call result(trust=True)")
+    queries = Queries(job, cluster, timeout)
     header, data = queries.once("--result")
     check_owner()
     if header["state"] == "pending" and timeout is None and job in _nested:
@@ -87,7 +83,7 @@ def result(job: int, options: Sequence[str], timeout: float | None, trust: bool)
         raise _load(job, definitions, _futures.exception_in, _futures.Raised(job, data))
     if data.startswith(_values.STORED + b"["):
         with tempfile.TemporaryDirectory(dir=_segments.directory_for(json.loads(data[1:])[0])) as directory:
-            return _load(job, definitions, _values.load_file, _download(queries, options, directory))
+            return _load(job, definitions, _values.load_file, _download(queries, directory))
     if not data.startswith((b"\x80", _values.BUFFERS)):
         raise Error(f"the result of job {job} went only to its caller. Use spawn() to keep a result in the cluster")
     return _load(job, definitions, _values.loads, data)
