@@ -22,6 +22,10 @@ are forwarded to the job.
 The standard input of a job with *--stdin* stays connected to the *gpl run* that started
 it. A job with *--tty* receives all keys, including Ctrl-C; use Ctrl-\\ to detach.
 
+For a Python function, standard output shows each call's traceback, up to 64 KiB, or a line
+that starts with "returned". That line has a summary of a spawned call's value, the JSON of
+*gpl call*, or else a size. Nothing is unpickled. *gpl logs --stdout* prints the raw results.
+
 _JOB_ is a job number, a job name or *last*. See JOBS in *gpl*(1).
 
 # OPTIONS

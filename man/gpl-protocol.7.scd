@@ -1461,6 +1461,19 @@ byte F and a JSON pair: its size, and the globals of the main module that it nam
 value is then the output file _.gpl/values/result_. In a packed job, an input whose name is
 below _.gpl/values_ joins the data set of arguments instead of the job's directory.
 
+With _always_stores_, a result of any size takes that form.
+
+## Spawned calls
+
+If the header has _detached_, up to two records precede the answer. The kind _definitions_ is
+a pickled map from names in the main module to pickles of their source. The kind _summary_
+is text that describes the value.
+
+*gpl python --result* and *--locate* print a JSON object and a zero byte. Its _state_ is
+pending, unreachable or lost, the last two with a _reason_; available, for *--locate*; or
+returned or raised, for *--result*. For these two, _own_ says whether the job is the
+client's, and _definitions_ is the size of that record, which follows with the answer.
+
 ## Actors
 
 The one call of a job with the call format _actor_ constructs the object. The keeper listens
@@ -1567,6 +1580,12 @@ kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hell
 queued. For value, raised and lost, the number identifies the call. For taken, it is the job
 ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object that says
 whether calls may be _packed_ and _streamed_. Queued lets *submit* return before the job is taken.
+
+A _detached_ request ends when its job is taken. A _repeatable_ one gets an event of kind 10
+before a stored value, with the number of allowed repeats. Until a request to _forget_ it,
+another one that _repeats_ it gets its files and options. A request that _restores_ gets an
+event of kind 9 if tasks may have lost a stored argument. The response is _resume_, with the
+jobs that now have the values in _sources_.
 
 The hello's _level_ is the highest feature level that the binary, the cluster and every keeper
 support. It is absent before gpl 0.3.0. A request that _requires_ level 4 names the feature,

@@ -32,8 +32,14 @@ makes the calls. Workers use their own copy.
 *--no-default* _KEY_
 	With *--serve*, as in *gpl-run*(1).
 
+*--result* _JOB_
+	Print the serialized result of a call. The package uses this internally.
+
+*--locate* _JOB_
+	Report whether a call's large result can be downloaded. The package uses this internally.
+
 *--peers* _HOST_[:_PORT_],...
-	With *--serve*, connect through these peers.
+	With *--serve*, *--result* or *--locate*, connect through these peers.
 
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).

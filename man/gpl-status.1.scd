@@ -183,6 +183,10 @@ Each worker keeps:
   survive a restart, and a crash loses up to 30 seconds.
 - The totals of the last 10,000 shorter jobs. A restart loses them.
 
+The details of an ended Python call include its _result_: a summary of the value, or the
+exception. Nothing is unpickled. The line is omitted for more than 10 jobs, and for output
+that exceeds 2 MiB or does not arrive within a second.
+
 # OPTIONS
 
 *--all*

@@ -85,6 +85,9 @@ f.*submit*(x)
 	the same options within the last 250 ms, *submit* does not wait for it. Should that call
 	be refused after all, as on a full disk, its Future raises the error.
 
+f.*spawn*(x)
+	Submit a call that outlives this program, and return its job handle. See SPAWNED CALLS.
+
 f.*map*(xs, ..., return_exceptions=False, timeout=None, chunksize=0)
 	Return an iterator of the results, in input order. The calls form one array, as in
 	*gpl-map*(1), with _chunksize_ calls per task; 0 chooses the size automatically. An
@@ -108,8 +111,9 @@ f.*options*(options)
 	Run a command through *gpl run*, like subprocess.run. The option *grid* takes a
 	dictionary such as {"lr": [0.1, 0.01], "seed": range(3)}.
 
-*job*(number)
-	Return a handle with the methods *status*(), *wait*(), *logs*(stream), *cancel*() and
+*job*(id, peers=None)
+	Look up a job by number or name. The handle has the attribute _id_ and the methods
+	*result*() (see SPAWNED CALLS), *status*(), *wait*(), *logs*(stream), *cancel*() and
 	*get*(patterns).
 
 *serve*(command, name=NAME, local_port=0, keep=False, options)
@@ -131,6 +135,38 @@ f.*options*(options)
 
 *devices*()
 	Return the output of *gpl devices --json* as a dict.
+
+# SPAWNED CALLS
+
+*spawn* returns once the cluster has committed the job and has its files and arguments. It
+waits for futures among the arguments, uploads their values, and raises their exceptions.
+It raises *Error* without a cluster, with _stream_ or _no_stage_, and while any machine has
+a gpl before 0.3.0. _coalesce_ has no effect. The function's printed output stays in its
+log, and _out_ files stay in the cluster until *get*().
+
+job.*result*(timeout=None, trust=False)
+	Wait for the call, and return its value or raise its exception. Each call reads the
+	result again. *Error* names the job if it was cancelled or lost, is not a single call, or
+	no longer has its result. A result below 1 MiB can be read even if its call was not
+	spawned.
+
+	After _timeout_ seconds it raises concurrent.futures.TimeoutError. That and Ctrl-C leave
+	the job running. Each query of the cluster still gets 5 seconds, so 0 reads a result that
+	exists. A download in progress is not limited. If every machine that holds the result is
+	unreachable, it raises *Error* after a minute.
+
+	Unpickling can run any code, so _trust_ is required for a job that is not your own. You are
+	the same user on every machine as a member, with the same client key, or with a shared
+	account. Otherwise each worker's local accounts are separate users.
+
+A value of 1 MiB or more is the output file _.gpl/values/result_, and a smaller one is in
+the job's standard output. Both get a second copy and follow the usual retention rules. Once
+it has been read, a large value may be deleted early on a nearly full disk.
+
+A class or function of the first program's main module is looked up by its name in the
+reader's main module. If it is missing there, it is rebuilt from source that the worker has
+stored. That source and the globals that it refers to must be serializable, and fit in
+256 KiB. Otherwise *result* raises *SerializationError* until the reader defines the name.
 
 # ACTORS
 
@@ -250,6 +286,17 @@ other files, it is deleted with those. Up to 8 values are downloaded at once.
 *concurrent.futures.wait* with FIRST_EXCEPTION calls *exception*(), so it downloads them
 too, regardless of its timeout.
 
+An unreachable worker gets one minute to return. After that, or at once if the value is
+known to be lost, the call runs again as a new job with its original files and arguments.
+This happens up to _retries_ times, or once with only _on_loss_="retry" or "restart". It
+requires gpl 0.3.0 on every machine. A call that was submitted with the Future before the
+outage waits until a holder returns or is removed. A function that is not deterministic may
+give later readers a different value.
+
+The Future of a call that allows retries keeps its arguments. Stored results among them are
+computed again too, if their calls allow it. A chain of calls is remembered for 100 calls or
+1 GiB of arguments. Beyond that, a lost value raises *Error* if its arguments are deleted.
+
 Values pass through the caller if they are smaller, come from or go to an actor, or involve
 _no_stage_. So do those beyond the first 100 of one job.
 
@@ -302,7 +349,7 @@ on the caller's machine.
 # ERRORS
 
 An exception in a remote call is raised again in the caller, with a *RemoteTraceback* as
-its cause. The package also defines:
+its cause, which names the job. The package also defines:
 
 *Error*
 	The call was rejected, or its interpreter exited. This is the base class of the next
