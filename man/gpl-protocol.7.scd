@@ -1575,6 +1575,11 @@ request, the function, and the arguments of each call. A request without the oth
 only fixes the job's files; it is sent again, complete, when its futures are done. Other
 requests _cancel_ a job or _release_ a stored value.
 
+Inside a job, a request with the number _wait_ reports that the program is blocked until one
+of the requests in _for_ makes progress. ID 0 stands for all, and an empty list ends that
+wait. *gpl python --await* _JOB_ waits likewise for a spawned call. It responds like
+*--locate*, with the state "ended" or "deadlocked".
+
 An output event is the request's ID, a kind, a number, a size and that many bytes. The
 kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hello and
 queued. For value, raised and lost, the number identifies the call. For taken, it is the job
@@ -1688,7 +1693,7 @@ carry no known answers.
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
 submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
 parent@4, gpu idle limit?@4,
-builds for@4)
+builds for@4, parent task@4)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1750,7 +1755,9 @@ sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4)
 	_Terminal_ is as in job spec. _Terminal type_ becomes TERM.
 
 *job change* (priority?, time limit?, name?, replicas?@3, task limit?@4, gpus?@4,
-gpu memory bytes?@4)
+gpu memory bytes?@4, is awaited?@4)
+	_Is awaited_ records whether the task that made a nested call is blocked on it, and
+	excludes other changes.
 	A time limit or task limit of 0 removes the limit. The GPUs can change only while the job
 	is held and has no assignment.
 
@@ -2011,7 +2018,9 @@ data..., awaits gpus@4)
 *load hold* (cpus, memory, holder, since?, ends by?)
 	A holder of CPUs and memory. Only the few longest-running holders are listed.
 
-*explanation* (verdict, headline, peers..., nearest, started tasks@3, reason@3)
+*explanation* (verdict, headline, peers..., nearest, started tasks@3, reason@3,
+is deadlocked@4)
+	_Is deadlocked_ marks an awaited nested call that should fail to end a deadlock.
 	Verdicts: fits, waiting, never, held, blocked. _Started tasks_ is the number of
 	tasks of a waiting array that are already assigned to peers. Below level 3,
 	_headline_ ends in "under way" if there are any. _Reason_ is as in job status.
@@ -2202,7 +2211,9 @@ warnings..., architectures...@3)
 *attempt order* (attempt, job, allocation, description, try number, slot@4)
 	The launch specification: everything needed to run the attempt.
 
-*allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4)
+*allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4,
+borrows cpus@4)
+	With _borrows cpus_, a nested call uses CPUs that callers hold.
 	_Unified bytes_ is GPU memory that also counts against the host's memory. With
 	_is last resort_, no other peer could run the job, and a refusal ends it.
 

@@ -37,8 +37,7 @@ Anything the function prints goes to the caller's standard error.
 Without a cluster, calls run on this machine. The results of a map then arrive at its end,
 and *submit* blocks while every CPU is running a call.
 
-A remote function can make remote calls. If no resources are free and the inner call needs
-no more than its caller requested, it runs as a plain call in the caller's process.
+A remote function can make remote calls; see NESTED CALLS.
 
 # API
 
@@ -177,7 +176,10 @@ _replicas_
 	Those for which there is no room wait in the queue.
 
 _restarts_
-	How often each instance is constructed again after its process has died, from 0 to 1000.
+	How often each instance is constructed again after its process has died or its machine
+	was lost, from 0 to 1000. A machine is lost when it reboots, or when *gpl peers forget* or
+	_on_loss_ gives it up. With 0, nothing rebuilds the actor. Otherwise, preemption, a
+	hand-back and a repetition by _on_loss_ retry or restart do not count against the number.
 
 _concurrency_
 	The number of calls that each instance runs at once, from 1, the default, to 10000.
@@ -300,6 +302,34 @@ computed again too, if their calls allow it. A chain of calls is remembered for 
 Values pass through the caller if they are smaller, come from or go to an actor, or involve
 _no_stage_. So do those beyond the first 100 of one job.
 
+# NESTED CALLS
+
+If no resources are free and an inner call needs no more than the calling function
+requested, it runs as a plain call in the caller's process. Any other call is a job. If it
+lacks only CPUs, it uses those of running jobs that have made calls, whether or not they
+are waiting.
+
+GPUs, memory and quotas are not lent. A call that needs what waiting callers hold is
+cancelled and raises *Error*, usually within a second. A spawned call stays queued, and
+only its *result* raises. If several callers block each other, one fails at a time until
+the others can continue. A call keeps waiting if an unreachable machine or a pool could run
+it, or if a service or an actor of the main program is in its way.
+
+A caller is waiting while any of its threads is in *remote*, *result*, *exception*,
+*await*, the iterator of a map or stream, or *wait* or *as_completed* of
+concurrent.futures. A wait with a _timeout_ argument does not count, nor does polling.
+
+Lending and the detection of deadlocks need gpl 0.3.0 on every machine. A machine with the
+role worker refuses nested calls.
+
+# INTERRUPTS
+
+SIGTERM and SIGINT raise KeyboardInterrupt in a running function, once. Cancellation, a time
+limit and preemption all send SIGTERM. The interpreter then ends by that signal, and the call
+has no result even if the function catches the exception. Compiled code that does not return
+to Python is killed after the grace period; see *--grace* in *gpl-run*(1). A function's own
+signal handler takes precedence. These signals end an actor at once.
+
 # SERIALIZATION
 
 Values are serialized with pickle. Functions and classes are sent in the first
@@ -386,6 +416,13 @@ needs it. *gpl devices* shows this.
 An interpreter is not kept after a call that has secrets, runs without staging, or runs in
 an overlay. Nor is it kept if the call leaves processes running or leaves files in the
 job's directory open for writing.
+
+An interpreter is replaced after a CUDA or HIP error that makes all further GPU work fail,
+such as an illegal memory access, a device-side assert or an uncorrectable ECC error.
+Running out of memory is not such an error. This also applies within a map, and if the
+function has caught the error. With HIP, a caught error is found only on the current device.
+The old interpreter runs no exit handlers. An actor keeps its process; to have it rebuilt,
+give it _restarts_ and call os.\_exit(1).
 
 # INTEGRATIONS
 
