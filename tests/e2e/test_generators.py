@@ -159,6 +159,17 @@ def test_a_function_streams_as_a_job(caller):  # noqa: F811
     assert "woken" in said
 
 
+def test_cancelling_the_job_of_a_stream_runs_its_cleanup_and_raises(laptop):  # noqa: F811
+    said = script(laptop, SOURCE, """
+        for method, item in ((Source().plain, "n"), (Source().plain, "time.sleep(600 * n)"), (Source().awaits, "n")):
+            stream = gpulayer.function(method).stream(item=item, cleanup="print('cleaned up')")
+            next(stream)
+            job = gpulayer.job(stream.job)
+            job.cancel()
+            assert job.wait() == 130 and "cancelled" in str(error_of(list, stream))""")
+    assert said.count("cleaned up") == 3
+
+
 def test_streams_and_overlapping_calls_survive_broken_tunnels_but_not_a_dead_replica(laptop):  # noqa: F811
     script(laptop, SOURCE, """
         with Source.options(concurrency=4, replicas=2, restarts=1).remote() as source:

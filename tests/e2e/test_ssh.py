@@ -221,6 +221,20 @@ print("ran on", where.remote())
         expect(b"ran on node")
 
 
+def test_python_streams_from_a_function_and_an_actor(laptop):
+    (laptop.work / "streams.py").write_text("""
+import gpulayer
+class Source:
+    async def items(self, count):
+        for n in range(count): yield n
+if __name__ == "__main__":
+    print(sum(gpulayer.function(iter, on="node").stream(range(1000))))
+    print(sum(gpulayer.actor(Source, on="node", concurrency=2).remote().items.stream(1000)))
+""")
+    done = laptop.command(*python(laptop)[:-1], "streams.py", start_new_session=True)
+    assert (done.returncode, done.stdout) == (0, b"499500\n" * 2), done.stderr
+
+
 def test_ctrl_c_at_the_prompt_ends_ssh_and_restores_the_terminal(laptop, passphrase):
     script = "trap : INT; gpl status --peers ssh://locked; until stty -a | grep -q ' echo '; do sleep 0.05; done"
     with on_terminal(laptop, "sh", "-c", script) as expect:

@@ -112,6 +112,8 @@ class Writer:
 
     def _part(self, value: Any, what: str, has_company: bool = False) -> tuple[Part, Mapping[int, Any]]:
         """Also returns the objects in it that another argument might share, by id."""
+        if scalar := _values.scalar_pickle(value):
+            return scalar, {}
         if id(value) not in self._large:
             serialized = _values.Serialized(value, what, self._packs, reduce=self._reduce, finds_mutable=has_company)
             self.needs_packing |= serialized.has_buffers

@@ -234,6 +234,8 @@ class Replica:
                 self._unconfirmed_bytes += len(data) + _MESSAGE_OVERHEAD_BYTES
                 call = self.sent.get(number)
                 value = _values.claim(data, self._shared) if kind in (VALUE, ITEM) else data
+                if kind == RAISED and self.number and self.number.value:
+                    value = _futures.Raised(self.number.value, data)
                 if kind == ITEM and isinstance(call, StreamCall):
                     if not call.has_yielded:
                         self._slots[call.method] -= 1

@@ -15,6 +15,7 @@ from ._segments import Piece
 STORED_PATH = ".gpl/values/result"
 BUFFERS, SHARED, STORED = b"B", b"S", b"F"  # the first byte; a plain pickle starts with 0x80
 _ALIGNMENT = 64
+_MAX_SCALAR_LENGTH = 4096
 _ARRAY_REDUCERS = {("numpy", "ndarray"): _arrays.reduce_array, ("torch", "Tensor"): _arrays.reduce_tensor}
 
 
@@ -62,6 +63,14 @@ class Serialized:
             end += -end % _ALIGNMENT + len(buffer)
 
 
+def scalar_pickle(value: Any) -> bytes | None:
+    """Serialize a number or a short string, which needs none of the setup of `Serialized`. Otherwise return None."""
+    kind = type(value)
+    length = len(value) if kind is str or kind is bytes else value.bit_length() if kind is int else None
+    is_scalar = (kind is float or kind is bool or value is None) if length is None else length <= _MAX_SCALAR_LENGTH
+    return pickle.dumps(value, _pickling.PROTOCOL) if is_scalar else None
+
+
 def _load(stream: BinaryIO, whole: Callable[[], memoryview]) -> Any:
     if stream.read(1) != BUFFERS:
         stream.seek(0)
@@ -96,6 +105,8 @@ def result_pieces(value: Any, shared: str | None, store_in: str | None = None,
                   stream: Callable[[Sequence[Piece]], bytes | None] | None = None) -> list[Piece]:
     """Serialize a return value. A large one goes to the caller's directory `shared`, or else into `stream`, or else
     stays in `store_in`."""
+    if scalar := scalar_pickle(value):
+        return [scalar]
     return place_result(serialize_result(value), shared, store_in, stream)
 
 
