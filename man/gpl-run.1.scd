@@ -173,8 +173,8 @@ the handling of signals.
 *--notify* _COMMAND_
 	When the job ends with any outcome, queue a job of the same owner, named notify-_JOB_, that
 	runs _COMMAND_ with *sh -c*. Its standard input is one line: the ended job's object from
-	*gpl status --json*, with *schema* and without *used*. The counts of kept files cover only
-	that machine. An array or a version of a service notifies once.
+	*gpl status --json*, with *schema* and without *used*, *provenance* and *grid*. The counts of
+	kept files cover only that machine. An array or a version of a service notifies once.
 
 	The command has the job's input files and *--env* variables, but not its secrets, Python
 	environment or output files. It runs for at most 5 minutes, preferably on the job's

@@ -73,6 +73,7 @@ def lines_of(machine, *words):
 def is_golden(name, code, stderr):
     """gpl's own lines. Which of the others is which node is by chance."""
     said = "".join(line for line in stderr.splitlines(True) if line.startswith("gpl: "))
+    said = re.sub(r", \S+ plm:rsh: Warning: setpgid.*?\(13\)", "", said)  # Open MPI prints this under load.
     said = re.sub(r"port \d+", "port N", re.sub("lab[23]", "labN", said)) + f"exit {code}\n"
     path = CASES / "gangs" / f"{name}.txt"
     if os.environ.get("GPL_TEST_WRITE_GOLDEN"):
