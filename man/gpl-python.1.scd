@@ -38,8 +38,11 @@ makes the calls. Workers use their own copy.
 *--locate* _JOB_
 	Report whether a call's large result can be downloaded. The package uses this internally.
 
+*--await* _JOB_
+	Wait for a call that the current job has spawned. The package uses this internally.
+
 *--peers* _HOST_[:_PORT_],...
-	With *--serve*, *--result* or *--locate*, connect through these peers.
+	With *--serve*, *--result*, *--locate* or *--await*, connect through these peers.
 
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).

@@ -15,8 +15,6 @@ void ProgramWaits::add(std::uint64_t request, const std::string& key,
   if (!waits_.empty()) schedule_update();
 }
 
-void ProgramWaits::defer(std::uint64_t request) { requests_[request] = {}; }
-
 void ProgramWaits::remove(std::uint64_t request) {
   requests_.erase(request);
   if (std::erase(representatives_, request) > 0) schedule_update();
@@ -38,19 +36,10 @@ void ProgramWaits::schedule_update() {
 
 std::vector<std::uint64_t> ProgramWaits::awaited() const {
   std::set<std::uint64_t> ids;
-  std::uint64_t all_below = 0;
-  for (const auto& [token, wanted] : waits_)
-    for (const std::uint64_t id : wanted) {
-      if (id == 0) all_below = UINT64_MAX;
-      const auto request = requests_.find(id);
-      if (request == requests_.end()) continue;
-      if (request->second.calls != nullptr)
-        ids.insert(id);
-      else
-        all_below = std::max(all_below, id);
-    }
-  for (auto at = requests_.begin(); at != requests_.end() && at->first < all_below; ++at)
-    if (at->second.calls != nullptr) ids.insert(at->first);
+  for (const auto& [token, wanted] : waits_) ids.insert(wanted.begin(), wanted.end());
+  if (ids.contains(0))
+    for (const auto& [id, request] : requests_) ids.insert(id);
+  std::erase_if(ids, [&](std::uint64_t id) { return !requests_.contains(id); });
   return {ids.begin(), ids.end()};
 }
 
@@ -74,11 +63,14 @@ void ProgramWaits::fail_alike(std::uint64_t request, const std::string& reason) 
       requests_.at(id).calls->cancel_for_deadlock(reason);
 }
 
-std::string format_local_deadlock(const Requirement& requirement,
+std::string format_local_deadlock(Requirement requirement,
                                   const config::Configuration& configuration) {
   const char* own = std::getenv("GPL_GPUS");
   if (requirement.gpus == 0 || own == nullptr || *own == '\0') return "";
   const std::size_t needed = split(own, ',').size() + static_cast<std::size_t>(requirement.gpus);
+  // Its Python has not been chosen yet.
+  requirement.environment.clear();
+  requirement.frameworks.clear();
   const Result<Explanation> here = client::explain_here(requirement, configuration);
   if (!here.ok() || here.value().verdict != Verdict::waiting) return "";
   for (const Reason& reason : here.value().peers.front().fit.reasons)

@@ -18,8 +18,6 @@ class ProgramWaits {
 
   /// `calls` must stay valid until `remove`. `key` is equal for requests with the same options.
   void add(std::uint64_t request, const std::string& key, client::FunctionCalls& calls);
-  /// Adds a request that has no job yet, because it needs the results of earlier ones.
-  void defer(std::uint64_t request);
   void remove(std::uint64_t request);
   /// Starts a wait, or ends it if `requests` is empty. Request 0 stands for all.
   void set(std::uint64_t token, std::vector<std::uint64_t> requests);
@@ -29,7 +27,7 @@ class ProgramWaits {
  private:
   struct Request {
     std::string key;
-    client::FunctionCalls* calls = nullptr;  ///< null while it is deferred
+    client::FunctionCalls* calls = nullptr;
   };
   std::vector<std::uint64_t> awaited() const;
   void schedule_update();
@@ -44,7 +42,7 @@ class ProgramWaits {
 };
 
 /// Returns why a call without a cluster cannot get its GPUs before the enclosing job ends, or "".
-std::string format_local_deadlock(const Requirement& requirement,
+std::string format_local_deadlock(Requirement requirement,
                                   const config::Configuration& configuration);
 
 /// A stopped job gets SIGTERM in every process. This one must outlive the program, to serve its

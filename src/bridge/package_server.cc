@@ -317,7 +317,6 @@ class PackageServer {
         why.verdict == Verdict::never && !job.allow_pending)
       return client::refusal({cli::exit_failed, headline_without_verdict(why), why});
     waiting_.emplace(id, prepared);
-    waits_.defer(id);
     channel_.send(id, PackageEvent::queued);
     return success();
   }

@@ -33,6 +33,7 @@ class JobNumber:
         self.value: int | None = None
         self.known = threading.Event()
         self.request: tuple[Any, int] | None = None  # the link and its ID for the job, until the job ends
+        self.inputs: list[JobNumber | None] = []  # the jobs whose results it needs in order to start
 
     def wait(self) -> int | None:
         self.known.wait()

@@ -106,6 +106,7 @@ class _Submission:
         # This first request only fixes the job's files, and checks its options.
         self.link.submit(self.request, [], self.calls)
         self.request["resumes"] = True
+        self.calls.number.inputs = [future._number for future in self.writer.futures]
         lock, callbacks = threading.Lock(), _futures.callback_queue()
 
         def on_done(_: object) -> None:

@@ -63,7 +63,7 @@ class Calls:
                 self.tell(LOST, index, data)
             self.answer = self.arguments = self.offer = None
             self.make_recipe = self.recipe = self.restore_inputs = None
-            self.number.request = None
+            self.number.request, self.number.inputs = None, []
             self.has_ended.set()
             with contextlib.suppress(concurrent.futures.InvalidStateError):  # cancelled
                 self.ended.set_result(None)

@@ -21,8 +21,12 @@ _UNREPORTED = contextlib.nullcontext()
 def _reported(jobs: Iterable[JobNumber | None]) -> Iterator[None]:
     token = next(_tokens)
     by_link: dict[Any, list[int]] = {}
-    for job in jobs:
-        if job and (request := job.request):
+    pending, seen = list(jobs), set()
+    while pending:
+        job = pending.pop()
+        if job and job not in seen and (request := job.request):
+            seen.add(job)
+            pending += job.inputs
             by_link.setdefault(request[0], []).append(request[1])
     try:
         for link, requests in by_link.items():
