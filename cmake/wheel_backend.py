@@ -140,9 +140,10 @@ def pack_wheel(binary: Path, directory: Path) -> Path:
     """Writes the wheel for `binary` into `directory` and returns its path. Equal inputs give equal bytes."""
     program = binary.read_bytes()
     version, platforms, notices = _describe(binary, program)
-    package = ROOT / "src" / "python" / NAME
+    site = ROOT / "src" / "python"
     script = f"{NAME}-{version}.data/scripts/gpl"
-    files = {f"{NAME}/{path.name}": path.read_bytes() for path in sorted([*package.glob("*.py"), package / "py.typed"])}
+    files = {str(path.relative_to(site)): path.read_bytes() for path in sorted(site.glob("*/*"))
+             if path.suffix in (".py", ".pyi", ".typed")}
     files[script] = program
     files.update(_dist_info(version, platforms, notices))
     record = f"{NAME}-{version}.dist-info/RECORD"

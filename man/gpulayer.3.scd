@@ -14,14 +14,15 @@ import gpulayer
 def f(x): ...
 
 @gpulayer.actor(gpus=1, replicas=2)
-class Model:
+class Model(gpulayer.ActorBase):
     def __init__(self, path): ...
+    @gpulayer.method
     def predict(self, batch): ...
 
 if __name__ == "__main__":
     print(f.remote(1), list(f.map(range(100))))
     with Model.remote("weights.pt") as model:
-        print(list(model.predict.map(batches)))
+        print(list(model.predict.map([[1, 2], [3, 4]])))
 ```
 
 # DESCRIPTION
@@ -87,12 +88,16 @@ f.*submit*(x)
 f.*spawn*(x)
 	Submit a call that outlives this program, and return its job handle. See SPAWNED CALLS.
 
-f.*map*(xs, ..., return_exceptions=False, timeout=None, chunksize=0)
+f.*map*(xs, ..., return_exceptions=False, timeout=None, chunksize=0, kwargs=None)
 	Return an iterator of the results, in input order. The calls form one array, as in
 	*gpl-map*(1), with _chunksize_ calls per task; 0 chooses the size automatically. An
 	exception, Ctrl-C or closing the iterator cancels the remaining calls. With
 	_return_exceptions_, exceptions are yielded instead of raised. _timeout_ limits the
 	whole map, in seconds. Terminals and notebooks show a progress line.
+
+	_kwargs_ is a dict of keyword arguments, of which every call gets its own copy. A value
+	of 4 KiB or more is sent once. An input that shares a mutable object with _kwargs_ is
+	serialized together with them instead, so that they stay connected.
 
 f.*stream*(x)
 	Run a generator function as a job and return a *Stream* of its items. See GENERATORS.
@@ -198,7 +203,7 @@ Class.*remote*(x)
 Class.*options*(options)
 	Return an object whose *remote* uses these options in addition.
 
-handle.method.*remote*(x), *submit*(x), *map*(xs, ..., return_exceptions=False, timeout=None)
+handle.method.*remote*(x), *submit*(x), *map*(xs, ..., return_exceptions=False, timeout=None, kwargs=None)
 	Call a method, like the function calls of the same names. By default, an instance runs one call at a
 	time, in the order in which they were made. *map* reads all its inputs first, and uses
 	all replicas. *remote* and *submit* use one replica for as long as that lives. A Future
@@ -441,6 +446,45 @@ default. The job requires a build of the framework that supports that device; se
 
 *gpulayer.onnxruntime*
 	*providers*() returns the execution providers for an InferenceSession.
+
+# TYPES
+
+*Function*[[int], str], *ActorMethod*[[int], str], *Future*[str] and *Stream*[str] can be
+used in annotations. These two declare an actor to type checkers:
+
+*ActorBase*
+	A base class that has *remote* and *options*. Without it, mypy rejects Class.remote(),
+	because it ignores class decorators. A handle has the type of its class, so a checker
+	does not notice a direct call of a method or the use of an attribute through it.
+
+*method*
+	A decorator for each method that is called remotely. It returns the function unchanged.
+
+A script that uses them needs gpl 0.3.0 on the workers.
+
+Arguments are not checked in a call whose first or second argument is a Future, or in a
+*map* with _return_exceptions_ or more than two iterables. The values in _kwargs_ are not
+checked, and mypy does not check the inputs of such a map.
+
+# HYDRA
+
+The package is installed together with _hydra_plugins/gpulayer_launcher.py_. With
+*hydra/launcher=gpl*, each run of a sweep is a function call. The launcher needs gpl
+0.3.0 on all machines. Its settings are the options of *function*, except _coalesce_ and
+_stream_. They are resolved for each run, so they can refer to swept values.
+
+A run's output directory is added to _out_. Other files stay on the worker unless _out_
+names them. A run fails if its files cannot be downloaded. For a cancelled run, use
+*gpl-get*(1). If the directory is that of an earlier run, it is uploaded first, so the
+task can resume. Runs do not see each other's files.
+
+An output directory outside of the job's directory is downloaded into a temporary
+_.gpl-hydra-ID_ there, which needs room for it, and is then moved. With _no_stage_, runs
+write to their directories directly, on a file system that must be shared.
+
+In the task and in _.hydra/hydra.yaml_, *hydra.runtime.cwd*, *hydra.runtime.output_dir* and
+*hydra.sweep.dir* are paths in the job's copy. Derive output paths from these. Custom
+resolvers and callbacks are copied to the worker, where *on_job_start* and *on_job_end* run.
 
 # ENVIRONMENT
 

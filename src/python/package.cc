@@ -16,29 +16,49 @@
 namespace gpl::python {
 namespace {
 
-constexpr std::pair<const char*, std::string_view> package_files[] = {
+struct PackageFile {
+  std::string_view package;
+  const char* name;
+  std::string_view text;
+};
+
+constexpr PackageFile package_files[] = {
 #include "package_files.inc"
 };
 
-/// Replaces the files that differ. The link to this program comes last.
-Status write_package(const std::string& site, posix::Durability durability, bool keeps_link) {
-  const std::string path = site + "/gpulayer";
-  if (Status made = posix::make_folders(path, 0755); !made.ok()) return made;
-  const Result<posix::Fd> opened = posix::open_folder(path);
+/// Replaces the files of one top-level package that differ. Returns its directory, locked.
+Result<posix::Fd> write_files(const std::string& site, const std::string& package,
+                              posix::Durability durability) {
+  const std::string path = site + "/" + package;
+  if (Status made = posix::make_folders(path, 0755); !made.ok()) return made.error();
+  Result<posix::Fd> opened = posix::open_folder(path);
   if (!opened.ok()) return opened.error();
   const int folder = opened.value().get();
   ::flock(folder, LOCK_EX);
-  for (const auto& [name, text] : package_files) {
+  for (const auto& [owner, name, text] : package_files) {
+    if (owner != package) continue;
     const Result<std::string> there = posix::read_file_at(folder, name, text.size());
     if (there.ok() && there.value() == text) continue;
-    if (Status put = posix::replace_file_at(folder, name, text, durability); !put.ok()) return put;
+    if (Status put = posix::replace_file_at(folder, name, text, durability); !put.ok())
+      return put.error();
     (void)!::fchmodat(folder, name, 0644, 0);
   }
+  return opened;
+}
+
+/// The link to this program comes last.
+Status write_package(const std::string& site, posix::Durability durability, bool keeps_link) {
+  // Hydra finds plugins only in this namespace package.
+  if (const auto plugin = write_files(site, "hydra_plugins", durability); !plugin.ok())
+    return plugin.error();
+  const Result<posix::Fd> opened = write_files(site, "gpulayer", durability);
+  if (!opened.ok()) return opened.error();
+  const int folder = opened.value().get();
   if (keeps_link && ::faccessat(folder, "gpl", X_OK, 0) == 0) return success();
   const std::string program = posix::installed_program();
   ::unlinkat(folder, "gpl", 0);
   if (!program.empty() && ::symlinkat(program.c_str(), folder, "gpl") != 0)
-    return posix::io_error("cannot create " + path + "/gpl");
+    return posix::io_error("cannot create " + site + "/gpulayer/gpl");
   return success();
 }
 
@@ -62,8 +82,8 @@ Result<std::string> package_site(const std::string& state_folder) {
 }
 
 std::string_view package_file(std::string_view name) {
-  for (const auto& [each, text] : package_files)
-    if (each == name) return text;
+  for (const PackageFile& file : package_files)
+    if (file.name == name) return file.text;
   return {};
 }
 

@@ -11,6 +11,7 @@ from typing import Any, Sequence
 from hydra._internal.config_search_path_impl import ConfigSearchPathImpl
 from hydra._internal.hydra import Hydra
 from hydra.core.global_hydra import GlobalHydra
+from hydra.core.plugins import Plugins
 from hydra.core.utils import JobRuntime, JobStatus, run_job, setup_globals
 from hydra.types import HydraContext
 from hydra.version import VersionBase
@@ -67,6 +68,7 @@ class Application:
             plain = path.replace("file://", "", 1)
             relative = os.path.isabs(plain) and _run_directory.relative_to(plain, self._root)
             search_path.append(provider, os.path.abspath(relative) if relative else path)
+        Plugins.instance()  # registers the kinds of configuration source
         GlobalHydra.instance().clear()
         loader = Hydra.create_main_hydra2(self._name, search_path).config_loader
         function = self._wrapper

@@ -71,7 +71,7 @@ class _Finite(_Common, total=False):
     local: _Flag
 
 
-class _Command(_Common, total=False):
+class _Command(TypedDict, total=False):
     image: _Path
     checkpoint: _Path
     checkpoint_every: _Text
@@ -119,7 +119,7 @@ class RunOptions(LaunchOptions, total=False):
     check: bool
 
 
-class ServeOptions(_Command, total=False):
+class ServeOptions(_Common, _Command, total=False):
     replicas: _NumberOrText
     ready: _Text
     start_timeout: _Duration

@@ -33,4 +33,4 @@ class GplLauncher(Launcher):
 
 
 ConfigStore.instance().store(group="hydra/launcher", name="gpl", provider="gpulayer",
-                             node={"_target_": f"{__name__}.GplLauncher", **dict.fromkeys(SETTINGS.split())})
+                             node=dict(dict.fromkeys(SETTINGS.split()), _target_=f"{__name__}.GplLauncher"))
