@@ -92,6 +92,8 @@ class _Submission:
             "header": self.header, **extra}
         if "generator" in extra and self.link.has_cluster:  # This format has a socket too, and a warm interpreter.
             self.request["stream"] = self.request.pop("actor")
+        if not self.link.level:  # gpl 0.2.0 has no project defaults, and refuses the flag.
+            self.request["words"] = [word for word in self.request["words"] if not word.startswith("--no-default=")]
         if options.get("stream") and self.link.streams and len(arguments) == 1 and not is_actor and not records:
             self.calls.offer = _streams.Offer(self.writer.segments)
             self.header["stream"], self.request["stream"] = self.calls.offer.token, self.calls.offer.directory
