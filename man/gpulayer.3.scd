@@ -325,7 +325,8 @@ A caller is waiting while any of its threads is in *remote*, *result*, *exceptio
 concurrent.futures. A wait with a _timeout_ argument does not count, nor does polling.
 
 Lending and the detection of deadlocks need gpl 0.3.0 on every machine. A machine with the
-role worker refuses nested calls.
+role worker refuses nested calls. The jobs of an ephemeral worker do not find its peer, so
+their calls run as they would from a shell on that machine, usually without a cluster.
 
 # INTERRUPTS
 

@@ -57,10 +57,8 @@ TEST_CASE("callers pool their CPUs, and each CPU has one borrower") {
   CHECK(scene.waits(first));
   CHECK(!scene.must_fail(first));
   const JobId second = scene.call(for_cpus(2), callers, TaskId{1});
-  CHECK(scene.waits(first));
-  scene.end(second);
-  scene.pass();
   CHECK(!scene.waits(first));
+  CHECK(scene.waits(second));
 }
 
 TEST_CASE("a call borrows on the machine of another caller") {

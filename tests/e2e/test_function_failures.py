@@ -82,7 +82,8 @@ def test_a_cancelled_function_runs_its_finally_and_nothing_after_it(desk):
 
 
 def test_ctrl_c_in_a_local_call_runs_its_finally(run):
-    (run.work / "f.py").write_text("import time\ndef f():\n try: print('runs'); time.sleep(600)\n finally: print('saved')")
+    (run.work / "f.py").write_text(
+        "import time\ndef f():\n try: print('runs'); time.sleep(600)\n finally: print('saved')")
     with run.start("call", "f.py:f") as call:
         assert call.stderr.readline() == b"runs\n"
         call.send_signal(signal.SIGINT)
@@ -151,6 +152,17 @@ def test_nested_calls_run_while_their_callers_hold_every_cpu(desk):
             with Model.remote() as model: return model.call.remote()
         """, """
         assert list(depth.map([2, 1])) == [2, 1] and with_actor.remote() == [1, 2, 3]""")
+
+
+def test_the_oldest_nested_call_gets_the_pooled_cpus_first(desk):
+    script(desk.work_on(), """
+        @gpulayer.function
+        def outer(_):
+            future = gpulayer.function(time.monotonic, cpus=2).submit()
+            return future.job, future.result()
+        """, """
+        starts = [start for _, start in sorted(outer.map(range(3)))]
+        assert starts == sorted(starts)""")
 
 
 def test_a_call_for_its_callers_gpu_fails_if_the_caller_waits_for_it(desk):

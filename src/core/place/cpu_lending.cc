@@ -32,21 +32,33 @@ class LendingPass {
     for (const command::Place& place : work.places()) examined_.insert(place.job);
   }
 
-  /// The newest callers go first, so that a recursion descends before it spreads.
   void run() {
     constexpr std::size_t max_unplaced_calls = 8;  // of one caller
     const bool overtakes = reservation_awaits_callers();
     for (Room& room : work_.search().rooms())
       if (overtakes || work_.reservation_of(room.peer()) == nullptr) rooms_.push_back(&room);
-    for (auto caller = callers_.rbegin(); caller != callers_.rend(); ++caller) {
-      for (const JobRecord* call : caller->second.awaited) place_tasks(*call);
+    for (const auto& [turn, caller] : callers_in_order()) {
+      for (const JobRecord* call : caller->awaited) place_tasks(*call);
       std::size_t unplaced = 0;
-      for (const JobId call : caller->second.calls->all)
+      for (const JobId call : caller->calls->all)
         if (!place_tasks(*state_.find_job(call)) && ++unplaced == max_unplaced_calls) break;
     }
   }
 
  private:
+  /// The deepest go first, so that a recursion descends before it spreads, and then the oldest
+  /// call.
+  std::map<std::pair<int, JobId>, const RunningCaller*> callers_in_order() const {
+    std::map<std::pair<int, JobId>, const RunningCaller*> ordered;
+    std::map<JobId, int> depths;
+    for (const auto& [id, caller] : callers_) {
+      const int depth = depths[*state_.find_job(caller.placed->job)->description->parent] + 1;
+      depths[caller.placed->job] = depth;
+      ordered[{-depth, *caller.calls->all.begin()}] = &caller;
+    }
+    return ordered;
+  }
+
   void count_loans() {
     for (const auto& [id, caller] : callers_) {
       lenders_.insert(id);

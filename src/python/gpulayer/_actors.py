@@ -44,7 +44,8 @@ class ActorMethod:
         try:
             self._replicas.add([call])
             _futures.avoid_deadlock(call.writer.futures)
-            answer = _waits.get(answers, [each.number for each in self._replicas.all]) if _waits.is_nested else answers.get()
+            answer = (_waits.get(answers, [each.number for each in self._replicas.all]) if _waits.is_nested
+                      else answers.get())
             value, error = _futures.outcome_of(*answer)
         except KeyboardInterrupt:
             self._replicas.withdraw([call])

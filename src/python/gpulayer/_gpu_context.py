@@ -9,14 +9,16 @@ from typing import Any
 
 # CuPy and XLA report an error's name, and torch its description.
 _STICKY_ERROR = (
-    r"(?i)\b(cuda|hip)_?error_?(illegal_?(address|instruction)|launch_?(fail(ed|ure)|timeout)|assert|misaligned_?address"
-    r"|hardware_?stack_?error|invalid_?(address_?space|pc)|(ecc|nvlink)_?(un|not)correctable|contained|external_?device)\b"
+    r"(?i)\b(cuda|hip)_?error_?(illegal_?(address|instruction)|launch_?(fail(ed|ure)|timeout)|assert"
+    r"|misaligned_?address|hardware_?stack_?error|invalid_?(address_?space|pc)|(ecc|nvlink)_?(un|not)correctable"
+    r"|contained|external_?device)\b"
     r"|\b(cuda|hip|rocm).{0,200}?(illegal (memory access|instruction)|device-side assert triggered|misaligned address"
     r"|unspecified launch failure|launch timed out|hardware stack error|invalid program counter"
     r"|uncorrectable (ecc|nvlink) error|not supported on global/shared address space)")
 # The same errors by number. The two APIs agree on those that both have.
 _STICKY_CODES = {214, 220, 226, 700, 702, 710, 714, 715, 716, 717, 718, 719, 911}
-_LIBRARIES = {"cuda": ["libcuda.so.1"], "rocm": ["libamdhip64.so", *(f"libamdhip64.so.{major}" for major in range(5, 10))]}
+_LIBRARIES = {"cuda": ["libcuda.so.1"],
+              "rocm": ["libamdhip64.so", *(f"libamdhip64.so.{major}" for major in range(5, 10))]}
 _KIND = os.environ.get("GPL_GPUS", "").partition(":")[0]
 _libraries: dict[str, Any] = {}
 _has_raised_sticky_error = False
@@ -69,7 +71,8 @@ def _probe(kind: str) -> bool:
 def note_exception(traceback: bytes) -> None:
     global _has_raised_sticky_error
     # The indented lines are source code, except in an exception group.
-    _has_raised_sticky_error |= any(re.search(_STICKY_ERROR, line) for line in traceback.decode(errors="replace").splitlines()
+    _has_raised_sticky_error |= any(re.search(_STICKY_ERROR, line)
+                                    for line in traceback.decode(errors="replace").splitlines()
                                     if not line.startswith("    ") or line.lstrip().startswith("|"))
 
 

@@ -25,7 +25,7 @@ def _end_by(number: int) -> None:
 
 def _on_signal(number: int, _: object) -> None:
     global _received
-    # A second signal must not interrupt the clean-up. A handler that has replaced this one and calls it stays in charge.
+    # A second signal must not interrupt the clean-up. A user's handler that chains to this one stays in charge.
     if _received or signal.getsignal(number) is not _on_signal:
         return
     if not _is_in_call:

@@ -25,7 +25,8 @@ def exit_now(code: int) -> NoReturn:
     os._exit(code)
 
 
-def resume_task(next_call: int, code: int, variables: Mapping[bytes, bytes], answers: int, held: Sequence[int]) -> NoReturn:
+def resume_task(next_call: int, code: int, variables: Mapping[bytes, bytes], answers: int,
+                held: Sequence[int]) -> NoReturn:
     """Run the task's remaining calls in a new interpreter. It has the same process ID, so the keeper sees no change.
 
     `code` is the task's exit code so far. The descriptors `held` stay open until the task ends.

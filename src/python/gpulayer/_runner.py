@@ -318,7 +318,8 @@ def main():
     next_call, code, *held = map(int, sys.argv[2:]) if sys.argv[1:2] == ["--resume"] else (0, 0)
     for descriptor in held:
         os.set_inheritable(descriptor, False)
-    os.register_at_fork(after_in_child=lambda: held and os.close(held.pop(0)))  # The keeper waits for its socket to close.
+    # The keeper waits for its socket to close.
+    os.register_at_fork(after_in_child=lambda: held and os.close(held.pop(0)))
     with open(os.dup(1), "wb") as answers:
         os.dup2(2, 1)
         return _leave(run_task(answers, held=held, next_call=next_call, code=code))
