@@ -16,7 +16,7 @@ PYTHON = pathlib.Path(os.environ["GPL_FUNCTIONS_ENV"] + "-types") / "bin/python"
 SWEEP = ["train.py", "-m", "hydra/launcher=gpl"]
 
 TRAIN = """
-import logging, os, pathlib, time, hydra, omegaconf
+import logging, os, pathlib, pickle, time, hydra, omegaconf
 from hydra._internal.core_plugins.basic_sweeper import BasicSweeper
 
 @hydra.main(version_base=None, config_path="conf", config_name="config")
@@ -25,6 +25,7 @@ def main(config):
     assert open(hydra.utils.to_absolute_path("data.txt")).read() == "data" and hydra.compose("config").lr == 1
     with open(pathlib.Path("." if config.chdir else config.out, "model.txt"), "a") as file:
         file.write(str(config.lr))
+    pickle.dumps(hydra.core.hydra_config.HydraConfig.get())
     if config.lr == "crash": os._exit(3)
     if config.lr == "slow": time.sleep(600)
     return 1 / config.twice
@@ -111,6 +112,11 @@ def test_a_file_that_cannot_be_written_fails_the_sweep(laptop, directory):
     laptop.bash(f"mkdir -p {directory}/0 && mount -t tmpfs -o ro none {directory}/0", check=True)
     said = sweep(laptop, f"hydra.sweep.dir={directory}", code=1)
     assert "was not downloaded" in said or "cannot move the run's files" in said
+
+
+def test_a_script_without_a_main_guard_is_told_to_add_one(laptop):
+    (laptop.work / "train.py").write_text(TRAIN.replace('__name__ == "__main__"', "True"))
+    assert 'under `if __name__ == "__main__":`' in sweep(laptop, code=1)
 
 
 def test_ctrl_c_cancels_the_runs(laptop):

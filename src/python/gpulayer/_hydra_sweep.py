@@ -14,7 +14,7 @@ from hydra.core.utils import JobReturn, JobStatus, configure_log, filter_overrid
 from hydra.errors import CompactHydraException
 from omegaconf import OmegaConf, open_dict, read_write
 
-from . import _hydra_task, _program
+from . import _hydra_task, _pickling, _program
 from ._errors import Error
 from ._functions import _future_of
 from ._futures import Future
@@ -62,7 +62,8 @@ class _Run:
             own = options.get(key) or []
             options[key] = [*(own if isinstance(own, list) else [own]), value]
         variables = os.environ.keys() & re.findall(r"\$\{oc\.env:\s*(\w+)", str(self.outcome.cfg))
-        arguments = application, self._config, self.directory.on_worker, sorted(variables)
+        config = _pickling.dumps(self._config, "the configuration")
+        arguments = application, config, self.directory.on_worker, sorted(variables)
         return _future_of(_hydra_task.hydra_run, options, arguments, {}, requires="the Hydra launcher")
 
     def finish(self, future: Any) -> None:

@@ -19,7 +19,11 @@ from omegaconf import OmegaConf, read_write
 from omegaconf.basecontainer import BaseContainer
 
 from . import _pickling, _run_directory
-from ._errors import SerializationError
+from ._errors import Error, SerializationError
+
+# The scan executes each plugin's module again. A configuration that was loaded before it would have outdated classes,
+# and the task could not pickle it.
+Plugins.instance()
 
 
 def _find_wrapper(function: Any) -> tuple[Any, int]:
@@ -49,7 +53,8 @@ class Application:
     """The task function and Hydra's global state. It is created in the caller, whose job directory is `root`."""
 
     def __init__(self, context: Any, function: Any, root: str) -> None:
-        self._wrapper, self._depth = _find_wrapper(function)
+        wrapper, self._depth = _find_wrapper(function)
+        self._wrapper = _pickling.dumps(wrapper, "the task function")
         self._callbacks, self._resolvers = context.callbacks, _custom_resolvers()
         self._name, self._version = JobRuntime.instance().get("name"), VersionBase.instance()
         self._root = root
@@ -57,6 +62,11 @@ class Application:
 
     def restore(self) -> tuple[Any, Any]:
         """Set up Hydra in this process. Returns the task function and its HydraContext."""
+        try:
+            function = _pickling.loads(self._wrapper)
+        except SystemExit:
+            raise Error("the script exited while the worker imported it. Move the call of the Hydra application under "
+                        '`if __name__ == "__main__":`') from None
         VersionBase.set_instance(self._version)
         setup_globals()
         for name, (data, is_cached) in self._resolvers.items():
@@ -68,10 +78,8 @@ class Application:
             plain = path.replace("file://", "", 1)
             relative = os.path.isabs(plain) and _run_directory.relative_to(plain, self._root)
             search_path.append(provider, os.path.abspath(relative) if relative else path)
-        Plugins.instance()  # registers the kinds of configuration source
         GlobalHydra.instance().clear()
         loader = Hydra.create_main_hydra2(self._name, search_path).config_loader
-        function = self._wrapper
         for _ in range(self._depth):
             function = function.__wrapped__
         return function, HydraContext(config_loader=loader, callbacks=self._callbacks)
@@ -80,13 +88,14 @@ class Application:
 _received_resolvers: set[str] = set()  # A warm interpreter has those of an earlier sweep.
 
 
-def hydra_run(application: Application, config: Any, directory: _run_directory.OnWorker,
+def hydra_run(application: Application, pickled_config: bytes, directory: _run_directory.OnWorker,
               variables: Sequence[str]) -> tuple[Any, dict[str, int]]:
     """Return the task's value and the sizes of the files that it wrote in its directory, or raise its exception.
 
     `variables` are those of the caller's environment that the configuration refers to.
     """
     function, context = application.restore()
+    config = _pickling.loads(pickled_config)  # Its classes may be those of the script, which `restore` imports.
     with read_write(config.hydra):
         config.hydra.runtime.cwd = os.getcwd()
         config.hydra.sweep.dir = os.path.abspath(directory.sweep) if directory.is_absolute else directory.sweep
