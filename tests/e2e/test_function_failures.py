@@ -206,6 +206,17 @@ def test_without_a_cluster_a_call_for_its_callers_gpu_runs_in_place_or_fails(des
         assert "deadlock" in str(outer.remote())""")
 
 
+def test_a_call_does_not_borrow_the_cpus_of_another_users_job(gpl):
+    with lab(gpl, 1, "laptop") as (one, laptop):
+        admit(one, laptop, "bob")
+        theirs, own = (ok(each, "submit", "--", "sleep", "600") for each in (one, laptop))
+        (laptop.work / "call.py").write_text("import gpulayer\nprint(gpulayer.function(abs).spawn(1).id)")
+        script(with_package(laptop), "import subprocess", f"""
+            first, second = (gpulayer.job(int(subprocess.check_output(
+                ["env", f"GPL_JOB_ID={{parent}}", sys.executable, "call.py"]))) for parent in ({theirs}, {own}))
+            assert second.result() == 1 and first.status()["state"] == "queued", first.status()""")
+
+
 def test_a_machine_with_the_worker_role_refuses_nested_calls(gpl):
     with lab(gpl, 1, "w1") as (one, worker):
         admit(one, worker, "w1", "worker")

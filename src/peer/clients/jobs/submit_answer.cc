@@ -177,12 +177,27 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
                               !has_tree_ || has_tree_ == context().local.identity.peer);
   }
 
+  /// A call borrows its parent's CPUs and can mark it as blocked. A job connects as its owner or as
+  /// a local account of its machine.
+  bool may_call_from(const ClusterState& state, JobId parent) {
+    const Submitter& submitter = session().submitter();
+    const JobRecord* job = state.find_job(parent);
+    if (job == nullptr || session().has_every_right() || is_own(*job, submitter)) return true;
+    return submitter.client.empty() &&
+           std::ranges::any_of(state.placed_of(parent), [&](AttemptId id) {
+             return state.find_placed(id)->peer == submitter.peer;
+           });
+  }
+
   /// The tree is pinned until the job's own pin has been asked for, and after.
   void admit_job() {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     if (const auto& error = session().caller().submit_error) return refuse(*error);
     asked_.job.submitted_by = session().user_name();
+    // This is not an error, because the number may come from another cluster.
+    if (asked_.job.spec.calls && !may_call_from(*state, *asked_.job.parent))
+      asked_.job.parent = JobId{};
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
     auto admitted = admit(*state, asked_, session().submitter(),
                           all_have_reported(context().replicated.consensus()), posix::wall_clock(),
