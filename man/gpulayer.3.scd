@@ -246,8 +246,8 @@ in a process on your machine.
 
 Async methods share one event loop, on the thread of the constructor. The loop pauses
 during the constructor and, with a _concurrency_ of 1, during plain methods. Such code can
-call asyncio.create_task, asyncio.get_event_loop and asyncio.run, but not
-asyncio.get_running_loop. When the actor is closed, its tasks are cancelled and get 10
+call asyncio.get_event_loop and asyncio.run, but not asyncio.get_running_loop. The
+constructor can also call asyncio.create_task. When the actor is closed, its tasks are cancelled and get 10
 seconds to end.
 
 # GENERATORS
@@ -272,7 +272,11 @@ stream.*close*(), stream.*aclose*()
 A method's stream counts against _concurrency_ only until its first item. To limit the
 number of active generators, use a semaphore in them. An async generator runs as a task. A
 plain one has its own thread if _concurrency_ is above 1. Otherwise it takes turns with
-other calls on one thread, and must not block until one of them has run.
+other calls on one thread.
+
+A generator that waits for another call of its actor therefore needs a _concurrency_ above
+the number of such streams, unless it is async and has already yielded. A warning is printed,
+once per method, when a generator has delayed other calls for 5 seconds without an item.
 
 A function's *stream* waits for the futures among its arguments, and refuses _retries_.
 Its _out_ files are downloaded before the stream ends. To read the streams of several

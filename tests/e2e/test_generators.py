@@ -94,6 +94,7 @@ def check_async_actor(place, python=sys.executable):
             await asyncio.sleep(0.01 * (n % 2))
             self.order.append(n)
         def read(self): return asyncio.run(asyncio.sleep(0, self.order))
+        def is_patched(self): return asyncio.events.get_running_loop is not asyncio.get_running_loop
         def meet(self): return self.barrier.wait(50)
         async def overlap(self, _):
             self.running += 1
@@ -113,7 +114,7 @@ def check_async_actor(place, python=sys.executable):
     """, """
         with Engine.remote() as engine:
             list(engine.note.map(range(8)))
-            assert engine.read.remote() == list(range(8))
+            assert engine.read.remote() == list(range(8)) and not engine.is_patched.remote()
             asyncio.run(converse(engine))
         with Engine.options(concurrency=3).remote() as engine:
             assert {each.result() for each in [engine.meet.submit() for _ in range(3)]} == {0, 1, 2}
@@ -128,6 +129,27 @@ def test_a_method_streams_with_back_pressure_until_it_is_closed(caller):  # noqa
 
 def test_an_async_actor_keeps_its_loop_and_overlaps_calls_only_on_request(laptop):  # noqa: F811
     check_async_actor(laptop)
+
+
+def test_a_generator_that_blocks_other_calls_is_reported(laptop):  # noqa: F811
+    script(laptop, SOURCE + """
+    import contextlib, io
+    @gpulayer.actor
+    class Chat:
+        def __init__(self): sys.modules["gpulayer._actor_calls"]._BLOCKING_SECONDS = 0
+        def put(self): pass
+        def plain(self): yield 0; time.sleep(600)
+        async def awaits(self): yield await asyncio.sleep(600)
+    """, """
+        with contextlib.suppress(EOFError), Chat.remote() as chat, contextlib.redirect_stderr(io.StringIO()) as printed:
+            with chat.awaits.stream():
+                put = chat.put.submit()
+                until(lambda: "waiting for its generator awaits(), because concurrency=1" in printed.getvalue())
+            put.result()
+            stream = chat.plain.stream()
+            next(stream)
+            until(lambda: chat.put.submit() and "waiting for its generator plain()" in printed.getvalue())
+            raise EOFError  # ends the actor at once""")
 
 
 def test_a_function_streams_as_a_job(caller):  # noqa: F811

@@ -16,6 +16,7 @@ from ._actor_messages import ITEM, MIN_ITEM_WEIGHT, STOPPED, WINDOW
 from ._futures import RAISED, VALUE
 
 _SLICE_SECONDS = 0.001  # after which a generator lets other work use the main thread
+_BLOCKING_SECONDS = 5  # after which a generator that delays other calls is reported
 
 
 class Context(NamedTuple):
@@ -28,10 +29,10 @@ class Context(NamedTuple):
 class _Call:
     def __init__(self, number: int, request: bytearray, is_stream: bool) -> None:
         self.number, self.request, self.is_stream = number, request, is_stream
-        self.began = 0.0
+        self.method, self.began = "", 0.0
         self.task: object = None  # The loop has only a weak reference.
         self.sent = self.consumed = 0  # the weight of a stream's items
-        self.is_stopped = self.is_paused = False
+        self.is_stopped = self.is_paused = self.has_ended = False
         self.iterator: Any = None  # if the main thread runs it
         self.wake: Callable[[], object] | None = None  # called on the main thread after a credit or a stop
 
@@ -54,9 +55,14 @@ class CallScheduler:
         self._calls: dict[int, _Call] = {}  # until they end, by number
         self._waiting: collections.deque[_Call] = collections.deque()
         self._slots: set[_Call] = set()
+        self._last_added = 0
+        self._iterating: _Call | None = None  # the plain generator that has the main thread
+        self._blocker, self._blocked_since = (0, 0), 0.0  # a stream's number and `sent`
+        self._warned: set[str] = set()  # methods
 
     def add(self, number: int, request: bytearray, is_stream: bool) -> None:
         call = self._calls[number] = _Call(number, request, is_stream)
+        self._last_added = number
         self._waiting.append(call)
         self._start_waiting()
 
@@ -90,6 +96,30 @@ class CallScheduler:
         self._main.close()
         self._instance = None
 
+    def warn_if_blocked(self, last_received: int) -> None:
+        """Poll this from one other thread. A deadlock looks like a slow generator, so no call fails."""
+        call, now = self._blocking_stream(last_received), time.monotonic()
+        blocker = (call.number, call.sent) if call else (0, 0)
+        if blocker != self._blocker:
+            self._blocker, self._blocked_since = blocker, now
+        if call and now - self._blocked_since >= _BLOCKING_SECONDS and call.method not in self._warned:
+            self._warned.add(call.method)
+            text = (f"gpl: calls of the actor {type(self._instance).__name__} are waiting for its generator "
+                    f"{call.method}(), because concurrency={self._concurrency}. If the generator needs one of these "
+                    "calls, it will never continue. Create the actor with a higher concurrency\n")
+            with contextlib.suppress(OSError):
+                os.write(2, text.encode())
+
+    def _blocking_stream(self, last_received: int) -> _Call | None:
+        if call := self._iterating:
+            delays_others = last_received > self._last_added or any(
+                not (each is call or each.has_ended or each.must_pause()) for each in self._calls.copy().values())
+            return call if delays_others else None
+        slots = self._slots.copy()
+        if self._waiting and all(each.is_stream and each.method for each in slots):
+            return min(slots, key=lambda each: each.number, default=None)
+        return None
+
     def _start_waiting(self) -> None:
         while self._waiting and len(self._slots) < self._concurrency:
             call = self._waiting.popleft()
@@ -107,10 +137,10 @@ class CallScheduler:
     def _start(self, call: _Call) -> None:
         call.began = time.perf_counter()
         try:
-            name, record, futures, directories = pickle.loads(call.request)
+            call.method, record, futures, directories = pickle.loads(call.request)
             reader = _arguments.Reader([self._files, *(directories if self._context.shared else ())], futures)
             args, kwargs = reader.arguments(record)
-            method = getattr(self._instance, name)
+            method = getattr(self._instance, call.method)
             if self._concurrency > 1 and not is_async(method):
                 return self._pool.start(partial(self._invoke, call, method, args, kwargs, True))
         except BaseException as error:
@@ -167,7 +197,10 @@ class CallScheduler:
     def _stream_slice(self, call: _Call) -> None:
         until = time.perf_counter() + _SLICE_SECONDS
         while not call.must_pause():
-            if not self._step(call, call.iterator):
+            self._iterating = call
+            has_more = self._step(call, call.iterator)
+            self._iterating = None
+            if not has_more:
                 return
             if time.perf_counter() > until:
                 return self._main.post(partial(self._stream_slice, call))
@@ -242,6 +275,7 @@ class CallScheduler:
         call.sent += weight
 
     def _finish(self, call: _Call, value: Any = None, error: BaseException | None = None) -> None:
+        call.has_ended = True
         if error is not None:
             kind, data = RAISED, self._context.encode_error(error)
         else:

@@ -4,7 +4,7 @@ from __future__ import annotations
 import contextlib
 import queue
 import threading
-from typing import TYPE_CHECKING, Any, Callable, Coroutine
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator
 
 if TYPE_CHECKING:
     import asyncio
@@ -42,21 +42,32 @@ class MainThread:
         self._is_in_loop = self._needs_waking = False
         self._thread = threading.get_ident()
 
-    def prepare_for(self, cls: type) -> None:
-        """If the class has async methods, let its constructor and its plain methods use the loop."""
+    @contextlib.contextmanager
+    def constructing(self, cls: type) -> Iterator[None]:
+        """If the class has async methods, let its constructor create tasks on the stopped loop.
+
+        Running the constructor in the loop would need no patch, but it could then not call asyncio.run.
+        """
         members = (member for base in cls.__mro__ for member in vars(base).values())
         if not any(is_async(each) for each in members if type(each) in (type(is_async), staticmethod, classmethod)):
+            yield
             return
         import asyncio
         self.loop()
-        get_running_loop = asyncio.events.get_running_loop
+        original, is_active = asyncio.events.get_running_loop, True
 
         def running_or_own_loop() -> asyncio.AbstractEventLoop:
             is_stopped = threading.get_ident() == self._thread and not asyncio._get_running_loop()
-            return self.loop() if is_stopped else get_running_loop()
+            return self.loop() if is_active and is_stopped else original()
         # asyncio.create_task looks up this name. The public asyncio.get_running_loop stays as it is, because programs
         # use it to decide whether they may call asyncio.run.
         asyncio.events.get_running_loop = running_or_own_loop
+        try:
+            yield
+        finally:
+            is_active = False  # A module may have imported or wrapped the patch.
+            if asyncio.events.get_running_loop is running_or_own_loop:
+                asyncio.events.get_running_loop = original
 
     def loop(self) -> asyncio.AbstractEventLoop:
         """Return the stopped loop. It is replaced only if a method has closed it, or runs it in another thread."""

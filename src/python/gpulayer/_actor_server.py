@@ -73,9 +73,9 @@ class ActorServer:
 
     def serve_actor(self, cls: type, arguments: Callable[[], tuple[Any, Any]], concurrency: int) -> None:
         """Return when the program closes the actor, or has been unreachable for an hour."""
-        self._main.prepare_for(cls)
-        args, kwargs = arguments()
-        instance = cls(*args, **kwargs)
+        with self._main.constructing(cls):
+            args, kwargs = arguments()
+            instance = cls(*args, **kwargs)
         del args, kwargs
         self._serve(instance, concurrency)
 
@@ -124,6 +124,7 @@ class ActorServer:
             with contextlib.suppress(RuntimeError):  # There are too many threads. The program connects again.
                 if connection := self._next_connection():
                     threading.Thread(target=self._receive, args=(connection,), name="gpulayer", daemon=True).start()
+            self._calls.warn_if_blocked(self._last_received)
             since = self._unconnected_since
             if since is not None and time.monotonic() - since > _MAX_UNCONNECTED_SECONDS:
                 self._unconnected_since = time.monotonic()

@@ -47,6 +47,7 @@ class Replica:
         self._version = self._last_sent = self._last_received = self._unconfirmed_bytes = 0
         self._was_told_to_close = False
         self._slots: collections.Counter[str] = collections.Counter()  # the calls that have one, by method
+        self._generators: set[str] = set()  # the methods that have been streamed
         self._unsent: collections.deque[tuple[int, MethodCall]] = collections.deque()  # among `sent`
         self._steered: set[StreamCall] = set()
         self._resent: set[int] = set()  # among `sent`, to other replicas
@@ -90,6 +91,9 @@ class Replica:
         concurrency, seconds = self._group.concurrency, self._group.seconds
         waiting = sum(self._slots.values()) - concurrency
         if waiting < (1 if call.is_of_map else 0):
+            return True
+        # The replica needs to see one waiting call in order to report a generator that blocks it.
+        if waiting == 0 and self._generators and self._generators.issuperset(+self._slots):
             return True
         ahead = sum(count * seconds.get(method, _SECONDS_AHEAD) for method, count in self._slots.items())
         return ahead < _SECONDS_AHEAD * concurrency and waiting + 1 < _MAX_CALLS_AHEAD
@@ -326,6 +330,7 @@ class Replica:
         self._last_sent += 1
         if isinstance(call, StreamCall):
             call.number = self._last_sent
+            self._generators.add(call.method)
         self.sent[self._last_sent] = call
         self._slots[call.method] += 1
         self._unsent.append((self._last_sent, call))
