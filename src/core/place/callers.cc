@@ -16,6 +16,20 @@ RunningCaller make_running_caller(const ClusterState& state, const PlacedTasks& 
   return caller;
 }
 
+std::vector<const PlacedTasks*> assigned_calls(const ClusterState& state,
+                                               const RunningCaller& caller,
+                                               bool (*matches)(const JobRecord&)) {
+  constexpr std::size_t max_examined_calls = 1024;
+  std::vector<const PlacedTasks*> found;
+  std::size_t examined = 0;
+  for (const JobId id : caller.calls->all) {
+    if (++examined > max_examined_calls) break;
+    if (const JobRecord& job = *state.find_job(id); matches(job) && !job.cancelled)
+      for (const AttemptId placed : state.placed_of(id)) found.push_back(state.find_placed(placed));
+  }
+  return found;
+}
+
 }  // namespace
 
 RunningCallers running_callers(const ClusterState& state) {
@@ -37,17 +51,17 @@ RunningCallers running_callers(const ClusterState& state) {
 }
 
 std::vector<const PlacedTasks*> actors_of(const ClusterState& state, const RunningCaller& caller) {
-  constexpr std::size_t max_examined_calls = 1024;
-  std::vector<const PlacedTasks*> actors;
-  std::size_t examined = 0;
-  for (const JobId id : caller.calls->all) {
-    if (++examined > max_examined_calls) break;
-    if (const JobRecord& job = *state.find_job(id);
-        is_actor(job.description->spec) && !job.cancelled)
-      for (const AttemptId placed : state.placed_of(id))
-        actors.push_back(state.find_placed(placed));
-  }
-  return actors;
+  return assigned_calls(state, caller,
+                        [](const JobRecord& job) { return is_actor(job.description->spec); });
+}
+
+std::vector<const PlacedTasks*> lending_calls_of(const ClusterState& state,
+                                                 const RunningCaller& caller) {
+  return assigned_calls(state, caller, [](const JobRecord& job) {
+    const JobSpec& spec = job.description->spec;
+    const bool is_generator = *spec.call_format == CallFormat::streamed && *spec.has_newer_calls;
+    return is_actor(spec) || (is_generator && !*job.is_awaited);
+  });
 }
 
 }  // namespace gpl

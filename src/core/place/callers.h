@@ -20,5 +20,8 @@ using RunningCallers = std::map<AttemptId, RunningCaller>;
 RunningCallers running_callers(const ClusterState& state);
 /// The assignments of the actors that the task has created. They last as long as it is blocked.
 std::vector<const PlacedTasks*> actors_of(const ClusterState& state, const RunningCaller& caller);
+/// Its actors, and the generators that it is not reading. They may never end while it is blocked.
+std::vector<const PlacedTasks*> lending_calls_of(const ClusterState& state,
+                                                 const RunningCaller& caller);
 
 }  // namespace gpl

@@ -69,7 +69,7 @@ class LendingPass {
         continue;
       }
       loans.of_blocked += caller.placed->allocation.cpus;
-      for (const PlacedTasks* actor : actors_of(state_, caller))
+      for (const PlacedTasks* actor : lending_calls_of(state_, caller))
         if (!callers_.contains(actor->name.attempt)) {
           lenders_.insert(actor->name.attempt);
           loans_[actor->peer].of_actors += actor->allocation.cpus;
