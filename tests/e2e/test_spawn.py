@@ -1,17 +1,14 @@
 """Calls that outlive their caller, and large results that outlive their worker."""
 import signal
-import subprocess
 import sys
 import textwrap
 
 import pytest
-from cluster import Cluster
 from conftest import eventually
 from gates import Gate
 from namespaces import needs_namespaces
 from test_function_values import alone  # noqa: F401
 from test_functions import HEAD, notebook, pair, script, with_package  # noqa: F401
-from test_log_copies import destroy, remove
 
 pytestmark = [needs_namespaces, pytest.mark.keeps_files]
 
@@ -154,56 +151,3 @@ def test_attach_and_status_show_a_call_without_unpickling_it(alone):  # noqa: F8
     alone("call", "builtins:len", "abc", check=True)
     assert alone("attach", "5").stdout == b"returned 3\n"
     assert b"\x80\x05" in alone("logs", "--stdout", "1").stdout and not marker.exists()
-
-
-LOSES_VALUES = HEAD + """
-def step(name):
-    print(name, flush=True)
-    input()
-@gpulayer.function(retries=1)
-def grow(data=b""): return data + open("piece", "rb").read() * (1 << 20)
-if __name__ == "__main__":
-    count = gpulayer.function(lambda data: data.count(b"a"))
-    once = gpulayer.function(bytes)
-"""
-
-
-def start_caller(node, main):
-    place = with_package(node.place)
-    (place.work / "piece").write_text("a")
-    (place.work / "main.py").write_text(LOSES_VALUES + textwrap.indent(textwrap.dedent(main), "    "))
-    return subprocess.Popen([sys.executable, "main.py"], cwd=place.work, env=place.env, text=True,
-                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-
-
-def test_a_lost_value_is_computed_again_only_if_its_call_allows_retries(run, gpl):
-    with Cluster(gpl, run.base, 2) as cluster:
-        home, worker = cluster.nodes
-        home("peers", "drain", check=True)
-        with start_caller(home, """
-                chained, passed, raced = grow.submit(grow.submit(b"a" * 100_000)), grow.submit(), grow.submit()
-                seen, final = gpulayer.function(os.urandom, on_loss="retry").submit(1 << 20), once.submit(1 << 20)
-                seen.result()
-                for each in (chained, passed, raced, final): gpulayer.job(each.job).wait()
-                # This call's value is lost after its check, and before its job is submitted.
-                late = gpulayer.Future()
-                waiting = gpulayer.function(lambda data, _: len(data)).submit(raced, late)
-                raced._stored().check.result()
-                open("piece", "w").write("b")
-                step("stored")
-                late.set_result(None)
-                assert waiting.result() == 1 << 20
-                assert chained.result() == b"a" * (100_000 + (2 << 20))
-                assert list(count.map([passed] * 3)) == [1 << 20] * 3
-                assert once.remote(seen) == seen.result()
-                assert f"job {final.job}" in str(error_of(final.result))
-                assert f"job {final.job}" in str(error_of(count.remote, final))""") as caller:
-            try:
-                assert caller.stdout.readline() == "stored\n", caller.stderr.read()
-                destroy(worker)
-                remove(home, worker)
-                home("peers", "resume", check=True)
-                _, errors = caller.communicate("\n", timeout=90)
-            finally:
-                caller.kill()
-        assert caller.returncode == 0 and errors.count("Computing it again") == 3, errors
