@@ -81,6 +81,8 @@ def repository(tmp_path):
     ("src/old.h", faulty("changed"), CHECK),
     ("src/broken.cc", "int broken() { return undeclared; }\n", "[clang-diagnostic-error"),
     ("tests/test_new.py", "import sys\n", "F401"),
+    ("src/new.pyi", "def function() -> Undefined: ...\n", "[name-defined]"),
+    ("src/spaced.pyi", "value:  int \n", "W291"),
     ("scripts/untyped", "#!/usr/bin/python3\ndef function(value):\n    return value\n", "[no-untyped-def]"),
     ("scripts/unquoted", "#!/usr/bin/env bash\nrm $1\n", "[SC2086]"),
 ])

@@ -28,8 +28,8 @@ class GplLauncher(Launcher):
         self.hydra_context, self.task_function, self.config = hydra_context, task_function, config
 
     def launch(self, job_overrides: Sequence[Sequence[str]], initial_job_idx: int) -> Sequence[JobReturn]:
-        from gpulayer import _hydra_sweep
-        return _hydra_sweep.launch(self.hydra_context, self.task_function, self.config, job_overrides, initial_job_idx)
+        from gpulayer._hydra_sweep import launch
+        return launch(self.hydra_context, self.task_function, self.config, job_overrides, initial_job_idx)
 
 
 ConfigStore.instance().store(group="hydra/launcher", name="gpl", provider="gpulayer",
