@@ -92,6 +92,7 @@ client::CallList package_calls(const Json& asked, std::vector<std::string> recor
   if (asked.value("packed", false)) calls.format = CallFormat::packed;
   if (asked.contains("stream")) calls.format = CallFormat::streamed;
   if (asked.contains("actor")) calls.format = CallFormat::actor;
+  calls.fails_without_files = true;
   calls.restarts = asked.value("restarts", 0U);
   return calls;
 }

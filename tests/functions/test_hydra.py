@@ -111,7 +111,7 @@ def test_settings_are_job_options_and_may_depend_on_the_run(laptop):
 def test_a_file_that_cannot_be_written_fails_the_sweep(laptop, directory):
     laptop.bash(f"mkdir -p {directory}/0 && mount -t tmpfs -o ro none {directory}/0", check=True)
     said = sweep(laptop, f"hydra.sweep.dir={directory}", code=1)
-    assert "was not downloaded" in said or "cannot move the run's files" in said
+    assert "were not downloaded" in said or "cannot move the run's files" in said
 
 
 def test_a_script_without_a_main_guard_is_told_to_add_one(laptop):

@@ -30,6 +30,9 @@ struct CallList {
   bool is_detached = false;
   /// For each of `values`, the job that has it now. Empty if none was computed again.
   std::vector<JobId> sources = {};
+  /// Whether a failed download of output files replaces the job's last value with an error. It is
+  /// for callers that do not see the exit status.
+  bool fails_without_files = false;
 };
 
 /// Explains why a task with this outcome has left a call without an answer.
@@ -112,6 +115,7 @@ class FunctionCalls {
   void take_output(wire::Output output);
   void take_answers(std::string& bytes);
   void lose_task(std::size_t task, const Outcome& outcome);
+  void note_failed_download();
   void tell_held();
   bool may_lack_values() const;
   Result<wire::JobEnded> outcome_of(TaskId task);

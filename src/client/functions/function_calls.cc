@@ -153,7 +153,7 @@ Status FunctionCalls::run_here(const config::Configuration& configuration,
     ::lseek(answers.get(), 0, SEEK_SET);
     std::string bytes = posix::read_bytes(answers.get(), SIZE_MAX).value_or("");
     take_answers(bytes);
-    if (!report.value().results.complete) exit_status_ = 125;
+    if (!report.value().results.complete) note_failed_download();
     if (calls_.restarts > 0 && has_ended_by_itself(*report.value().outcome) &&
         !report.value().interrupted && !answered_.front()) {
       --calls_.restarts;
@@ -316,7 +316,7 @@ void FunctionCalls::take_answers(std::string& bytes) {
     answered_[call] = true;
     const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
     // The files come before the last answer, and another try may do better.
-    if ((!request_.job.spec.outputs.empty() && call + 1 == answered_.size()) ||
+    if ((!request_.job.spec.outputs.empty() && call == open_.back()) ||
         (kind == Answer::raised && request_.job.retries > 0 && calls_.format != CallFormat::actor))
       held_[call] = {kind, std::string(data)};
     else
@@ -340,6 +340,18 @@ void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
     exit_status_ = deadlock_.empty() ? std::max(gpl::exit_status(outcome), 1) : 125;
     if (has_ended_by_itself(outcome)) return;
   }
+}
+
+void FunctionCalls::note_failed_download() {
+  exit_status_ = 125;
+  if (!calls_.fails_without_files) return;
+  const std::string message =
+      (job_ ? name_of_job(*job_) : "the call") +
+      " returned, but some of its output files were not downloaded. See standard error for the "
+      "cause, and retry with 'gpl get" +
+      (job_ ? " " + std::to_string(job_->value) : "") + "'";
+  for (auto& [call, answer] : held_)
+    if (answer.first == Answer::value) answer = {Answer::lost, message};
 }
 
 void FunctionCalls::tell_held() {
@@ -367,6 +379,7 @@ Result<bool> FunctionCalls::go_on() {
   deadlock_watch_.reset();
   if (refused_) {
     cancel();
+    if (!request_.job.spec.outputs.empty()) note_failed_download();
     tell_held();
     return *refused_;
   }
@@ -393,7 +406,8 @@ Result<bool> FunctionCalls::go_on() {
     attachment.spec = request_.job.spec;
     attachment.target_folder = request_.source;
     attachment.taken_at = taken_at_;
-    if (!settle_files(*session_, report, attachment, nullptr, voice_).complete) exit_status_ = 125;
+    if (!settle_files(*session_, report, attachment, nullptr, voice_).complete)
+      note_failed_download();
   }
   tell_held();
   if (std::find(answered_.begin(), answered_.end(), false) == answered_.end()) return true;

@@ -131,7 +131,7 @@ class Actor:
         if name in ("remote", "submit", "map", "stream"):
             raise AttributeError(f"name a method of the actor, as in handle.METHOD.{name}(...)")
         if name == "close":
-            return functools.partial(self._gpl_replicas.close, True)
+            return self._gpl_replicas.close_and_check
         if name in ("job", "jobs"):
             numbers = [each.number and each.number.wait() for each in self._gpl_replicas.all]
             primary = self._gpl_replicas.primary
@@ -158,7 +158,7 @@ class Actor:
         return self
 
     def __exit__(self, kind: Any, *_: Any) -> None:
-        self._gpl_replicas.abort() if kind else self._gpl_replicas.close(True)
+        self._gpl_replicas.abort() if kind else self._gpl_replicas.close_and_check()
 
 
 def _count(options: dict[str, Any], name: str, least: int, most: int) -> int:

@@ -69,8 +69,7 @@ class _Run:
     def finish(self, future: Any) -> None:
         try:
             self.directory.collect(future.job or self.number)
-            value, sizes = future.result()
-            self.directory.verify(sizes, future.job)
+            value = future.result()
             self.outcome.status = JobStatus.COMPLETED
         except Exception as error:
             value, self.outcome.status = error, JobStatus.FAILED

@@ -89,8 +89,8 @@ _received_resolvers: set[str] = set()  # A warm interpreter has those of an earl
 
 
 def hydra_run(application: Application, pickled_config: bytes, directory: _run_directory.OnWorker,
-              variables: Sequence[str]) -> tuple[Any, dict[str, int]]:
-    """Return the task's value and the sizes of the files that it wrote in its directory, or raise its exception.
+              variables: Sequence[str]) -> Any:
+    """Return the task's value, or raise its exception.
 
     `variables` are those of the caller's environment that the configuration refers to.
     """
@@ -104,8 +104,6 @@ def hydra_run(application: Application, pickled_config: bytes, directory: _run_d
         if name not in os.environ and name not in config.hydra.job.env_set:
             print(f"gpl: warning: the configuration refers to ${name}, which this job does not inherit. "
                   f"Add 'hydra.launcher.env=[{name}]'", file=sys.stderr)
-    path = os.path.abspath(os.path.join(directory.sweep, directory.subdir))
-    before = _run_directory.list_files(path)
     try:
         outcome = run_job(task_function=function, config=config, job_dir_key="hydra.sweep.dir",
                           job_subdir_key="hydra.sweep.subdir", hydra_context=context)
@@ -117,5 +115,4 @@ def hydra_run(application: Application, pickled_config: bytes, directory: _run_d
                 handler.close()
     if outcome.status != JobStatus.COMPLETED:
         raise outcome._return_value  # The job must fail too, for `retries` and gpl status.
-    after = _run_directory.list_files(path)
-    return outcome.return_value, {name: state[0] for name, state in after.items() if state != before.get(name)}
+    return outcome.return_value

@@ -87,6 +87,11 @@ class Replica:
             if isinstance(call, StreamCall) and call.stop_deadline:
                 call.finish(STOPPED, b"")
 
+    def check_closing(self) -> None:
+        """Raise the error, if any, with which the job ended after the request to close."""
+        if self._was_told_to_close and not self.is_cancelled and self._end and self._end[0] == _futures.LOST:
+            raise Error(self._end[1].decode(errors="replace"))
+
     def has_room_for(self, call: MethodCall) -> bool:
         concurrency, seconds = self._group.concurrency, self._group.seconds
         waiting = sum(self._slots.values()) - concurrency

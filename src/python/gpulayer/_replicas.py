@@ -37,7 +37,7 @@ class Replicas:
         self.mapped: collections.deque[MethodCall] = collections.deque()
         self.steered: collections.deque[StreamCall] = collections.deque()  # with a new credit or stop; needs no lock
         self.is_closing = False
-        self.has_started = False
+        self.has_started = self._has_outputs = False
         self.seconds: dict[str, float] = {}  # that a call of each method is expected to take
         self._failure: BaseException | None = None  # of the last replica that ended
         self._positions = itertools.count()
@@ -45,6 +45,7 @@ class Replicas:
     def start(self, cls: type, options: Mapping[str, Any], arguments: _jobs.Arguments, count: int,
               restarts: int) -> None:
         """Return when the first instance has been constructed, or raise the reason why none was."""
+        self._has_outputs = bool(options.get("out"))
         try:
             for _ in range(count):
                 self.add_replica(cls, options, arguments, restarts)
@@ -181,6 +182,12 @@ class Replicas:
         except BaseException:
             self.abort()
             raise
+
+    def close_and_check(self) -> None:
+        """End the actor, and raise an Error if its output files could not be downloaded."""
+        self.close(True)
+        for replica in self.all if self._has_outputs else ():
+            replica.check_closing()
 
     def abort(self) -> None:
         """End the actor now."""

@@ -6,7 +6,7 @@ import glob
 import os
 import shutil
 import stat
-from typing import Mapping, NamedTuple
+from typing import NamedTuple
 
 from ._errors import Error
 
@@ -17,7 +17,7 @@ def relative_to(path: str, root: str) -> str | None:
     return None if relative.split("/")[0] == ".." else relative
 
 
-def list_files(directory: str) -> dict[str, tuple[int, int]]:
+def _list_files(directory: str) -> dict[str, tuple[int, int]]:
     """Return the size and ctime of each regular file that --out would select, by its relative path."""
     found = {}
     for parent, directories, names in os.walk(directory):
@@ -49,7 +49,7 @@ class RunDirectory:
         inside = relative_to(self._path, root)
         self._transit = f".gpl-hydra-{os.urandom(6).hex()}" if is_staged and not inside else None
         self._relative = inside or f"{self._transit}{self._path}"
-        self._before = list_files(self._path) if self._transit else {}
+        self._before = _list_files(self._path) if self._transit else {}
         if not is_staged:
             self.on_worker = OnWorker(os.path.abspath(sweep), subdir, True)
         elif self._relative.endswith("/" + subdir):
@@ -78,7 +78,7 @@ class RunDirectory:
         if not transit:
             return
         source = os.path.join(self._root, self._relative)
-        changed = {name for name, state in list_files(self._path).items() if state != self._before.get(name)}
+        changed = {name for name, state in _list_files(self._path).items() if state != self._before.get(name)}
         try:
             for parent, directories, names in os.walk(source):
                 links = [name for name in directories if os.path.islink(os.path.join(parent, name))]
@@ -91,14 +91,3 @@ class RunDirectory:
         except OSError as error:
             raise Error(f"cannot move the run's files to {self.given}: {error}. The rest are in {source}") from None
         shutil.rmtree(os.path.join(self._root, transit), ignore_errors=True)
-
-    def verify(self, sizes: Mapping[str, int], job: int | None) -> None:
-        """Raise Error unless these files have arrived. A file may have grown while its interpreter exited."""
-        def is_whole(path: str, size: int) -> bool:
-            return os.path.isfile(path) and os.path.getsize(path) >= size
-        for name, size in sizes.items() if self._is_staged else ():
-            path = os.path.join(self._path, name)
-            copies = glob.iglob(glob.escape(path) + ".gpl-*")
-            if not is_whole(path, size) and not any(is_whole(copy, size) for copy in copies):
-                raise Error(f"the run succeeded, but {os.path.join(self.given, name)} was not downloaded. "
-                            f"Use 'gpl get {job or 'JOB'}'")
