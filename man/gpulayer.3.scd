@@ -194,7 +194,8 @@ _concurrency_
 The decorator adds *remote* and *options* to the class, which otherwise stays as it is.
 Applied to an existing class, as in *actor*(Class), it returns an object with these two
 methods instead. _timeout_ limits an instance's life, and _out_ files are downloaded when
-it ends. After an exception in its *with* block, fetch them with *gpl-get*(1).
+it ends. If that fails, closing it raises *Error*.
+After an exception in its *with* block, fetch them with *gpl-get*(1).
 
 Class.*remote*(x)
 	Start the actor and return its handle, an *Actor*, once the first instance has been
@@ -454,8 +455,11 @@ default. The job requires a build of the framework that supports that device; se
 
 # TYPES
 
-*Function*[[int], str], *ActorMethod*[[int], str], *Future*[str] and *Stream*[str] can be
-used in annotations. These two declare an actor to type checkers:
+*Function*[str], *Actor*, *ActorMethod*, *Future*[str] and *Stream*[str] can be used in
+annotations. The first three accept any arguments. The decorators return subtypes of
+*Function* and *ActorMethod* that keep the parameters.
+
+These two declare an actor to type checkers:
 
 *ActorBase*
 	A base class that has *remote* and *options*. Without it, mypy rejects Class.remote(),
@@ -465,7 +469,7 @@ used in annotations. These two declare an actor to type checkers:
 *method*
 	A decorator for each method that is called remotely. It returns the function unchanged.
 
-A script that uses them needs gpl 0.3.0 on the workers.
+A program that uses them needs gpl 0.3.0 on all machines. Otherwise its calls raise *Error*.
 
 Arguments are not checked in a call whose first or second argument is a Future, or in a
 *map* with _return_exceptions_ or more than two iterables. The values in _kwargs_ are not

@@ -65,7 +65,7 @@ def test_the_typed_forms_work_at_run_time(run):
         class Ruler(gpulayer.ActorBase):
             @gpulayer.method
             def measure(self, x): return f"{x}{os.environ.get('UNIT', '')}"
-        def use(new: gpulayer.Function[[int], str], old: gpulayer.Function[str], _: gpulayer.ActorMethod[..., str]): ...
+        def use(function: gpulayer.Function[str], method: gpulayer.ActorMethod): ...
         """, """
         with Ruler.remote() as ruler:
             assert (ruler.measure.remote(1), Ruler().measure(1)) == ("1m", "1")""")

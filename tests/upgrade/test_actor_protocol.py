@@ -43,3 +43,13 @@ def test_the_new_package_calls_an_old_actor_and_refuses_new_features(gpl, old): 
         script(lab[0], COUNTER, """
         for call in (Counter.options(concurrency=2).remote, gpulayer.function(iter).stream):
             assert "is older" in str(error_of(call))""")
+
+
+def test_declarations_that_an_old_worker_cannot_import_are_refused(gpl, old):  # noqa: F811
+    with cluster_of(gpl, [old] * 2) as lab:
+        install(lab[0], gpl)
+        for name, definition in [("ActorBase", "class Model(gpulayer.ActorBase): pass"),
+                                 ("method", "class Model: get = gpulayer.method(lambda self: 1)")]:
+            script(with_package(lab[0]), definition + "\ndef plain(): pass", f"""
+                for call in (gpulayer.actor(Model).remote, gpulayer.function(plain).remote):
+                    assert "gpulayer.{name} requires gpl 0.3.0" in str(error_of(call))""")

@@ -23,7 +23,6 @@ _MAX_CONCURRENCY = 10_000
 
 class ActorMethod:
     """A method of an actor. Its calls start in the order in which they are made."""
-    __class_getitem__: Any = classmethod(_annotations.subscript)
 
     def __init__(self, handle: Actor, name: str) -> None:
         self._handle, self._replicas, self._name = handle, handle._gpl_replicas, name
@@ -212,6 +211,10 @@ class ActorBase:
     """A base class that declares `remote` and `options` to type checkers. mypy ignores what a class decorator adds."""
     __slots__ = ()
     remote, options = _ClassAttribute("remote", {}), _ClassAttribute("options", {})
+
+    def __init_subclass__(cls, **keywords: Any) -> None:
+        super().__init_subclass__(**keywords)
+        _annotations.note_use("ActorBase")
 
 
 def actor(cls: Any = None, /, **options: Any) -> Any:

@@ -10,7 +10,7 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar
 
-from . import _annotations, _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program, _waits
+from . import _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program, _waits
 from ._commands import Job
 from ._errors import SerializationError
 from ._futures import Future
@@ -131,7 +131,6 @@ class MapResults:
 
 class Function(Generic[T]):
     """A function that can also run as a job. Created by the `function` decorator."""
-    __class_getitem__: Any = classmethod(_annotations.subscript)
 
     def __init__(self, function: Callable[..., T], options: Mapping[str, Any]) -> None:
         functools.update_wrapper(self, function, updated=())

@@ -6,7 +6,7 @@ import functools
 import threading
 from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
-from . import _arguments, _commands, _futures, _lineage, _link, _pickling, _program, _segments, _streams
+from . import _annotations, _arguments, _commands, _futures, _lineage, _link, _pickling, _program, _segments, _streams
 from ._errors import Error
 from ._futures import FAILED, RAISED, VALUE
 
@@ -62,6 +62,8 @@ class _Submission:
         self.records = records or [_pickling.dumps(function, what),
                                    *self.writer.records(arguments)]
         self.link = link or _link.link_for(options, is_actor)
+        if _annotations.required_feature:
+            extra = {"requires": _annotations.required_feature, **extra}
         if "requires" in extra:
             self.link.require(extra["requires"])
         if is_detached and not self.link.has_cluster:
@@ -82,7 +84,7 @@ class _Submission:
             self.header["actor"] = None if self.link.has_cluster else extra["actor"]
             self.header.update({key: extra[key] for key in ("generator", "concurrency") if key in extra})
             name += " (stream)" if "generator" in extra else " (actor)"
-        self.request = {
+        self.request: dict[str, Any] = {
             "name": f"{program.header['main'] or 'python'}:{name}",
             "words": [*(["--priority=1"] if self.may_run_here else []), f"--env=GPL_CALLER={program.identity}", *words,
                       *(f"--stage={path}" for path in program.staged),

@@ -18,6 +18,7 @@ T = TypeVar("T", covariant=True)
 A = TypeVar("A")
 B = TypeVar("B")
 R = TypeVar("R")
+Chunk = TypeVar("Chunk")  # the type of map's chunksize
 _Async = Coroutine[Any, Any, R]
 _Inputs = Iterable[Union[A, Future[A]]]
 
@@ -26,10 +27,13 @@ class _Returns(Generic[T]): ...
 class _Wraps(Generic[T]): ...
 
 
+class Unsupported:
+    """The type of a keyword that cannot be passed."""
+
+
 class _MapOptions(TypedDict, total=False):
     return_exceptions: Literal[False]
     timeout: float | None
-    chunksize: int
 
 
 class MapResults(Iterator[T]):
@@ -41,7 +45,7 @@ class SpawnedJob(Job, Generic[T]):
     def result(self, timeout: float | None = ..., *, trust: bool = ...) -> T: ...
 
 
-class Calls(_Wraps[Callable[P, T]], _Returns[T], Generic[P, T]):
+class Calls(_Wraps[Callable[P, T]], _Returns[T], Generic[P, T, Chunk]):
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> T: ...
 
     @overload
@@ -85,38 +89,40 @@ class Calls(_Wraps[Callable[P, T]], _Returns[T], Generic[P, T]):
 
     @overload
     def map(self: _Wraps[Callable[[A], _Async[R]]], a: _Inputs[A], /, *, kwargs: None = ...,
-            **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+            chunksize: Chunk = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
     @overload
     def map(self: _Wraps[Callable[[A], R]], a: _Inputs[A], /, *, kwargs: None = ...,
-            **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+            chunksize: Chunk = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
     @overload
     def map(self: _Wraps[Callable[[A, B], _Async[R]]], a: _Inputs[A], b: _Inputs[B], /, *, kwargs: None = ...,
-            **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+            chunksize: Chunk = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
     @overload
     def map(self: _Wraps[Callable[[A, B], R]], a: _Inputs[A], b: _Inputs[B], /, *, kwargs: None = ...,
-            **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+            chunksize: Chunk = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
     @overload
     def map(self: _Wraps[Callable[..., _Async[R]]], a: Iterable[Any], b: Iterable[Any], c: Iterable[Any], /,
-            *inputs: Iterable[Any], kwargs: None = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+            *inputs: Iterable[Any], kwargs: None = ..., chunksize: Chunk = ...,
+            **options: Unpack[_MapOptions]) -> MapResults[R]: ...
     @overload
     def map(self: _Wraps[Callable[..., R]], a: Iterable[Any], b: Iterable[Any], c: Iterable[Any], /,
-            *inputs: Iterable[Any], kwargs: None = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
-    @overload
-    def map(self: Calls[Concatenate[A, Q], _Async[R]], a: _Inputs[A], /, *inputs: Iterable[Any],
-            kwargs: Mapping[str, Any], **options: Unpack[_MapOptions]) -> MapResults[R]: ...
-    @overload
-    def map(self: Calls[Concatenate[A, Q], R], a: _Inputs[A], /, *inputs: Iterable[Any], kwargs: Mapping[str, Any],
+            *inputs: Iterable[Any], kwargs: None = ..., chunksize: Chunk = ...,
             **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+    @overload
+    def map(self: Calls[Concatenate[A, Q], _Async[R], Any], a: _Inputs[A], /, *inputs: Iterable[Any],
+            kwargs: Mapping[str, Any], chunksize: Chunk = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
+    @overload
+    def map(self: Calls[Concatenate[A, Q], R, Any], a: _Inputs[A], /, *inputs: Iterable[Any],
+            kwargs: Mapping[str, Any], chunksize: Chunk = ..., **options: Unpack[_MapOptions]) -> MapResults[R]: ...
     @overload
     def map(self: _Returns[_Async[R]], *inputs: Iterable[Any], return_exceptions: bool,
             kwargs: Mapping[str, Any] | None = ..., timeout: float | None = ...,
-            chunksize: int = ...) -> MapResults[R | Exception]: ...
+            chunksize: Chunk = ...) -> MapResults[R | Exception]: ...
     @overload
     def map(self, *inputs: Iterable[Any], return_exceptions: bool, kwargs: Mapping[str, Any] | None = ...,
-            timeout: float | None = ..., chunksize: int = ...) -> MapResults[T | Exception]: ...
+            timeout: float | None = ..., chunksize: Chunk = ...) -> MapResults[T | Exception]: ...
 
 
-class FunctionCalls(Calls[P, T]):
+class FunctionCalls(Calls[P, T, int]):
     @overload
     def spawn(self: _Returns[_Async[R]], /, *args: P.args, **kwargs: P.kwargs) -> SpawnedJob[R]: ...
     @overload

@@ -52,8 +52,19 @@ class Model(gpulayer.ActorBase):
         yield prompt
 
 
-async def functions(annotated: gpulayer.Function[[int], str]) -> None:
-    assert_type(annotated.remote(1), str)
+def annotated(function: gpulayer.Function[float], method: gpulayer.ActorMethod, handle: gpulayer.Actor) -> None:
+    """Release 0.2.0 has these annotations."""
+    assert_type(function.options(cpus=1).remote(1, by=2), float)
+    assert_type(function.submit(1), gpulayer.Future[float])
+    assert_type(next(function.map([1], chunksize=2)), float)
+    print(method.remote(1), method.submit(1).result(), list(method.map([1])), handle.__call__.remote(1))
+    annotated(scale, handle.predict, gpulayer.actor(dict).remote())
+    annotated(scale.options(cpus=1), Model.remote("a").predict, handle)
+    annotated(tokens, method, handle)  # wrong
+    method.map([1], chunksize=2)  # wrong
+
+
+async def functions() -> None:
     assert_type(scale(1), float)
     assert_type(scale.remote(1, by=2), float)
     assert_type(scale.options(cpus=2).remote(1), float)
@@ -105,6 +116,7 @@ def actors() -> None:
         assert_type(model.generate.stream("a"), gpulayer.Stream[str])
         model.predict.remote("a")  # wrong
         model.predict.map(["a"])  # wrong
+        model.predict.map([1], chunksize=2)  # wrong
         model.predict.spawn(1)  # wrong
         model.perdict.remote(1)  # wrong
     Model.options(restarts=1).remote("a").close()
