@@ -163,6 +163,10 @@ class Future(concurrent.futures.Future, Generic[T]):
             with contextlib.suppress(concurrent.futures.InvalidStateError):
                 if source.cancelled():
                     arrived.cancel()
+                elif isinstance(source.exception(), StopIteration):  # asyncio would hang, or take it for a result.
+                    error = RuntimeError("the function raised StopIteration")
+                    error.__cause__ = source.exception()
+                    arrived.set_exception(error)
                 elif source.exception():
                     arrived.set_exception(source.exception())
                 else:
