@@ -21,7 +21,7 @@ _LIBRARIES = {"cuda": ["libcuda.so.1"],
               "rocm": ["libamdhip64.so", *(f"libamdhip64.so.{major}" for major in range(5, 10))]}
 _KIND = os.environ.get("GPL_GPUS", "").partition(":")[0]
 _libraries: dict[str, Any] = {}
-_has_raised_sticky_error = False
+_has_raised_sticky_error = _has_warned_actor = False
 
 
 def _loaded_library(kind: str) -> Any:
@@ -78,7 +78,27 @@ def note_exception(traceback: bytes) -> None:
 
 def is_ruined() -> bool:
     """Call this after each call. It also queries the driver, because the function may have caught the error."""
+    return _has_raised_sticky_error or _driver_has_sticky_error()
+
+
+def check_actor(traceback: bytes, has_restarts: bool) -> None:
+    """Call this when a method has raised. If the context is ruined, an actor with restarts exits to be rebuilt.
+
+    Only the driver decides, because the exception may come from another process, and the actor's state is at stake.
+    """
+    global _has_warned_actor
+    if _has_warned_actor or not _driver_has_sticky_error():
+        return
+    if has_restarts:
+        os.write(2, traceback + b"gpl: ending the actor's process, because an unrecoverable GPU error occurred\n")
+        os._exit(1)
+    _has_warned_actor = True
+    os.write(2, b"gpl: an unrecoverable GPU error occurred, so all further GPU work of this actor will fail. "
+                b"Create it again, or pass restarts=N to have it rebuilt\n")
+
+
+def _driver_has_sticky_error() -> bool:
     try:
-        return _has_raised_sticky_error or (_KIND in _LIBRARIES and _probe(_KIND))
+        return _KIND in _LIBRARIES and _probe(_KIND)
     except Exception as error:
         return bool(re.search(_STICKY_ERROR, str(error)))

@@ -68,6 +68,9 @@ class _Submission:
             self.link.require(extra["requires"])
         if is_detached and not self.link.has_cluster:
             self.link.abandon()
+            if outer_options is not None:
+                raise Error("spawn() needs a cluster, but this job's calls run locally, as they do on an ephemeral "
+                            "worker. Spawn the call from the main program, or use submit()")
             raise Error("spawn() needs a cluster, because a local call ends with this program. Start one with "
                         "'gpl worker --detach' and do not pass local=True, or use submit()")
         if self.writer.needs_packing and not self.link.packs and not is_actor:
@@ -82,7 +85,7 @@ class _Submission:
             self.header.update(shared=None, stores=True, detached=True)
         if is_actor:
             self.header["actor"] = None if self.link.has_cluster else extra["actor"]
-            self.header.update({key: extra[key] for key in ("generator", "concurrency") if key in extra})
+            self.header.update({key: extra[key] for key in ("generator", "concurrency", "restarts") if key in extra})
             name += " (stream)" if "generator" in extra else " (actor)"
         self.request: dict[str, Any] = {
             "name": f"{program.header['main'] or 'python'}:{name}",

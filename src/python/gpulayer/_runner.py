@@ -207,9 +207,15 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         answers.write(b"\n0 connect 0\n")
         answers.flush()
 
+    def encode_method_error(error):
+        data = encode_error(error)
+        after_call()
+        _gpu_context.check_actor(data.partition(b"\0")[0], bool(header.get("restarts")))
+        return data
+
     def serve_caller(record):
-        server = _actor_server.ActorServer(header["actor"], listener, _segments.accept(header["shared"]), encode_error,
-                                           after_call)
+        server = _actor_server.ActorServer(header["actor"], listener, _segments.accept(header["shared"]),
+                                           encode_error if header.get("generator") else encode_method_error, after_call)
         if not header.get("generator"):
             _interrupts.uninstall()
             return server.serve_actor(calls.function(), lambda: calls.arguments(record), header.get("concurrency", 1))
