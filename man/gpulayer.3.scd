@@ -326,7 +326,7 @@ the others can continue. A call keeps waiting if an unreachable machine or a poo
 it, or if a service or an actor of the main program is in its way.
 
 A caller is waiting while any of its threads is in *remote*, *result*, *exception*,
-*await*, the iterator of a map or stream, or *wait* or *as_completed* of
+*await*, *spawn*, an actor's *close*, the iterator of a map or stream, or *wait* or *as_completed* of
 concurrent.futures. A wait with a _timeout_ argument does not count, nor does polling.
 
 Lending and the detection of deadlocks need gpl 0.3.0 on every machine. A machine with the

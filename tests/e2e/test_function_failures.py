@@ -184,6 +184,36 @@ def test_a_call_for_its_callers_gpu_fails_if_the_caller_waits_for_it(desk):
         assert all("deadlock" in each and "held by job 1" in each for each in errors) and was_queued, errors""")
 
 
+NESTED = """
+        inner = gpulayer.function(abs, gpus=2)
+        @gpulayer.actor
+        class Helper:
+            def do(self, text): return eval(text)
+        def close_with_a_queued_call():
+            with Helper.remote() as helper: future = helper.do.submit("inner.remote(1)")
+            future.result()
+        def pass_to_method(): Helper.remote().do.remote(inner.submit(1))
+        def pass_to_spawn(): gpulayer.function(abs).spawn(inner.submit(1))
+        def after_a_dropped_actor():
+            Helper.options(gpus=2).remote().do.submit("time.sleep(1.5)")
+            return inner.submit(-1).result()
+        def beside_a_paused_generator():
+            for _ in gpulayer.function(iter, cpus=2).stream(range(10**9)): return inner.remote(-1)
+        """
+
+
+def test_a_deadlock_behind_a_future_argument_or_the_close_of_an_actor_is_found(desk):
+    script(desk.work_on(), NESTED, """
+        for outer in close_with_a_queued_call, pass_to_method, pass_to_spawn:
+            assert "deadlock" in str(error_of(gpulayer.function(outer, gpus=1).remote)), outer""")
+
+
+def test_a_closing_actor_or_a_paused_generator_causes_no_deadlock(desk):
+    script(desk.work_on(), NESTED, """
+        for outer in after_a_dropped_actor, beside_a_paused_generator:
+            assert gpulayer.function(outer, cpus=2).remote() == 1""")
+
+
 def test_one_of_two_callers_that_block_each_other_fails(desk):
     script(desk.work_on(), MARKS + """
         @gpulayer.function(gpus=1)

@@ -116,8 +116,9 @@ class CallScheduler:
                 not (each is call or each.has_ended or each.must_pause()) for each in self._calls.copy().values())
             return call if delays_others else None
         slots = self._slots.copy()
-        if self._waiting and all(each.is_stream and each.method for each in slots):
-            return min(slots, key=lambda each: each.number, default=None)
+        if self._waiting and slots and all(each.is_stream and each.method for each in slots):
+            oldest = min(slots, key=lambda each: each.number)
+            return oldest
         return None
 
     def _start_waiting(self) -> None:

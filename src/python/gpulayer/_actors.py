@@ -43,8 +43,11 @@ class ActorMethod:
         try:
             self._replicas.add([call])
             _futures.avoid_deadlock(call.writer.futures)
-            answer = (_waits.get(answers, [each.number for each in self._replicas.all]) if _waits.is_nested
-                      else answers.get())
+            if _waits.is_nested:
+                answer = _waits.get(answers, [_waits.for_method(each.number, call.writer.futures)
+                                              for each in self._replicas.all])
+            else:
+                answer = answers.get()
             value, error = _futures.outcome_of(*answer)
         except KeyboardInterrupt:
             self._replicas.withdraw([call])
@@ -62,9 +65,9 @@ class ActorMethod:
         """Queue the call and return a Future. It can be cancelled until the call is sent to the actor."""
         future: Future[Any] = Future()
         replicas, callbacks = self._replicas, _futures.callback_queue()
-        future._belong_to((replicas.primary or replicas.all[0]).number)
         call = self._call(args, kwargs, future=future,
                           answer=lambda *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)))
+        future._belong_to(_waits.for_method((replicas.primary or replicas.all[0]).number, call.writer.futures))
         queued = weakref.ref(call)
 
         def on_done(done: Any) -> None:

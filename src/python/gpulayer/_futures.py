@@ -34,6 +34,7 @@ class JobNumber:
         self.known = threading.Event()
         self.request: tuple[Any, int] | None = None  # the link and its ID for the job, until the job ends
         self.inputs: list[JobNumber | None] = []  # the jobs whose results it needs in order to start
+        self.is_of_method = False  # see _waits.for_method
 
     def wait(self) -> int | None:
         self.known.wait()

@@ -30,7 +30,7 @@ class Stream(Generic[T_co]):
 
     def __init__(self, replicas: Replicas, call: StreamCall) -> None:
         self._replicas, self._call = replicas, call
-        self._number = (replicas.primary or replicas.all[0]).number
+        self._number = _waits.for_method((replicas.primary or replicas.all[0]).number, call.writer.futures)
         self._lock, self._consumed, self._is_closed = threading.Lock(), 0, False
         self._stop = weakref.finalize(self, _stop, replicas, call, _futures.callback_queue())
         self._stop.atexit = False

@@ -175,10 +175,13 @@ class Replicas:
             with self.changed:
                 self.is_closing = True
                 self.changed.notify_all()
+                running = [each.number for each in self.all if each.connection and not self.is_generator]
+                _waits.note_closing(running)
                 if wait:
                     self.stop_streams()
-                    self.changed.wait_for(lambda: self.is_finished() and all(
-                        replica.has_ended or replica.is_cancelled for replica in self.all))
+                    with _waits.waiting_for(running):
+                        self.changed.wait_for(lambda: self.is_finished() and all(
+                            replica.has_ended or replica.is_cancelled for replica in self.all))
         except BaseException:
             self.abort()
             raise

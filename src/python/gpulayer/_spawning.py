@@ -26,7 +26,8 @@ def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments)
     calls = _jobs.submit(function, options, [arguments], lambda _, __, data: answers.append(data),
                          requires="spawn()", detached=True)
     try:
-        calls.has_ended.wait()
+        with _waits.waiting_for(calls.number.inputs):
+            calls.has_ended.wait()
     except BaseException:
         calls.cancel()
         raise

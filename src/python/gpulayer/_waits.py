@@ -6,7 +6,7 @@ import itertools
 import os
 import queue
 import threading
-from typing import TYPE_CHECKING, Any, ContextManager, Iterable, Iterator, List, TypeVar
+from typing import TYPE_CHECKING, Any, ContextManager, Iterable, Iterator, List, Sequence, TypeVar
 
 if TYPE_CHECKING:
     from ._futures import JobNumber
@@ -15,11 +15,20 @@ T = TypeVar("T")
 is_nested = "GPL_JOB_ID" in os.environ  # A warm interpreter starts without it, so the runner sets this.
 _tokens = itertools.count(1)
 _UNREPORTED = contextlib.nullcontext()
+_lock = threading.RLock()
+_active: dict[int, dict[Any, list[int]]] = {}  # the awaited requests, by token and link
+_closing: list[JobNumber] = []  # actors that end after their queued calls
 
 
-@contextlib.contextmanager
-def _reported(jobs: Iterable[JobNumber | None]) -> Iterator[None]:
-    token = next(_tokens)
+def _reset_after_fork() -> None:
+    global _lock, _active, _closing
+    _lock, _active, _closing = threading.RLock(), {}, []
+
+
+os.register_at_fork(after_in_child=_reset_after_fork)
+
+
+def _requests_by_link(jobs: Iterable[JobNumber | None]) -> dict[Any, list[int]]:
     by_link: dict[Any, list[int]] = {}
     pending, seen = list(jobs), set()
     while pending:
@@ -27,14 +36,51 @@ def _reported(jobs: Iterable[JobNumber | None]) -> Iterator[None]:
         if job and job not in seen and (request := job.request):
             seen.add(job)
             pending += job.inputs
-            by_link.setdefault(request[0], []).append(request[1])
+            if not (job.is_of_method and any(each and each.request for each in job.inputs)):
+                by_link.setdefault(request[0], []).append(request[1])
+    return by_link
+
+
+def _report(token: int) -> None:
+    """Requires the lock."""
+    _closing[:] = [job for job in _closing if job.request]
+    closing = _requests_by_link(_closing)
+    for link, requests in _active.get(token, {}).items():
+        link.report_wait(token, requests + closing.get(link, []))
+
+
+@contextlib.contextmanager
+def _reported(jobs: Iterable[JobNumber | None]) -> Iterator[None]:
+    token, by_link = next(_tokens), _requests_by_link(jobs)
     try:
-        for link, requests in by_link.items():
-            link.report_wait(token, requests)
+        with _lock:
+            _active[token] = by_link
+            _report(token)
         yield
     finally:
-        for link in by_link:
-            link.report_wait(token, [])
+        with _lock:
+            for link in _active.pop(token, ()):
+                link.report_wait(token, [])
+
+
+def note_closing(actors: Iterable[JobNumber | None]) -> None:
+    """Add these to every wait. The cluster would otherwise assume that they never release their resources."""
+    if is_nested:
+        with _lock:
+            _closing.extend(filter(None, actors))
+            for token in list(_active):
+                _report(token)
+
+
+def for_method(actor: JobNumber | None, futures: Sequence[Any]) -> JobNumber | None:
+    """Return the job of a method call. While Futures among its arguments are pending, a wait is for those alone."""
+    inputs = [each._number for each in futures if not each.done()] if is_nested else None
+    if not actor or not inputs:
+        return actor
+    job = type(actor)()
+    job.value, job.known, job.request = actor.value, actor.known, actor.request
+    job.inputs, job.is_of_method = inputs, True
+    return job
 
 
 def waiting_for(jobs: Iterable[JobNumber | None], timeout: float | None = None) -> ContextManager[None]:
