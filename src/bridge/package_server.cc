@@ -140,6 +140,8 @@ Status run_package_job_here(const jobspec::Surroundings& around) try {
     channel.send(id, PackageEvent::taken);
     ran = Error{Code::busy, deadlock};
   } else if (job.ok()) {
+    if (const std::string held = gpus_of_local_callers(); !held.empty())
+      job.value().job.spec.env.push_back({callers_gpus_variable, held});
     client::choose_python(job.value(), false, voice);
     ran = FunctionCalls(job.value(), package_calls(asked, std::move(records), job.value()),
                         package_events(channel, id), voice)
@@ -381,7 +383,7 @@ class PackageServer {
         std::ranges::find_if(actor_jobs_, [&](const auto& each) { return each.second != except; });
     return other == actor_jobs_.end()
                ? ""
-               : "this program's actors, such as " + name_of_job(other->first) +
+               : "this program's actors and streams, such as " + name_of_job(other->first) +
                      ", keep their CPUs and GPUs until they end. Call close() on an old handle "
                      "before you replace it";
   }

@@ -31,8 +31,8 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
                             "Run that program again"});
       if (has_caller_socket(job.spec))
         return refuse(Error{Code::unsupported,
-                            "the call used stream=True, so its large arguments were not stored. "
-                            "Run the program that made it again"});
+                            "the call is a generator or used stream=True, so its arguments were "
+                            "not stored. Run the program that made it again"});
       if (*rerun_.description) return submit_replacement();
       if (!job.spec.secrets.empty())
         return refuse(Error{Code::unsupported,
