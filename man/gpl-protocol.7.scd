@@ -1540,7 +1540,8 @@ on a connection is a kind, a number, an extra number, a size and that many bytes
 After a hello, each side repeats what the other has not received. If both have version 1,
 "last answer received" is the count of answers and items. With version 0, it is the number
 of a call, answers are in order, and kinds 14 to 18 do not exist. The header's _concurrency_
-is the number of calls that may run at once.
+is the number of calls that may run at once. If its _restarts_ is above 0, the actor exits
+after an unrecoverable GPU error.
 
 A stream ends with an empty value, with raised, or with stopped. An item's weight is its
 size, but at least 64 KiB. A generator pauses while it is 16 MiB ahead of its credit.

@@ -432,8 +432,11 @@ An interpreter is replaced after a CUDA or HIP error that makes all further GPU 
 such as an illegal memory access, a device-side assert or an uncorrectable ECC error.
 Running out of memory is not such an error. This also applies within a map, and if the
 function has caught the error. With HIP, a caught error is found only on the current device.
-The old interpreter runs no exit handlers. An actor keeps its process; to have it rebuilt,
-give it _restarts_ and call os.\_exit(1).
+The old interpreter runs no exit handlers.
+
+An actor is checked for such an error whenever a method raises an exception. With _restarts_,
+it prints the traceback and dies, so the call raises *ActorError*. Without, it prints a
+warning and keeps its process.
 
 # INTEGRATIONS
 
