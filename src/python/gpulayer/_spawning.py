@@ -1,16 +1,20 @@
 """Calls that outlive their caller: submitting one, and reading its result in any program."""
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import tempfile
-from typing import Any, Mapping
+import threading
+from typing import Any, Iterator, Mapping
 
 from . import _commands, _futures, _jobs, _pickling, _segments, _values, _waits
 from ._errors import Error, SerializationError
-from ._queries import Queries
+from ._queries import Queries, report
 
 _MAX_DOWNLOAD_ATTEMPTS = 3
+_QUIET_SECONDS = 10
+_EXPLAIN_SECONDS = 30
 _nested: set[int] = set()  # the calls that this process has spawned from inside a job
 
 
@@ -62,6 +66,25 @@ def _load(job: int, definitions: bytes, load: Any, source: Any) -> Any:
         raise SerializationError(f"cannot deserialize the result of job {job}: {error!r}{advice}") from error
 
 
+@contextlib.contextmanager
+def _explaining_wait(job: int, cluster: _commands.Cluster) -> Iterator[None]:
+    """Print once why the job is queued, if the block takes long."""
+    def explain() -> None:
+        with contextlib.suppress(Exception):  # The wait itself reports an unreachable cluster.
+            found = json.loads(cluster.run("explain", "--json", job, capture_output=True, start_new_session=True,
+                                           timeout=_EXPLAIN_SECONDS).stdout)
+            if found["verdict"] != "fits" and not timer.finished.is_set():
+                report(f"job {job}: {found['headline']}")
+    timer = threading.Timer(_QUIET_SECONDS, explain)
+    timer.daemon = True
+    with contextlib.suppress(RuntimeError):  # The program is exiting.
+        timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+
+
 def result(job: int, cluster: _commands.Cluster, timeout: float | None, trust: bool) -> Any:
     """Implements Job.result."""
     def check_owner() -> None:
@@ -71,12 +94,13 @@ def result(job: int, cluster: _commands.Cluster, timeout: float | None, trust: b
     queries = Queries(job, cluster, timeout)
     header, data = queries.once("--result")
     check_owner()
-    if header["state"] == "pending" and timeout is None and job in _nested:
-        if deadlock := queries.once("--await")[0]["reason"]:
-            raise Error(f"job {job}: {deadlock}")
-    if header["state"] in ("pending", "unreachable"):
-        header, data = queries.settled("--result")
-        check_owner()
+    with _explaining_wait(job, cluster) if header["state"] == "pending" else contextlib.nullcontext():
+        if header["state"] == "pending" and timeout is None and job in _nested:
+            if deadlock := queries.once("--await")[0]["reason"]:
+                raise Error(f"job {job}: {deadlock}")
+        if header["state"] in ("pending", "unreachable"):
+            header, data = queries.settled("--result")
+            check_owner()
     if header["state"] not in ("returned", "raised"):
         raise Error(f"cannot read the result of job {job}: {header['reason']}")
     definitions, data = data[:header["definitions"]], data[header["definitions"]:]
