@@ -589,7 +589,8 @@ A value with special characters is refused where quoting cannot protect it:
 
 - In a script with *eval*, arithmetic, backquotes, a here-document or a nested interpreter.
 - In any script, if the value has a command in brackets, as in *a[$(x)]*.
-- In inline code, as with *python -c*, *perl -e* and *awk*.
+- In inline code, as with *python -c*, *perl -e*, *awk* and *sed*. For *sed*, a space and
+  a possible delimiter are special too.
 - In the command of a program that starts a shell, such as *ssh*, *su* and *watch*.
 
 Read the variable there. *gpl* recognizes these programs by name, and cannot know whether

@@ -116,6 +116,13 @@ def test_a_subscript_that_bash_would_evaluate_is_refused(run):
     assert done.returncode == 2 and b"could be run as code" in done.stderr
 
 
+def test_a_value_cannot_extend_a_sed_script(run):
+    for arguments in ["s/a/{v}/"], ["-e", "p", "file", "-ne", "s/a/{v}/"], ["--expression=s/a/{v}/"]:
+        done = run("run", "--dry-run", "--grid", "v=1,b/e", "--", "sed", *arguments)
+        assert done.returncode == 2 and b"could be run as code" in done.stderr
+    assert plan(run, "--grid", "v=b/e", "--grid", "f=a (1)", command=["sed", "s|a|{v}|", "{f}"])
+
+
 def test_a_title_that_looks_like_the_header_is_named(run):
     done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{lr}", input=b"Sweep\nlr\n0.1\n")
     assert done.returncode == 2 and b"'Sweep' seems to be a title" in done.stderr

@@ -14,6 +14,7 @@ enum class ArgumentKind {
   shell_script,   ///< of a POSIX shell, in which gpl can quote
   shell_command,  ///< for a shell that gpl does not see or know, as with ssh
   source_code,    ///< of another language
+  sed_script,
 };
 
 bool is_placeholder_at(std::string_view text, std::size_t at, std::string_view name) {
@@ -42,6 +43,20 @@ bool is_plain_in_shell(std::string_view text) {
 
 bool is_plain_in_source(std::string_view text) { return has_only_punctuation(text, "_-+.,/: "); }
 
+bool is_plain_in_sed(std::string_view text) { return has_only_punctuation(text, "_-+.,/:"); }
+
+template <char Character>
+bool lacks_character(std::string_view text) {
+  return text.find(Character) == std::string_view::npos;
+}
+
+/// After the delimiter of an `s` command, a value could add the flag that runs or writes the line.
+bool may_have_sed_delimiter(std::string_view text, std::string_view script) {
+  return std::ranges::any_of(std::string_view(",/:"), [&](char c) {
+    return text.find(c) != std::string_view::npos && std::ranges::count(script, c) > 1;
+  });
+}
+
 /// Bash runs the command in `a[$(x)]`, even if quoted, wherever it expects a number or a variable.
 bool has_no_active_subscript(std::string_view text) {
   return text.find_first_of("$`", text.find('[')) == std::string_view::npos;
@@ -69,6 +84,7 @@ constexpr CodeRunner code_runners[] = {
     {"node", "ep", ArgumentKind::source_code, true},
     {"php", "r", ArgumentKind::source_code},
     {"awk gawk mawk", "", ArgumentKind::source_code},
+    {"sed gsed", "", ArgumentKind::sed_script},
 };
 
 const CodeRunner* find_code_runner(std::string_view program) {
@@ -108,6 +124,31 @@ std::size_t find_code(const std::vector<std::string>& command, std::size_t start
   return command.size();
 }
 
+/// The scripts are the values of -e. Without -e and -f, the script is the first operand.
+std::vector<std::size_t> find_sed_scripts(const std::vector<std::string>& command,
+                                          std::size_t start) {
+  std::vector<std::size_t> scripts;
+  std::vector<std::size_t> first_operand;
+  bool has_script_option = false;
+  for (std::size_t i = start + 1; i < command.size(); ++i) {
+    const std::string& argument = command[i];
+    if (!argument.starts_with('-')) {
+      // On macOS, -i takes an empty argument.
+      if (first_operand.empty() && !argument.empty()) first_operand.push_back(i);
+      continue;
+    }
+    const bool is_long = argument.starts_with("--");
+    const std::size_t at = is_long ? 2 : argument.find_first_of("efil");
+    if (at >= argument.size() || !is_listed_in("e f l", argument.substr(at, 1)) ||
+        argument.starts_with("--fo"))
+      continue;
+    if (is_long ? lacks_character<'='>(argument) : at + 1 == argument.size()) ++i;
+    has_script_option = has_script_option || argument[at] != 'l';
+    if (argument[at] == 'e' && i < command.size()) scripts.push_back(i);
+  }
+  return has_script_option ? scripts : first_operand;
+}
+
 /// Any argument may be a program, because wrappers such as srun and xargs are too many to list.
 std::vector<ArgumentKind> classify_arguments(const std::vector<std::string>& command,
                                              const GridValues& values) {
@@ -120,6 +161,10 @@ std::vector<ArgumentKind> classify_arguments(const std::vector<std::string>& com
     const bool precedes_option = i + 1 < command.size() && command[i + 1].starts_with("--");
     if (runner->flags.empty() && is_option_value && precedes_option && i != program_index(command))
       continue;
+    if (runner->kind == ArgumentKind::sed_script) {
+      for (const std::size_t at : find_sed_scripts(command, i)) kinds[at] = runner->kind;
+      continue;
+    }
     const std::size_t code = find_code(command, i, *runner);
     if (code == command.size()) continue;
     if (runner->kind == ArgumentKind::shell_command) {
@@ -250,8 +295,10 @@ std::string fill_script(std::string_view script, const GridValues& values) {
 }
 
 Status check_value_in(const std::string& argument, ArgumentKind kind, const GridValue& value) {
-  const bool is_plain = kind == ArgumentKind::source_code ? is_plain_in_source(value.text)
-                                                          : is_plain_in_shell(value.text);
+  bool is_plain = kind == ArgumentKind::source_code ? is_plain_in_source(value.text)
+                                                    : is_plain_in_shell(value.text);
+  if (kind == ArgumentKind::sed_script)
+    is_plain = is_plain_in_sed(value.text) && !may_have_sed_delimiter(value.text, argument);
   if (kind == ArgumentKind::text || is_plain || !has_placeholder(argument, value.name))
     return success();
   std::string place = in_quotes(argument);
@@ -260,9 +307,13 @@ Status check_value_in(const std::string& argument, ArgumentKind kind, const Grid
     if (construct.empty()) return success();
     place = "a shell script that uses " + in_quotes(construct);
   }
+  const std::string remedy =
+      kind == ArgumentKind::sed_script
+          ? "Use a delimiter that no value contains, or a program that reads the variable " +
+                grid_variable(value.name)
+          : "Read the variable " + grid_variable(value.name) + " there instead";
   return Error{Code::invalid, "the value " + in_quotes(value.text) + " of {" + value.name +
-                                  "} could be run as code in " + place + ". Read the variable " +
-                                  grid_variable(value.name) + " there instead"};
+                                  "} could be run as code in " + place + ". " + remedy};
 }
 
 }  // namespace
@@ -313,7 +364,9 @@ Result<std::vector<std::string>> task_command(std::vector<std::string> command,
 
 Status check_task_commands(const std::vector<std::string>& command, const Grid& grid) {
   // One value that is not plain stands for all such values of its parameter.
-  for (const auto is_plain : {is_plain_in_shell, is_plain_in_source, has_no_active_subscript}) {
+  for (const auto is_plain :
+       {is_plain_in_shell, is_plain_in_source, has_no_active_subscript, is_plain_in_sed,
+        &lacks_character<','>, &lacks_character<'/'>, &lacks_character<':'>}) {
     GridValues values = task_values(grid, TaskId{0});
     for (const GridAxis& axis : grid.axes)
       for (std::size_t i = axis.values.size(); i-- > 0;)
