@@ -90,6 +90,29 @@ void add_earlier_values(Table& table) {
                         ", are from earlier steps");
 }
 
+/// Whether there are two columns, of which the first has no numbers.
+bool has_name_value_rows(const Table& table) {
+  return table.columns.size() == 2 &&
+         std::ranges::none_of(table.records, [](const TableRecord& record) {
+           return record.fields.empty() || record.fields[0].is_null ||
+                  table_number(record.fields[0].text);
+         });
+}
+
+/// Whether a row such as "loss,0.25" was taken for the header.
+bool lacks_metrics_header(const Table& table) {
+  if (!has_name_value_rows(table)) return false;
+  std::string value = table.columns[1];
+  std::ranges::replace(value, ',', '.');
+  return table_number(value).has_value();
+}
+
+bool is_summary_label(std::string text) {
+  for (char& c : text) c = to_lower(c);
+  return std::ranges::count(split("mean average avg median std sum total best done", ' '), text) >
+         0;
+}
+
 /// Adds notes on a title or a summary that has as many cells as a record. Requires a record.
 void note_doubtful_rows(Table& table) {
   if (table.records.size() < 2) return;
@@ -106,6 +129,14 @@ void note_doubtful_rows(Table& table) {
       !is_number(last[0]))
     table.notes.push_back("the last record starts with " + in_quotes(last[0].text) +
                           " instead of a number, and may be a summary");
+  else if (std::ranges::any_of(first, is_number) && std::ranges::none_of(last, is_number))
+    table.notes.emplace_back("the last record has no numbers, and may be a summary");
+  else if (is_summary_label(last[0].text) && last[0].text != first[0].text)
+    table.notes.push_back("the last record starts with " + in_quotes(last[0].text) +
+                          ", and may be a summary");
+  else if (has_name_value_rows(table) && last[0].text != first[0].text)
+    table.notes.push_back("only the last record, " + in_quotes(last[0].text) +
+                          ", counts. Each metric needs its own column");
 }
 
 std::string_view through_last_line_end(std::string_view text) {
@@ -247,6 +278,10 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
   Result<Table> read = read_needed_records(source, points);
   if (!read.ok()) return unreadable_metrics(source, read.error().message);
   Table& table = read.value();
+  if (lacks_metrics_header(table))
+    return unreadable_metrics(source,
+                              "it has name,value rows and no header. Write the names in one row "
+                              "and the values in the next");
   if (points == 0 && !table.records.empty()) {
     add_earlier_values(table);
     note_doubtful_rows(table);

@@ -201,6 +201,16 @@ class TestInOneCluster:
         for task, cause in enumerate(causes.values()):
             assert cause in node("compare", f"{job}.{task}", *BY_LOSS, text=True).stderr
 
+    def test_rows_that_are_not_records_are_refused_or_named(self, node):
+        causes = {"loss,0.25\nacc,0.9\n": "no header", "loss;0,25\n": "no header",
+                  "step,loss\n1,0.5\ndone\n": "a summary",
+                  "fold,loss\na,0.5\nMean,0.7\n": "a summary", "fold,loss\na,0.5\nfinished\n": "a summary",
+                  "model,big\nloss,0.25\nacc,0.9\n": "its own column"}
+        job = with_files(node, list(causes))
+        for task, cause in enumerate(causes.values()):
+            done = node("compare", f"{job}.{task}", "--metrics", "m", text=True)
+            assert cause in done.stderr and done.returncode == (cause == "no header")
+
     def test_the_diff_only_counts_the_results_of_an_earlier_grid(self, node):
         before = finish(node, "--grid", "x=1,2", "--", "sh", "-c", "echo {x} > m")
         node("get", before, check=True)
