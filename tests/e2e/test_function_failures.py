@@ -193,6 +193,9 @@ NESTED = """
             with Helper.remote() as helper: future = helper.do.submit("inner.remote(1)")
             future.result()
         def pass_to_method(): Helper.remote().do.remote(inner.submit(1))
+        def pass_to_map(): list(Helper.remote().do.map(["1", inner.submit(1)]))
+        def hold_by_generator(items):
+            for _ in gpulayer.function(lambda: (yield from items()), gpus=2).stream(): return inner.remote(-1)
         def pass_to_spawn(): gpulayer.function(abs).spawn(inner.submit(1))
         def after_a_dropped_actor():
             Helper.options(gpus=2).remote().do.submit("time.sleep(1.5)")
@@ -204,7 +207,7 @@ NESTED = """
 
 def test_a_deadlock_behind_a_future_argument_or_the_close_of_an_actor_is_found(desk):
     script(desk.work_on(), NESTED, """
-        for outer in close_with_a_queued_call, pass_to_method, pass_to_spawn:
+        for outer in close_with_a_queued_call, pass_to_method, pass_to_map, pass_to_spawn:
             assert "deadlock" in str(error_of(gpulayer.function(outer, gpus=1).remote)), outer""")
 
 
@@ -212,6 +215,33 @@ def test_a_closing_actor_or_a_paused_generator_causes_no_deadlock(desk):
     script(desk.work_on(), NESTED, """
         for outer in after_a_dropped_actor, beside_a_paused_generator:
             assert gpulayer.function(outer, cpus=2).remote() == 1""")
+
+
+def test_a_generator_with_the_gpus_is_a_deadlock_only_if_it_is_paused(desk):
+    script(desk.work_on(), NESTED, """
+        outer = gpulayer.function(hold_by_generator)
+        assert "deadlock" in str(error_of(outer.remote, lambda: range(10**9)))
+        assert outer.remote(lambda: map(time.sleep, [0, 1.5])) == 1""")
+
+
+def test_a_caller_that_can_give_up_its_wait_is_not_deadlocked(desk):
+    script(desk.work_on(), MARKS + NESTED, """
+        def with_timeout():
+            async def wait(): await asyncio.wait_for(inner.submit(1), 2)
+            return isinstance(error_of(asyncio.run, wait()), asyncio.TimeoutError)
+        def in_a_thread():
+            future = inner.submit(1)
+            concurrent.futures.ThreadPoolExecutor().submit(future.result)
+            time.sleep(2)
+            return future.cancel()
+        assert all(gpulayer.function(lambda f: f(), gpus=1).map([with_timeout, in_a_thread]))""")
+
+
+def test_a_job_that_holds_both_gpus_and_cpus_is_named_once(desk):
+    desk.work_on()
+    for flags in ["--gpus=2"], [], ["--gpus=2"]:
+        job = ok(desk, "submit", *flags, "--", "sleep", "600")
+    assert "when job 1 ends and enough resources are free" in desk("explain", job, text=True).stdout
 
 
 def test_one_of_two_callers_that_block_each_other_fails(desk):

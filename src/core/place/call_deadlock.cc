@@ -15,15 +15,15 @@ namespace gpl {
 namespace {
 
 /// The cluster as it will be when everything has ended except some blocked callers and their
-/// actors.
+/// actors and paused generators.
 class BlockedCluster {
  public:
   BlockedCluster(const ClusterState& state, const RunningCallers& callers, Instant now)
       : state_(state), callers_(callers), now_(now) {
     for (const auto& [id, caller] : callers) {
       add(*caller.placed);
-      for (const PlacedTasks* actor : actors_of(state, caller))
-        if (!callers.contains(actor->name.attempt)) add(*actor);
+      for (const PlacedTasks* call : lasting_calls_of(state, caller))
+        if (!callers.contains(call->name.attempt)) add(*call);
     }
   }
 

@@ -30,6 +30,11 @@ std::vector<const PlacedTasks*> assigned_calls(const ClusterState& state,
   return found;
 }
 
+bool is_generator_job(const JobRecord& job) {
+  const JobSpec& spec = job.description->spec;
+  return *spec.call_format == CallFormat::streamed && *spec.has_newer_calls;
+}
+
 }  // namespace
 
 RunningCallers running_callers(const ClusterState& state) {
@@ -50,17 +55,18 @@ RunningCallers running_callers(const ClusterState& state) {
   return callers;
 }
 
-std::vector<const PlacedTasks*> actors_of(const ClusterState& state, const RunningCaller& caller) {
-  return assigned_calls(state, caller,
-                        [](const JobRecord& job) { return is_actor(job.description->spec); });
+std::vector<const PlacedTasks*> lasting_calls_of(const ClusterState& state,
+                                                 const RunningCaller& caller) {
+  return assigned_calls(state, caller, [](const JobRecord& job) {
+    return is_actor(job.description->spec) || (is_generator_job(job) && !*job.is_awaited);
+  });
 }
 
 std::vector<const PlacedTasks*> lending_calls_of(const ClusterState& state,
                                                  const RunningCaller& caller) {
+  if (caller.awaited.size() == 1) return lasting_calls_of(state, caller);
   return assigned_calls(state, caller, [](const JobRecord& job) {
-    const JobSpec& spec = job.description->spec;
-    const bool is_generator = *spec.call_format == CallFormat::streamed && *spec.has_newer_calls;
-    return is_actor(spec) || (is_generator && !*job.is_awaited);
+    return is_actor(job.description->spec) || is_generator_job(job);
   });
 }
 

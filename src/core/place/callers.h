@@ -18,9 +18,10 @@ using RunningCallers = std::map<AttemptId, RunningCaller>;
 
 /// Leaves out the tasks that are being stopped.
 RunningCallers running_callers(const ClusterState& state);
-/// The assignments of the actors that the task has created. They last as long as it is blocked.
-std::vector<const PlacedTasks*> actors_of(const ClusterState& state, const RunningCaller& caller);
-/// Its actors, and the generators that it is not reading. They may never end while it is blocked.
+/// The assignments of the task's actors and paused generators. They last as long as it is blocked.
+std::vector<const PlacedTasks*> lasting_calls_of(const ClusterState& state,
+                                                 const RunningCaller& caller);
+/// Its actors, and its generators except one that is all it waits for.
 std::vector<const PlacedTasks*> lending_calls_of(const ClusterState& state,
                                                  const RunningCaller& caller);
 

@@ -250,7 +250,19 @@ std::string awaited(const std::vector<Reason>& reasons) {
       if (std::ranges::count(devices, some + jobs_end) > 0) devices.clear();
     }
   }
+  // A job that must end is not named again among those of which some must.
+  const auto repeats_job = [&](const std::string& part) {
+    return part.starts_with("enough of ") &&
+           std::ranges::any_of(certain, [&](const std::string& one) {
+             if (!one.ends_with(" ends")) return false;
+             const std::string job = one.substr(0, one.rfind(' '));
+             return part.find(job + " ") != std::string::npos ||
+                    part.find(job + ",") != std::string::npos;
+           });
+  };
+  const bool may_need_more = std::erase_if(parts, repeats_job) > 0;
   if (!devices.empty()) parts.push_back(joined(devices, " or "));
+  if (may_need_more) parts.emplace_back("enough resources are free");
   return in_words(parts);
 }
 

@@ -97,6 +97,10 @@ class ActorMethod:
         def answer(index: int, kind: int, data: Any) -> None:
             del unanswered[index]
             answers.put((index, kind, data))
+
+        def jobs_for(index: int) -> list[_futures.JobNumber | None]:
+            call = unanswered.get(index)
+            return [_waits.for_method(each.number, call.writer.futures if call else ()) for each in replicas.all]
         for index, (args, constants) in enumerate(_arguments.of_map(iterables, kwargs)):
             unanswered[index] = self._call(args, constants, functools.partial(answer, index), is_of_map=True)
         count, calls = len(unanswered), list(unanswered.values())
@@ -104,7 +108,7 @@ class ActorMethod:
         _futures.avoid_deadlock(future for call in calls for future in call.writer.futures)
         return _functions.MapResults(self._name, count, answers, unanswered,
                                      lambda: replicas.withdraw(list(unanswered.values())), return_exceptions, timeout,
-                                     [each.number for each in replicas.all])
+                                     jobs_for)
 
 
 def _member_of(cls: type, name: str) -> Any:

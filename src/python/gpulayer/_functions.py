@@ -66,12 +66,13 @@ def _map(function, options, arguments, return_exceptions=False, timeout=None, ba
     answers, began = queue.SimpleQueue(), time.monotonic()
     calls = _jobs.submit(function, options, arguments, lambda *answer: answers.put(answer), batch=batch)
     results = MapResults(getattr(function, "__name__", "map"), len(arguments), answers, calls.open, calls.cancel,
-                         return_exceptions, None if timeout is None else began + timeout - time.monotonic(), [calls.number])
+                         return_exceptions, None if timeout is None else began + timeout - time.monotonic(),
+                         lambda _: [calls.number])
     results.ended = _futures.awaited(calls.ended, calls)
     return results
 
 
-def _in_order(name, count, answers, unanswered, cancel, until, jobs):
+def _in_order(name, count, answers, unanswered, cancel, until, jobs_for):
     early, progress = {}, _Progress(name, count)
 
     def receive(index):
@@ -84,9 +85,9 @@ def _in_order(name, count, answers, unanswered, cancel, until, jobs):
                 except queue.Empty:
                     if time.monotonic() >= until:
                         raise concurrent.futures.TimeoutError(f"the map of {name} has timed out") from None
-                    if not wait:
+                    if not wait and jobs_for:
                         wait = contextlib.ExitStack()
-                        wait.enter_context(_waits.waiting_for(jobs))
+                        wait.enter_context(_waits.waiting_for(jobs_for(index)))
         finally:
             if wait:
                 wait.close()
@@ -107,9 +108,10 @@ class MapResults:
     """The iterator of a map. `answers` is a queue of (index, kind, data), and `unanswered` shrinks as they arrive."""
     ended = None  # a future of the job, if the map is one
 
-    def __init__(self, name, count, answers, unanswered, cancel, return_exceptions, timeout, jobs):
+    def __init__(self, name, count, answers, unanswered, cancel, return_exceptions, timeout, jobs_for):
         until = time.monotonic() + (float("inf") if timeout is None else timeout)
-        self.outcomes = _in_order(name, count, answers, unanswered, cancel, until, jobs if timeout is None else [])
+        self.outcomes = _in_order(name, count, answers, unanswered, cancel, until,
+                                  jobs_for if timeout is None else None)
         self.cancel, self.return_exceptions = cancel, return_exceptions
 
     def __iter__(self):

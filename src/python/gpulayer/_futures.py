@@ -174,7 +174,7 @@ class Future(concurrent.futures.Future, Generic[T]):
                     arrived.set_result(source.result())
         arrived.add_done_callback(lambda done: done.cancelled() and self.cancel())
         self.add_done_callback(copy)
-        with _waits.waiting_for([self._number]):
+        with _waits.awaiting(self._number):
             return (yield from asyncio.wrap_future(arrived).__await__())
 
 

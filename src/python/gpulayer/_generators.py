@@ -62,7 +62,7 @@ class Stream(Generic[T_co]):
 
     async def __anext__(self) -> T_co:
         while (item := self._take()) is _NOT_YET:
-            with _waits.waiting_for([self._number]):
+            with _waits.awaiting(self._number):
                 await self._wait_async(self._can_take)
         if item is _END:
             raise StopAsyncIteration
@@ -245,6 +245,7 @@ def of_function(function: Any, options: Mapping[str, Any], args: Any, kwargs: Ma
         on_error.callback(job.abort)
         job.add_replica(function, options, ((), {}), 0)
         stream: Stream[Any] = Stream(job, call)
+        _waits.note_ending([job.all[0].number], call.is_paused)
         job.add([call])
         job.close(False)
         on_error.pop_all()

@@ -6,6 +6,7 @@ import time
 from typing import Any, Callable
 
 from . import _arguments, _futures
+from ._actor_messages import WINDOW
 
 STOP_SECONDS = 10  # for which the caller waits for a generator that it has stopped
 
@@ -39,6 +40,7 @@ class StreamCall(MethodCall):
         self.has_yielded = False  # It then no longer counts against the concurrency.
         self.items: collections.deque[tuple[int, Any]] = collections.deque()  # with their weights
         self.end: tuple[int, Any] | None = None  # the answer, which is set after the last item
+        self.received = 0  # the weight of all items so far
         self.consumed = 0  # the weight that the producer may replace
         self.stop_deadline: float | None = None
         self.waiters: set[Callable[[], object]] = set()  # Each is called after the next change.
@@ -46,11 +48,15 @@ class StreamCall(MethodCall):
     def is_awaited(self) -> bool:
         return super().is_awaited() and not (self.stop_deadline and time.monotonic() > self.stop_deadline)
 
+    def is_paused(self) -> bool:
+        return self.received - self.consumed >= WINDOW and bool(self.answer) and not self.stop_deadline
+
     def stop(self) -> None:
         self.stop_deadline = self.stop_deadline or time.monotonic() + STOP_SECONDS
 
     def add_item(self, weight: int, data: Any) -> None:
         self.has_yielded = True
+        self.received += weight
         if not self.stop_deadline:
             self.items.append((weight, data))
             self.wake()

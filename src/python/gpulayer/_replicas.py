@@ -176,7 +176,7 @@ class Replicas:
                 self.is_closing = True
                 self.changed.notify_all()
                 running = [each.number for each in self.all if each.connection and not self.is_generator]
-                _waits.note_closing(running)
+                _waits.note_ending(running)
                 if wait:
                     self.stop_streams()
                     with _waits.waiting_for(running):

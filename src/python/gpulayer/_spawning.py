@@ -76,6 +76,7 @@ def _explaining_wait(job: int, cluster: _commands.Cluster) -> Iterator[None]:
             if found["verdict"] != "fits" and not timer.finished.is_set():
                 report(f"job {job}: {found['headline']}")
     timer = threading.Timer(_QUIET_SECONDS, explain)
+    timer.name = "gpulayer"
     timer.daemon = True
     with contextlib.suppress(RuntimeError):  # The program is exiting.
         timer.start()
@@ -96,7 +97,9 @@ def result(job: int, cluster: _commands.Cluster, timeout: float | None, trust: b
     check_owner()
     with _explaining_wait(job, cluster) if header["state"] == "pending" else contextlib.nullcontext():
         if header["state"] == "pending" and timeout is None and job in _nested:
-            if deadlock := queries.once("--await")[0]["reason"]:
+            with _waits.waiting_for([]):
+                deadlock = queries.once("--await")[0]["reason"]
+            if deadlock:
                 raise Error(f"job {job}: {deadlock}")
         if header["state"] in ("pending", "unreachable"):
             header, data = queries.settled("--result")

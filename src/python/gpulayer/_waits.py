@@ -6,7 +6,10 @@ import itertools
 import os
 import queue
 import threading
-from typing import TYPE_CHECKING, Any, ContextManager, Iterable, Iterator, List, Sequence, TypeVar
+import time
+from typing import TYPE_CHECKING, Any, Callable, ContextManager, Iterable, Iterator, List, Sequence, TypeVar
+
+from . import _thread_states
 
 if TYPE_CHECKING:
     from ._futures import JobNumber
@@ -16,16 +19,23 @@ is_nested = "GPL_JOB_ID" in os.environ  # A warm interpreter starts without it, 
 _tokens = itertools.count(1)
 _UNREPORTED = contextlib.nullcontext()
 _lock = threading.RLock()
-_active: dict[int, dict[Any, list[int]]] = {}  # the awaited requests, by token and link
-_closing: list[JobNumber] = []  # actors that end after their queued calls
+_POLL_SECONDS = 0.1
+_active: dict[int, tuple[int | None, list[JobNumber | None]]] = {}  # by token: the blocked thread and the awaited jobs
+_ending: dict[JobNumber, Callable[[], bool]] = {}  # closing actors and generators, and whether each is paused
+_sent: dict[Any, list[int]] = {}  # the requests that each link knows to be awaited
+_is_watching = False
 
 
 def _reset_after_fork() -> None:
-    global _lock, _active, _closing
-    _lock, _active, _closing = threading.RLock(), {}, []
+    global _lock, _active, _ending, _sent, _is_watching
+    _lock, _active, _ending, _sent, _is_watching = threading.RLock(), {}, {}, {}, False
 
 
 os.register_at_fork(after_in_child=_reset_after_fork)
+
+
+def _lacks_arguments(job: JobNumber) -> bool:
+    return job.is_of_method and any(each and each.request for each in job.inputs)
 
 
 def _requests_by_link(jobs: Iterable[JobNumber | None]) -> dict[Any, list[int]]:
@@ -36,40 +46,66 @@ def _requests_by_link(jobs: Iterable[JobNumber | None]) -> dict[Any, list[int]]:
         if job and job not in seen and (request := job.request):
             seen.add(job)
             pending += job.inputs
-            if not (job.is_of_method and any(each and each.request for each in job.inputs)):
+            if not _lacks_arguments(job):
                 by_link.setdefault(request[0], []).append(request[1])
     return by_link
 
 
-def _report(token: int) -> None:
+def _report() -> None:
     """Requires the lock."""
-    _closing[:] = [job for job in _closing if job.request]
-    closing = _requests_by_link(_closing)
-    for link, requests in _active.get(token, {}).items():
-        link.report_wait(token, requests + closing.get(link, []))
+    global _sent
+    jobs: list[JobNumber | None] = []
+    waits = list(_active.values())
+    if waits and _thread_states.is_blocked({thread for thread, _ in waits}):
+        jobs += (job for _, awaited in waits for job in awaited)
+        # A closing actor cannot end before the arguments of its calls are ready.
+        stalled = {job.request for job in jobs if job and _lacks_arguments(job)}
+        jobs += (job for job, is_paused in list(_ending.items()) if not is_paused() and job.request not in stalled)
+    before, _sent = _sent, _requests_by_link(jobs)
+    for link in {*before, *_sent}:
+        if before.get(link) != _sent.get(link):
+            link.report_wait(1, _sent.get(link, []))
+
+
+def _watch() -> None:
+    global _is_watching
+    while True:
+        time.sleep(_POLL_SECONDS)
+        with _lock:
+            _report()
+            if not _active:
+                _is_watching = False
+                return
 
 
 @contextlib.contextmanager
-def _reported(jobs: Iterable[JobNumber | None]) -> Iterator[None]:
-    token, by_link = next(_tokens), _requests_by_link(jobs)
+def _reported(jobs: Iterable[JobNumber | None], thread: int | None) -> Iterator[None]:
+    global _is_watching
+    token = next(_tokens)
     try:
         with _lock:
-            _active[token] = by_link
-            _report(token)
+            _active[token] = thread, list(jobs)
+            if not _is_watching:
+                try:
+                    threading.Thread(target=_watch, name="gpulayer", daemon=True).start()
+                    _is_watching = True
+                except RuntimeError:  # The program is exiting.
+                    _report()
         yield
     finally:
         with _lock:
-            for link in _active.pop(token, ()):
-                link.report_wait(token, [])
+            _active.pop(token, None)
+            if not _active:
+                _report()
 
 
-def note_closing(actors: Iterable[JobNumber | None]) -> None:
-    """Add these to every wait. The cluster would otherwise assume that they never release their resources."""
+def note_ending(jobs: Iterable[JobNumber | None], is_paused: Callable[[], bool] = lambda: False) -> None:
+    """Add these to every wait, unless paused. The cluster otherwise assumes that they keep their resources."""
+    global _ending
     if is_nested:
         with _lock:
-            _closing.extend(filter(None, actors))
-            for token in list(_active):
-                _report(token)
+            _ending = {job: check for job, check in _ending.items() if job.request}
+            _ending.update((job, is_paused) for job in jobs if job)
 
 
 def for_method(actor: JobNumber | None, futures: Sequence[Any]) -> JobNumber | None:
@@ -84,8 +120,13 @@ def for_method(actor: JobNumber | None, futures: Sequence[Any]) -> JobNumber | N
 
 
 def waiting_for(jobs: Iterable[JobNumber | None], timeout: float | None = None) -> ContextManager[None]:
-    """Return a context in which this thread or coroutine is blocked until one of the jobs makes progress."""
-    return _reported(jobs) if is_nested and timeout is None else _UNREPORTED
+    """Return a context in which this thread is blocked until one of the jobs makes progress."""
+    return _reported(jobs, threading.get_ident()) if is_nested and timeout is None else _UNREPORTED
+
+
+def awaiting(job: JobNumber | None) -> ContextManager[None]:
+    """Like `waiting_for`, for a coroutine. Its thread may have other tasks and timers."""
+    return _reported([job], None) if is_nested else _UNREPORTED
 
 
 def get(answers: queue.SimpleQueue[T], jobs: Iterable[JobNumber | None]) -> T:
