@@ -16,7 +16,6 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
 #include "gpl/core/text.h"
-#include "gpl/jobspec/batch_request.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
@@ -30,6 +29,7 @@
 #include "jobspec/grid_request.h"
 #include "jobspec/image_request.h"
 #include "jobspec/job_options.h"
+#include "jobspec/slurm/batch_request.h"
 #include "jobspec/task_request.h"
 
 namespace gpl::jobspec {

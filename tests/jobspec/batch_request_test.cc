@@ -1,4 +1,4 @@
-#include "gpl/jobspec/batch_request.h"
+#include "jobspec/slurm/batch_request.h"
 
 #include <doctest/doctest.h>
 

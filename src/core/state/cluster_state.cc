@@ -16,6 +16,7 @@
 #include "core/state/account_change.h"
 #include "core/state/dependencies.h"
 #include "core/state/notification_jobs.h"
+#include "core/state/run_records.h"
 #include "core/state/service_change.h"
 #include "core/state/state.h"
 #include "core/state/state_change.h"
@@ -610,6 +611,22 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;
   return a.description == b.description || *a.description == *b.description;
+}
+
+const HistoryLimits& ClusterState::history_limits() const { return *state_->counters.history; }
+
+std::string_view ClusterState::package_list(const Submitter& submitter,
+                                            const std::string& digest) const {
+  const auto users = state_->index.package_users.find({submitter, digest});
+  if (users == state_->index.package_users.end()) return {};
+  return (*find_job(*users->second.begin())->packages)->list;
+}
+
+RunRecord ClusterState::run_record(const JobRecord& job) const {
+  RunRecord record;
+  if (*job.packages) record.packages = package_list(job.submitter, (*job.packages)->digest);
+  run_records::collect_setups(*state_, job, record);
+  return record;
 }
 
 }  // namespace gpl

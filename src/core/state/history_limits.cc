@@ -21,6 +21,4 @@ Status apply(State& state, const command::SetHistoryLimits& set, Effect& effect)
   return success();
 }
 
-const HistoryLimits& ClusterState::history_limits() const { return *state_->counters.history; }
-
 }  // namespace gpl

@@ -74,6 +74,10 @@ class SetupCollector {
   std::size_t range_count_ = 0;
 };
 
+}  // namespace
+
+namespace run_records {
+
 void collect_setups(const State& state, const JobRecord& job, RunRecord& record) {
   SetupCollector collector(job, record);
   std::map<TaskId, const PlacedTasks*> running;
@@ -106,10 +110,6 @@ void collect_setups(const State& state, const JobRecord& job, RunRecord& record)
     record.setups.push_back({describe_setup(state, placed), placed.tasks});
   });
 }
-
-}  // namespace
-
-namespace run_records {
 
 std::uint32_t record_setup(State& state, const PlacedTasks& placed) {
   const JobRecord& job = *state.jobs.find(placed.job);
@@ -152,19 +152,5 @@ void index_packages(State& state, const JobRecord& job) {
 }
 
 }  // namespace run_records
-
-std::string_view ClusterState::package_list(const Submitter& submitter,
-                                            const std::string& digest) const {
-  const auto users = state_->index.package_users.find({submitter, digest});
-  if (users == state_->index.package_users.end()) return {};
-  return (*find_job(*users->second.begin())->packages)->list;
-}
-
-RunRecord ClusterState::run_record(const JobRecord& job) const {
-  RunRecord record;
-  if (*job.packages) record.packages = package_list(job.submitter, (*job.packages)->digest);
-  collect_setups(*state_, job, record);
-  return record;
-}
 
 }  // namespace gpl

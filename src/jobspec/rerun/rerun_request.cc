@@ -5,10 +5,10 @@
 
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch_attachment.h"
-#include "gpl/jobspec/batch_request.h"
 #include "gpl/jobspec/job_attachments.h"
 #include "gpl/slurm/batch_directives.h"
 #include "jobspec/rerun/original_files.h"
+#include "jobspec/slurm/batch_request.h"
 
 namespace gpl::jobspec {
 namespace {

@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "gpl/core/text.h"
-#include "gpl/jobspec/batch_request.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/probe/machine.h"
 #include "gpl/slurm/batch_directives.h"
 #include "gpl/slurm/batch_values.h"
 #include "jobspec/slurm/batch_export.h"
+#include "jobspec/slurm/batch_request.h"
 
 namespace gpl::jobspec {
 namespace {

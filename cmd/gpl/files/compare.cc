@@ -3,6 +3,7 @@
 
 #include "commands.h"
 #include "files/jobs_and_runs.h"
+#include "gpl/client/compared_runs.h"
 #include "gpl/client/comparison.h"
 #include "gpl/client/source_diff.h"
 #include "gpl/views/metrics_file.h"
