@@ -170,8 +170,10 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
   std::vector<std::size_t> with_other_encoding;
   for (views::TableRecord& record : table.value().records) {
     if (const std::string problem = problem_of_row(record, axis.names); !problem.empty())
-      return Error{Code::invalid,
-                   prefix + format_line_numbers({record.line}).append(" " + problem)};
+      return Error{Code::invalid, std::string(prefix)
+                                      .append(format_line_numbers({record.line}))
+                                      .append(" ")
+                                      .append(problem)};
     if (std::ranges::any_of(record.fields, [](const views::TableField& field) {
           return field.is_null && field.text.empty();
         }))

@@ -102,7 +102,7 @@ struct StopOptions {
 
 /// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
 /// bytes as the submitter gave them.
-struct JobSpec {
+struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order is the format
   std::vector<std::string> command;      ///< argv; command[0] is looked up on the job's PATH
   std::string name;                      ///< for listings; empty: none
   std::vector<EnvironmentVariable> env;  ///< set in this order, so the last of equal names counts
