@@ -383,7 +383,7 @@ class PackageServer {
         std::ranges::find_if(actor_jobs_, [&](const auto& each) { return each.second != except; });
     return other == actor_jobs_.end()
                ? ""
-               : "this program's actors and streams, such as " + name_of_job(other->first) +
+               : "this program's streams and actors, such as " + name_of_job(other->first) +
                      ", keep their CPUs and GPUs until they end. Call close() on an old handle "
                      "before you replace it";
   }
