@@ -65,5 +65,5 @@ class Ephemeral:
         """Ends the worker, its keeper and its jobs at once, as a power cut would."""
         tree = process_tree(self.process.pid)
         signal_all(tree, signal.SIGSTOP)
-        signal_all(tree, signal.SIGKILL)
+        signal_all(process_tree(self.process.pid), signal.SIGKILL)  # It may have grown before it stopped.
         self.process.wait()

@@ -126,6 +126,9 @@ def test_the_next_worker_deletes_the_directory_of_a_killed_one(site):
     alive = Ephemeral(login, node)
     kept = set(alive.scratch.iterdir())
     Ephemeral(login, node).kill()
+    abandoned, = set(alive.scratch.iterdir()) - kept
+    # A killed process that is still syncing a file keeps the lock.
+    node.command("flock", "--timeout", "30", abandoned / "owner", "true", check=True)
     Ephemeral(login, node).stop()
     assert set(alive.scratch.iterdir()) == kept
 
