@@ -54,7 +54,7 @@ download both arrays with *gpl get* and use *--data DIRECTORY*.
 
 *gpl rerun* takes every job option of *gpl submit*; see *gpl-run*(1). The new job keeps each
 option that you do not name. _COMMAND_ replaces the whole command, unless it consists of job
-numbers, which count as further jobs. The files follow the rules
+numbers or names, which count as further jobs. The files follow the rules
 above, so pass *--as-it-was* to change an option but not the code.
 
 - An option with one value replaces the old value. A flag cannot be turned off.

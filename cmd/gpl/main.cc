@@ -196,6 +196,9 @@ int run_in_cluster(const Command& command, Call& call) {
   call.session = std::move(session).value();
   if (command.needs == Needs::cluster) return command.run(call);
   client::JobScope scope = scope_of(command, call.options);
+  // Names after `--` are jobs too, as in `gpl rerun 11 -- train`.
+  if (!call.command.empty() && client::choose_jobs(*call.session, call.command, scope).ok())
+    for (std::string& word : std::exchange(call.command, {})) words.push_back(std::move(word));
   std::vector<Error> missing;
   if (command.tries_each_job) scope.missing = &missing;
   if (command.needs == Needs::job) {

@@ -184,4 +184,6 @@ def test_numbers_after_dashes_are_still_jobs(peer, run):
     for _ in range(2):
         said(run, "run", "--", "true")
     assert run("rerun", 1, "--", 2).stdout == b"3\n4\n"
-    said(run, "wait", "3-4")
+    said(run, "run", "--name", "train", "--", "true")
+    assert run("rerun", 1, "--", "train").stdout == b"6\n7\n"
+    said(run, "wait", "3-7")
