@@ -999,11 +999,13 @@ If the job edits a file whose committed content is absent, *diff* reports it as 
 if it deletes one, *diff* fails. The content of unmodified files is left out while a
 _.gplignore_ withholds a modified one. Tracked files that were not staged count as unmodified.
 
-If the job is submitted from a subdirectory of the work tree, git acts as if it ran at the top
-level: it reads and prints paths from there. It sees a second copy of the job's tracked files,
-which follows the job's edits, and placeholders for untracked ones. Git commands that write files
-change only that copy; *checkout*, *restore*, *reset* and *stash* say so. The copy also has the
-_.gitignore_ files above the subdirectory, and the modified tracked files outside it. Below a
+If the job is submitted from a subdirectory of the work tree, git sees a second copy of the job's
+tracked files, which follows the job's edits, and placeholders for untracked ones. A wrapper on PATH,
+_.git/mirror/bin/git_, makes paths relative to the current directory. Without it, as in a container or
+after the job resets PATH, git reads and prints paths from the top level, and warns when it compares
+files by path. Git cannot change the job's files: *apply*, *clean*, *mv* and *rm* are refused, and
+*checkout*, *restore*, *reset* and *stash* say that they changed nothing. The copy also has the
+_.gitignore_ files above the subdirectory, _.gitmodules_ if it contains a submodule, and the modified tracked files outside it. Below a
 _.gplignore_, the content of those modified files and of deleted files is not uploaded, and *diff*
 fails.
 

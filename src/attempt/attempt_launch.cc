@@ -15,6 +15,7 @@
 #include "attempt/grid_launch.h"
 #include "attempt/rendezvous_port.h"
 #include "attempt/uv_stand_in.h"
+#include "gpl/artifact/git_copy.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/attempt/job_port.h"
@@ -306,6 +307,19 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
   return tried;
 }
 
+/// On a machine without git, programs must still find that it is missing.
+void use_git_wrapper(const std::string& staged_files, posix::Command& command) {
+  if (!posix::value_in(command.environment, "GPL_GIT_COMMIT")) return;
+  const std::string directory = std::string("/") + artifact::GitCopy::wrapper_directory;
+  if (::access((staged_files + directory).c_str(), F_OK) != 0) return;
+  posix::Command git = command;
+  git.argv = {"git"};
+  if (posix::find_program(git).failure.errno_value != 0) return;
+  for (std::string& variable : command.environment)
+    if (variable.starts_with("PATH="))
+      variable.insert(variable.find('=') + 1, command.working_folder + directory + ":");
+}
+
 /// Turns a script's name and arguments into the command that calls gang::be_batch_script.
 void wrap_batch_script(const BatchScript& batch, const std::string& work_folder,
                        std::vector<std::string>& words) {
@@ -458,7 +472,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     if (line.value().empty() && *spec.skips_empty_lines) words = {"/bin/sh", "-c", ":"};
     source.line = std::move(line).value();
   }
-  return posix::Command{std::move(words), job_environment(source), folder, 0, account};
+  posix::Command command{std::move(words), job_environment(source), folder, 0, account};
+  if (!*job.requirement.image) use_git_wrapper(staged_files, command);
+  return command;
 }
 
 std::vector<std::string> job_environment(const EnvironmentSource& source) {

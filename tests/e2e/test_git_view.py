@@ -55,8 +55,35 @@ def test_a_job_in_a_subdirectory_sees_its_own_edits(run, peer, project, where):
         seen.append(ok(run, "run", *where, "--", "sh", "-ec", script, cwd=run.work / "d"))
         assert seen[-1] == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
     assert ["dirty" in text for text in seen] == [False, True, True, True, True]
-    done = run("run", *where, "--", "git", "checkout", "d/e/f", cwd=run.work / "d")
-    assert done.returncode == 1 and b"git did not change the job's files" in done.stderr
+    for command in ("checkout e/f", "rm g", "clean -fd"):
+        done = run("run", *where, "--", "git", *command.split(), cwd=run.work / "d")
+        assert done.returncode == 1 and b"git did not change the job's files" in done.stderr
+
+
+@pytest.mark.parametrize("where", [[], ["--local"]])
+def test_paths_in_a_subdirectory_are_relative_to_it(run, peer, project, where):
+    project("submodule", "add", str(run.work), "d/lib")
+    run.bash("mkdir d/e; echo text | tee d/e/f d/g d/a", check=True)
+    project("add", ".")
+    project("commit", "-m", "more")
+    script = """exec 2>&1; echo edit | tee g e/f new
+        for path in g a e "$PWD/g" ../a; do git diff --quiet -- "$path"; echo $?; done
+        git status -s; git ls-files; git -C e -c a.b=c diff f; (cd e; git status -s .; git rev-parse --show-prefix)
+        git show HEAD:./g; git submodule status; git -C lib ls-files; git grep edit; git diff --no-index new a
+        git add new; git diff --cached --output=patch; cat patch; git init -q own; touch own/x; git -C own status -s"""
+    done = run("run", *where, "--", "sh", "-c", "echo edit > g; /usr/bin/git diff -- g", cwd=run.work / "d")
+    assert b"reads paths from the top" in done.stderr
+    in_job = ok(run, "run", *where, "--", "sh", "-c", script, cwd=run.work / "d")
+    assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
+
+
+def test_a_function_in_a_subdirectory_lists_its_own_files(run, peer, project):
+    (run.work / "d/main.py").write_text("import gpulayer, subprocess\n"
+                                        "@gpulayer.function\n"
+                                        "def prefix(): return subprocess.getoutput('git rev-parse --show-prefix')\n"
+                                        "print(*[prefix.submit().result() for _ in range(3)])\n")
+    done = run.bash("cd d; PYTHONPATH=$(gpl python --path) /usr/bin/python3 main.py", text=True)
+    assert done.stdout == "d/ d/ d/\n", done.stderr
 
 
 def test_files_that_were_not_staged_or_are_converted_stay_clean(run, project):

@@ -19,6 +19,8 @@ namespace gpl::artifact {
 class GitCopy {
  public:
   static constexpr const char* sign = ".git/gpl";  ///< a file that no other repository has
+  /// Exists only in the copy of a subdirectory, and belongs on the job's PATH.
+  static constexpr const char* wrapper_directory = ".git/mirror/bin";
 
   struct Head {
     std::string commit;  ///< "": there is none, and nothing was added

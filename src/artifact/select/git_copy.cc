@@ -373,10 +373,11 @@ class GitCopyMaker {
     write(".git/mirror/untracked", untracked);
     write(".git/mirror/prefix", prefix_);
     write(".git/mirror/update", git_mirror_hook);
+    write(std::string(GitCopy::wrapper_directory) + "/git", git_mirror_wrapper, 0755);
     for (const char* hook : {".git/hooks/post-checkout", ".git/hooks/post-index-change"})
       write(hook, git_mirror_write_hook, 0755);
     if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
-    there({"config", "core.fsmonitor", "sh ../mirror/update"});
+    there({"config", "core.fsmonitor", "exec sh ../mirror/update"});
     there({"config", "core.fsmonitorHookVersion", "2"});
     there({"config", "core.worktree", "top"});
   }
@@ -580,7 +581,7 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
   match_index(tree, selection, at, prefix_);
   const std::string index = encode_index(tree.index, tree.commit.size() / 2);
   const Result<std::string> kept =
-      cached_git_directory(cache_folder, "mirror" + key_ + index, [&](const std::string& fresh) {
+      cached_git_directory(cache_folder, "wrapped" + key_ + index, [&](const std::string& fresh) {
         return GitCopyMaker(top_, tree, fresh, prefix_).make(index);
       });
   if (!kept.ok()) return kept.error();

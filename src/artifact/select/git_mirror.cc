@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -32,6 +33,19 @@ if [ "$1" = tracked ] || [ "$1" = untracked ]; then
   exit 0
 fi
 cd ../.. || exit 1
+if [ -z "$GPL_GIT_WRAPPED" ]; then
+  previous=
+  { tr '\0' '\n' < "/proc/$PPID/cmdline" || ps -o args= -p "$PPID" | tr ' ' '\n'; } 2> /dev/null |
+    while IFS= read -r word; do
+      case $previous:$word in
+        :* | -C:*) false ;;
+        --:*) ;;
+        *) [ -e "$word" ] ;;
+      esac && echo "gpl: this git reads paths from the top of the repository." \
+        "For paths in the job's directory, run $PWD/.git/mirror/bin/git" >&2 && break
+      previous=$word
+    done
+fi
 mirror=.git/top/$(cat .git/mirror/prefix)
 export mirror LC_ALL=C GIT_INDEX_FILE=.git/mirror/index
 update() {
@@ -52,6 +66,75 @@ const std::string_view git_mirror_write_hook = R"sh(#!/bin/sh
 echo "gpl: git did not change the job's files, because the job was submitted from a subdirectory." \
   "Submit it from the top of the repository" >&2
 exit 1
+)sh";
+
+const std::string_view git_mirror_wrapper = R"sh(#!/bin/sh
+job=$(CDPATH= cd -P "${0%/*}/../../.." && pwd) || exit 128
+rest=$PATH:
+while git=${rest%%:*}/git; [ ! -f "$git" ] || [ ! -x "$git" ] || [ -z "${git##*/.git/mirror/bin/git}" ]; do
+  rest=${rest#*:}
+  [ -n "$rest" ] || { echo "git: command not found" >&2; exit 127; }
+done
+export GPL_GIT_WRAPPED=1
+[ -z "$GIT_DIR$GIT_WORK_TREE" ] || exec "$git" "$@"
+
+# Find the command and its directory. Anything that concerns other files runs unchanged.
+here=. command= option= writes=1
+for word; do
+  case $command:$option:$word in
+    :-C:/*) here=$word option= ;;
+    :-C:*) here=$here/$word option= ;;
+    :-c:*) option= ;;
+    ::-[Cc]) option=$word ;;
+    ::--git-dir* | ::--work-tree* | *::--no-index | rev-parse::--show-cdup) exec "$git" "$@" ;;
+    ::-*) ;;
+    ::*) command=$word ;;
+    diff::"$job" | diff::"$job"/*) ;;
+    diff::/*) exec "$git" "$@" ;;
+    *::--cached | *::--check | *::--stat | *::--numstat | *::--dry-run | *::-n* | *::-[dfx]*n*) writes= ;;
+  esac
+done
+case $command in
+  add | apply | blame | cat-file | check-attr | check-ignore | checkout | clean | commit | diff | diff-* | grep | log | \
+    ls-files | ls-tree | mv | reset | restore | rev-list | rev-parse | rm | shortlog | show | stash | status | submodule) ;;
+  *) unset GPL_GIT_WRAPPED; exec "$git" "$@" ;;
+esac
+here=$(cd -P "$here" 2> /dev/null && pwd) && [ "${here#"$job/.git/"}" = "$here" ] &&
+  [ "$("$git" -C "$here" rev-parse --absolute-git-dir 2> /dev/null)" -ef "$job/.git" ] || exec "$git" "$@"
+case $writes$command in 1apply | 1clean | 1mv | 1rm) exec "$job/.git/hooks/post-checkout" ;; esac
+
+mirror=$job/.git/top/$(cat "$job/.git/mirror/prefix")
+below=${here#"$job"}/ below=${below#/}
+cd "$job" || exit 128
+# Replaces the placeholders of untracked files with their content.
+copy_untracked() {
+  GIT_INDEX_FILE=.git/mirror/index "$git" --git-dir=.git --work-tree=. -c core.fsmonitor= ls-files -z --others "$@" |
+    tee -a .git/mirror/tracked | mirror=$mirror xargs -0 sh .git/mirror/update tracked
+}
+seen= paths=
+for word; do
+  shift
+  case $seen:$option:$word in
+    :-C:*) option=; continue ;;
+    ::-C) option=-C; continue ;;
+    ::"$command") seen=1 ;;
+    1::--output=[!/]*) word=--output=$here/${word#*=} ;;
+    1::--output) option=$word ;;
+    1:--output:*) option=; [ -z "${word##/*}" ] || word=$here/$word ;;
+    1::-*) ;;
+    1::*)
+      path=./$below$word paths=1
+      case $word/ in "$job"/.git/*) ;; "$job"/*) path=.${word#"$job"} word=$mirror$path ;; esac
+      case $command in
+        add) copy_untracked --exclude-standard -- "$path" ;;
+        apply | blame | commit | grep) [ ! -f "$path" ] || copy_untracked -- "$path" ;;
+      esac 2> /dev/null ;;
+  esac
+  set -- "$@" "$word"
+done
+case $command$paths:$* in add:*-A* | add:*--all* | grep*:*--untracked*) copy_untracked --exclude-standard ;; esac
+mkdir -p "$mirror$below" && cd "$mirror$below" || exit 128
+GIT_DIR=$job/.git exec "$git" "$@"
 )sh";
 
 std::vector<IndexEntry> index_below(const std::vector<IndexEntry>& index, std::string_view prefix) {
@@ -78,6 +161,9 @@ void add_mirrored_files(const std::vector<IndexEntry>& index, const std::string&
       entries.emplace_back(directory).path = parent;
     entries.push_back(std::move(file));
   };
+  const bool has_submodule = std::ranges::any_of(index, [&](const IndexEntry& entry) {
+    return (entry.mode & S_IFMT) == submodule_mode && entry.path.starts_with(prefix);
+  });
   for (const IndexEntry& entry : index) {
     const std::string path(entry.path);
     const std::size_t name = path.rfind('/') + 1;
@@ -87,8 +173,9 @@ void add_mirrored_files(const std::vector<IndexEntry>& index, const std::string&
     else if ((entry.mode & S_IFMT) == submodule_mode && !entry.is_assumed_unchanged &&
              path.starts_with(prefix))
       add(directory, path);
-    else if (entry.path.substr(name) == ".gitignore" && name < prefix.size() &&
-             prefix.starts_with(entry.path.substr(0, name)) &&
+    else if ((entry.path.substr(name) == ".gitignore" ||
+              (has_submodule && path == ".gitmodules")) &&
+             name < prefix.size() && prefix.starts_with(entry.path.substr(0, name)) &&
              ::lstat((top + path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
       add(entry_of(path, status), path);
   }

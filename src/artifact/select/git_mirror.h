@@ -16,11 +16,14 @@ namespace gpl::artifact {
 extern const std::string_view git_mirror_hook;
 /// The hook that reports a checkout, which changes only the mirror.
 extern const std::string_view git_mirror_write_hook;
+/// The job's `git`. It runs commands that take paths in the mirror of the current directory. The
+/// monitor hook warns if git is given a path without it.
+extern const std::string_view git_mirror_wrapper;
 
 /// Returns the entries below `prefix`, with paths relative to it.
 std::vector<IndexEntry> index_below(const std::vector<IndexEntry>& index, std::string_view prefix);
 
-/// Adds the job's unmodified tracked files and the ignore files above them to `.git/top`.
+/// Adds the job's unmodified tracked files and git's own files above them to `.git/top`.
 void add_mirrored_files(const std::vector<IndexEntry>& index, const std::string& top,
                         const std::string& prefix, std::vector<Entry>& entries);
 

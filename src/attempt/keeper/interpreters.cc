@@ -123,7 +123,7 @@ struct Interpreters::Interpreter {
     for (std::string& variable : launch.command.environment) {
       if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
       if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + folder.work_path();
-      if (!variable.starts_with("PYTHONPATH=")) continue;
+      if (!variable.starts_with("PYTHONPATH=") && !variable.starts_with("PATH=")) continue;
       for (std::size_t at = 0; (at = variable.find(first_path + "/", at)) != variable.npos;
            at += folder.work_path().size())
         variable.replace(at, first_path.size(), folder.work_path());
