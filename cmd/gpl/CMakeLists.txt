@@ -3,7 +3,7 @@ list(REMOVE_ITEM sources "${CMAKE_CURRENT_SOURCE_DIR}/main.cc")
 # The commands are a library, so that tests can call them.
 add_library(gpl_cmd STATIC ${sources})
 target_include_directories(gpl_cmd PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-target_link_libraries(gpl_cmd PUBLIC gpl_bridge gpl_dev gpl_doctor gpl_jobspec gpl_startup gpl_web)
+target_link_libraries(gpl_cmd PUBLIC gpl_bridge gpl_dev gpl_doctor gpl_jobspec gpl_slurm_commands gpl_startup gpl_web)
 
 function(gpl_program target directory)
   add_executable(${target} main.cc)

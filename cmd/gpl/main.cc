@@ -10,6 +10,7 @@
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/slurm_commands/dispatch.h"
 #include "help.h"
 
 namespace gpl::cmd {
@@ -272,5 +273,7 @@ int main(int argc, char** argv) {
   gpl::posix::initialize_process(argc, argv);
   const unsigned closed_stdio = gpl::posix::open_missing_stdio();
   if (const auto code = gpl::cmd::run_for_launcher(argv[0], {argv + 1, argv + argc})) return *code;
+  if (const auto code = gpl::slurm_commands::run_by_name(argv[0], {argv + 1, argv + argc}))
+    return *code;
   return gpl::cmd::dispatch({argv + 1, argv + argc}, closed_stdio);
 }

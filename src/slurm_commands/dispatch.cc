@@ -1,0 +1,17 @@
+#include "gpl/slurm_commands/dispatch.h"
+
+#include <map>
+
+#include "slurm_commands/commands.h"
+
+namespace gpl::slurm_commands {
+
+std::optional<int> run_by_name(std::string_view program,
+                               const std::vector<std::string>& arguments) {
+  const std::map<std::string_view, int (*)(const std::vector<std::string>&)> commands = {};
+  const auto command = commands.find(program.substr(program.rfind('/') + 1));
+  if (command == commands.end()) return std::nullopt;
+  return command->second(arguments);
+}
+
+}  // namespace gpl::slurm_commands
