@@ -81,7 +81,8 @@ def test_a_function_in_a_subdirectory_lists_its_own_files(run, peer, project):
     (run.work / "d/main.py").write_text("import gpulayer, subprocess\n"
                                         "@gpulayer.function\n"
                                         "def prefix(): return subprocess.getoutput('git rev-parse --show-prefix')\n"
-                                        "print(*[prefix.submit().result() for _ in range(3)])\n")
+                                        "if __name__ == '__main__':\n"
+                                        "    print(*[prefix.submit().result() for _ in range(3)])\n")
     done = run.bash("cd d; PYTHONPATH=$(gpl python --path) /usr/bin/python3 main.py", text=True)
     assert done.stdout == "d/ d/ d/\n", done.stderr
 
