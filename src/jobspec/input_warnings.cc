@@ -14,6 +14,7 @@
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/slurm/batch_directives.h"
+#include "jobspec/slurm/batch_export.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -80,6 +81,19 @@ void warn_of_script(const std::vector<std::string>& words, const std::string& co
   if (head.substr(0, head.find('\n')).ends_with('\r'))
     warn_once(script + " has Windows (CRLF) line ends, which break its #! line and its commands. " +
               R"(To fix it, run: sed -i 's/\r$//' )" + shell_words({script}));
+}
+
+void warn_of_slurm_variables(const std::vector<std::string>& words, const JobDescription& job) {
+  if (words.empty()) return;
+  const std::string script = script_in(words);
+  const bool is_inline = script.empty() && is_shell(words[program_index(words)]);
+  const std::string code = is_inline ? joined(words, " ") : read_file_head(script);
+  if (code.find('\0') != std::string::npos) return;
+  const std::vector<std::string> unset = unset_slurm_variables(with_included_scripts(code), job);
+  if (unset.empty()) return;
+  warn_once((is_inline ? "the command" : script) + " reads " + in_words(unset) +
+            ", which this job does not get. Pass --env NAME=VALUE, or submit a batch script "
+            "without --; see gpl-sbatch(7)");
 }
 
 void warn_of_ignore_file() {

@@ -271,7 +271,10 @@ Result<JobRequest> read_job_request(const std::string& command,
   if (!defaults.ok()) return defaults.error();
   Result<JobRequest> asked = defaults.value().read_job_with(options);
   if (asked.ok()) record_origins(asked.value(), options, flags, words.empty() ? "" : words.front());
-  if (asked.ok() && !options.has("quiet")) warn_of_script(options.rest, command);
+  if (asked.ok() && !options.has("quiet")) {
+    warn_of_script(options.rest, command);
+    warn_of_slurm_variables(options.rest, asked.value().job);
+  }
   // With a job file, the options include values from --env-file, which must not be printed.
   if (asked.ok() && words.empty())
     asked.value().invocation = invocation_of(command, table, options);

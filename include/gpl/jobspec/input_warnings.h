@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/job.h"
+
 namespace gpl::jobspec {
 
 /// Warns if `text`, the value of `option`, is a number without a unit and below 1 MiB. Such a
@@ -22,6 +24,9 @@ void warn_of_job_name(const std::string& name);
 /// If `words` run a script of this directory, warns about its #SBATCH lines and CRLF line ends.
 /// `command` is "run" or "submit".
 void warn_of_script(const std::vector<std::string>& words, const std::string& command);
+
+/// Warns if the shell code that `words` run reads Slurm variables that `job` will not have.
+void warn_of_slurm_variables(const std::vector<std::string>& words, const JobDescription& job);
 
 /// Warns about rules in ./.gplignore that are written as Windows or shell paths, and match nothing.
 void warn_of_ignore_file();

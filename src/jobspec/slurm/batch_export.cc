@@ -11,6 +11,7 @@
 #include "gpl/jobspec/user_files.h"
 #include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
+#include "gpl/slurm/slurm_variables.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -97,6 +98,26 @@ std::vector<std::string> unset_slurm_variables(std::string_view script,
         std::ranges::count(provided, name.substr(prefix.size())) == 0 &&
         std::ranges::none_of(env, sets_it))
       unset.push_back(name);
+  }
+  return unset;
+}
+
+std::vector<std::string> unset_slurm_variables(std::string_view script, const JobDescription& job) {
+  VariableNames provided(job.spec.secrets.begin(), job.spec.secrets.end());
+  for (const auto& variables : {job.spec.env, slurm::slurm_variables(job, "", "", "")})
+    for (const EnvironmentVariable& each : variables) provided.insert(each.name);
+  const bool is_array = std::holds_alternative<Array>(job.shape);
+  std::vector<std::string> unset;
+  for (const std::string& name : variables_in(script)) {
+    if (!name.starts_with("SLURM") || provided.contains(name) ||
+        (is_array && name.starts_with("SLURM_ARRAY_")))
+      continue;
+    // The script sets it, or has a default for it.
+    const auto follows = [&](std::string_view sign) {
+      return script.find(joined({sign == "=" ? "" : "${", name, std::string(sign)}, "")) !=
+             script.npos;
+    };
+    if (std::ranges::none_of(split("= :- := - + :+", ' '), follows)) unset.push_back(name);
   }
   return unset;
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gpl/cli/option_table.h"
+#include "gpl/core/job.h"
 
 namespace gpl::jobspec {
 
@@ -22,5 +23,7 @@ std::string with_included_scripts(std::string_view script);
 /// Returns the SLURM_* variables that `script` refers to, and that neither gpl nor `env` sets.
 std::vector<std::string> unset_slurm_variables(std::string_view script,
                                                const std::vector<std::string>& env);
+/// Likewise for a script that `job` runs as an ordinary command.
+std::vector<std::string> unset_slurm_variables(std::string_view script, const JobDescription& job);
 
 }  // namespace gpl::jobspec
