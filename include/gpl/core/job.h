@@ -69,6 +69,9 @@ struct BatchScript {
   std::uint32_t tasks = 1;  ///< on all nodes together
   std::uint32_t cpus_per_task = 1;
   std::uint32_t gpus_per_task = 0;  ///< 0: every task sees all GPUs of its node
+  /// The job follows Slurm's conventions, as one from the commands of gpl-slurm(1) does.
+  Since<4, bool> is_in_place = {};
+  Since<4, std::string> input = {};  ///< --input: a file name pattern, like `output`
   friend bool operator==(const BatchScript&, const BatchScript&) = default;
 };
 
@@ -90,6 +93,14 @@ enum class CallFormat : std::uint8_t {
 template <>
 inline constexpr AddedEnumerator<CallFormat> added<CallFormat::streamed> = {4, CallFormat::packed};
 
+/// The processes of a batch script's job that receive a signal.
+enum class SignalTarget : std::uint8_t {
+  usual = 0,  ///< as in any other job
+  batch_shell = 1,
+  steps = 2,  ///< the tasks that srun has started, on all nodes
+  full = 3,   ///< the steps, the batch shell and its children
+};
+
 /// How a job is stopped at its time limit, by preemption and by a hand-back.
 struct StopOptions {
   static constexpr Duration max_grace = seconds(3600);
@@ -97,6 +108,7 @@ struct StopOptions {
   std::optional<Duration> grace;  ///< between SIGTERM and SIGKILL; unset: KeepingTimes::grace
   std::int32_t signal = 0;        ///< is sent before SIGTERM, by its number on Linux; 0: none
   Duration lead;                  ///< between `signal` and SIGTERM
+  SignalTarget target = {};
   friend bool operator==(const StopOptions&, const StopOptions&) = default;
 };
 

@@ -170,6 +170,7 @@ struct SignalTask {
   JobId job;
   TaskId task;
   std::int32_t signal = 0;
+  Since<4, SignalTarget> target = {};
 };
 /// For a job with pass_stdin, in order from offset 0. Answered with InputTaken. What is at an
 /// offset that was taken before is passed over.

@@ -34,6 +34,8 @@ struct NodeSite {
   std::string address;
   std::string interface;
   std::string subnet;
+  /// Set only with BatchScript::is_in_place, by a node that can resolve the names of all nodes.
+  Since<4, std::string> host_name = {};
 };
 
 namespace in_gang {

@@ -125,6 +125,7 @@ struct Follow {
 struct Signal {
   Fence attempt;
   std::int32_t number = 0;
+  Since<4, SignalTarget> target = {};
   friend bool operator==(const Signal&, const Signal&) = default;
 };
 /// For a job with pass_stdin; in order, from offset 0 on. Answered with InputTaken. What is at an
