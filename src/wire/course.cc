@@ -66,6 +66,7 @@ bool Course::is_last(const Answer& answer) const {
                                [](const QueueStatistics&) { return true; },
                                [](const UsageReport&) { return true; },
                                [](const TaskReport&) { return true; },
+                               [](const QueuePage&) { return true; },
                                [](const JobNotes&) { return true; },
                                [](const SecretsAre&) { return true; }},
                     answer);

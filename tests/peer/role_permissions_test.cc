@@ -68,6 +68,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
   source.source = true;
   return {
       {ListJobs{}, "AUXOP"},
+      {AskQueue{}, "AUXOP"},
       {AskCluster{}, "AUXOP"},
       {AskExplanation{}, "AUXOP"},
       {AskMembers{}, "AUXOP"},

@@ -58,6 +58,16 @@ struct WorkerData {
   friend bool operator==(const WorkerData&, const WorkerData&) = default;
 };
 
+/// The values of the Slurm options with these names. They only appear in listings.
+struct BatchLabels {
+  static constexpr std::size_t max_bytes = 1024;  ///< of each
+  std::string partition = {};
+  std::string account = {};
+  std::string qos = {};
+  std::string comment = {};
+  friend bool operator==(const BatchLabels&, const BatchLabels&) = default;
+};
+
 /// The settings of a Slurm batch script that gpl has no options for. The script itself is in the
 /// job's tree. `JobSpec::command` holds its name and arguments.
 struct BatchScript {
@@ -72,6 +82,7 @@ struct BatchScript {
   /// The job follows Slurm's conventions, as one from the commands of gpl-slurm(1) does.
   Since<4, bool> is_in_place = {};
   Since<4, std::string> input = {};  ///< --input: a file name pattern, like `output`
+  Hint<4, BatchLabels> labels = {};
   friend bool operator==(const BatchScript&, const BatchScript&) = default;
 };
 

@@ -22,6 +22,7 @@
 #include "gpl/wire/load_message.h"
 #include "gpl/wire/member_message.h"
 #include "gpl/wire/pool_message.h"
+#include "gpl/wire/queue_message.h"
 #include "gpl/wire/service_message.h"
 #include "gpl/wire/task_message.h"
 #include "gpl/wire/usage_message.h"
@@ -409,7 +410,7 @@ struct Questions
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
                    AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits,
-                   AskTasks> {};
+                   AskTasks, AskQueue> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;
@@ -730,8 +731,8 @@ struct Answers
                    FilePiece, Health, AttemptOver, TreePiece, ChunksAre, JobNotes, Again,
                    SecretsAre, PartsAre, Transfers, DataSets, EnvironmentFound, KeptJobs, Routes,
                    TunnelData, Invited, Members, AuditTrail, TrustedMachines, UsageReport, Pools,
-                   PoolText, ClusterLoad, JobResources, QueueStatistics, HandingOver, TaskReport> {
-};
+                   PoolText, ClusterLoad, JobResources, QueueStatistics, HandingOver, TaskReport,
+                   QueuePage> {};
 using Answer = OneOf<Answers>;
 struct PeerMessage {
   std::uint32_t question = 0;

@@ -49,6 +49,7 @@ struct TaskRow {
   std::optional<Outcome> outcome = {};
   std::optional<Duration> run_time = {};
   TaskMetrics metrics = {};
+  std::optional<Instant> started_at = {};  ///< if a reachable peer has a record of the attempt
 };
 
 }  // namespace gpl::wire

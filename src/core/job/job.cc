@@ -143,6 +143,12 @@ Status validate_batch(const JobSpec& spec) {
     if (holds_nul(*path) || path->size() > JobInput::max_path_bytes)
       return invalid_job("batch script: a path contains a NUL byte or is longer than " +
                          std::to_string(JobInput::max_path_bytes) + " bytes");
+  const BatchLabels& labels = *batch->labels;
+  for (const std::string* label :
+       {&labels.partition, &labels.account, &labels.qos, &labels.comment})
+    if (label->size() > BatchLabels::max_bytes)
+      return invalid_job("batch script: a partition, account, QOS or comment is longer than " +
+                         std::to_string(BatchLabels::max_bytes) + " bytes");
   if (batch->tasks == 0 || batch->cpus_per_task == 0 ||
       std::max({batch->tasks, batch->cpus_per_task, batch->gpus_per_task}) > BatchScript::max_tasks)
     return invalid_job("batch script: task and CPU counts must be between 1 and " +
@@ -572,7 +578,9 @@ JobDescription abridged(const JobDescription& job) {
   row.spec.time_limit = job.spec.time_limit;
   row.spec.secrets = job.spec.secrets;
   if (job.spec.calls) row.spec.calls.emplace();
-  if (job.spec.batch->has_value()) row.spec.batch->emplace();
+  if (const BatchScript* batch = job.spec.batch->get())
+    row.spec.batch->emplace().labels =
+        BatchLabels{batch->labels->partition, batch->labels->account};
   row.spec.has_long_command = job.spec.has_long_command;
   row.spec.port = job.spec.port;
   row.requirement.data = job.requirement.data;

@@ -95,6 +95,10 @@ wire::JobSummary summarise_here(const StatusContext& context, const ClusterState
 /// The result caches user names, so keep it for one request only.
 UserOf displayed_user_of(const StatusContext& context);
 
+// queue_answer.cc: the listing behind Slurm's commands.
+void list_queue(const StatusContext& context, ClientSession& session, const OpenQuestion& question,
+                wire::AskQueue& request);
+
 // load_answer.cc and statistics_answer.cc: measurements.
 void report_load(const LoadContext& context, ClientSession& session, const OpenQuestion& question,
                  const wire::AskLoad& asked);

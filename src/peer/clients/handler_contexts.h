@@ -193,6 +193,7 @@ struct ForgetContext {
 
 struct StatusContext {
   const LocalPeer& local;
+  ClusterEvents& events;
   PeerNames& names;
   Mesh& mesh;
   ReplicatedState& replicated;

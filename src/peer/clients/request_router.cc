@@ -87,6 +87,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                       deletion_},
       status_context_{
           local,
+          cluster.events(),
           cluster.names(),
           cluster.mesh(),
           cluster.replicated(),
@@ -245,6 +246,7 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
             forget_files(forget_context_, session, question, asked);
           },
           [&](wire::ListJobs& asked) { list_jobs(status_context_, session, question, asked); },
+          [&](wire::AskQueue& asked) { list_queue(status_context_, session, question, asked); },
           [&](const wire::AskJobNotes& asked) {
             tell_notes(status_context_, session, question, asked);
           },

@@ -29,7 +29,7 @@ unsigned audience_of(const T& request) {
   using namespace wire;
   if constexpr (is_one_of<T, Hello, Taken, SignalExec, TunnelData>)
     return ~0U;  // they only continue a request
-  else if constexpr (is_one_of<T, ListJobs, AskCluster, AskExplanation, AskMembers,
+  else if constexpr (is_one_of<T, ListJobs, AskQueue, AskCluster, AskExplanation, AskMembers,
                                AskTrustedMachines, AskUsage, AskPools, AskStatistics>)
     return audience::members;
   else if constexpr (is_one_of<T, AskLoad, AskResources>)

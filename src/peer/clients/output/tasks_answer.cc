@@ -118,7 +118,7 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
       if (!request_.tasks.contains(fence.task)) continue;
       const LocalAttempt& attempt = *context().attempts.find(fence);
       if (attempt.running || attempt.run_time)
-        report.value().rows.push_back({fence, true, {}, attempt.run_time});
+        report.value().rows.push_back({fence, true, {}, attempt.run_time, {}, attempt.started_at});
     }
     if (session().caller().is_peer) return answer(std::move(report).value());
     reports_.emplace(context().local.identity.peer, std::move(report).value());
@@ -136,6 +136,7 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
         if (!seen.is_running || at == rows_.end() || at->second.attempt != seen.attempt) continue;
         at->second.is_running = !at->second.outcome;
         if (seen.run_time) at->second.run_time = seen.run_time;
+        if (seen.started_at) at->second.started_at = seen.started_at;
       }
     if (!request_.metrics.empty())
       select_metrics(query(*state, *job), request_.metrics, reports_, rows_);

@@ -1,0 +1,130 @@
+// The handler of AskQueue.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "gpl/posix/clock.h"
+#include "peer/clients/answers.h"
+#include "peer/clients/status/queue_listing.h"
+
+namespace gpl::peer {
+namespace {
+
+/// Responds once this peer has applied everything that the leader had in its log after the request
+/// arrived. A lease renewal serves as Raft's read index.
+class QueueAnswer : public AnsweringWith<StatusContext> {
+ public:
+  QueueAnswer(ClientSession& session, OpenQuestion question, const StatusContext& context,
+              wire::AskQueue request)
+      : AnsweringWith(session, std::move(question), context),
+        request_(std::move(request)),
+        renewal_{++renewals, context.local.loop.now(), newest_feature_level} {}
+
+  void begin() override {
+    context().events.lease_renewed.subscribe(ticket(), [this](const Renewed& response) {
+      if (read_index_ || response.asked.asker != renewal_.asker ||
+          response.unconfirmed > max_unconfirmed)
+        return;
+      read_index_ = response;
+      timer_ = context().local.loop.after({}, guarded([this] { poll(); }));
+    });
+    poll();
+  }
+
+ private:
+  /// Half of the election timeout: no other peer can have been elected meanwhile.
+  static constexpr Duration max_unconfirmed = milliseconds(500);
+  /// Shorter than the 10 seconds after which Parsl abandons a command.
+  static constexpr Duration timeout = seconds(8);
+  static inline std::uint64_t renewals = 0;
+
+  void poll() {
+    const ClusterState* state = session().state_for(question());
+    if (state == nullptr) return;
+    Consensus& consensus = context().replicated.consensus();
+    if (read_index_ && read_index_->epoch == state->epoch() &&
+        consensus.applied() >= read_index_->last)
+      return respond(*state);
+    if (context().local.loop.now() - renewal_.asked_at > timeout)
+      return refuse(Error{Code::io,
+                          "the cluster's leader has not confirmed that this peer's list of jobs "
+                          "is current. See 'gpl peers'"});
+    timer_ = context().local.loop.after(milliseconds(read_index_ ? 2 : 100),
+                                        guarded([this] { poll(); }));
+    if (!read_index_) consensus.ask(renewal_);
+  }
+
+  void respond(const ClusterState& state) {
+    page_ = queue_page(
+        state, request_, [this](PeerId peer) { return context().names.of(peer); },
+        posix::wall_clock());
+    const UserOf user_of = displayed_user_of(context());
+    const Submitter caller = session().submitter();
+    const bool shares_key = !caller.client.empty() && caller.person->empty();
+    const auto without_host = [](const std::string& user) {
+      return user.substr(0, user.find('@'));
+    };
+    std::vector<JobId> abridged_jobs;
+    for (wire::QueueJob& entry : page_.jobs) {
+      const JobRecord& job = *state.find_job(entry.id);
+      entry.user = without_host(user_of(job));
+      entry.is_own =
+          is_own(job, caller) && (!shares_key || entry.user == without_host(session().user_name()));
+      if (!request_.details) continue;
+      if (job.is_abridged) {
+        abridged_jobs.push_back(job.id);
+        continue;
+      }
+      entry.details = details_of(job, *job.description);
+      entry.details->blocked_by = state.blocked_by(job.id);
+    }
+    if (abridged_jobs.empty()) return answer(std::move(page_));
+    read_descriptions(abridged_jobs, [this](const JobHistory::Descriptions& whole) {
+      for (wire::QueueJob& entry : page_.jobs) {
+        const JobRecord* job = context().replicated.known_job(entry.id);
+        if (job == nullptr || !whole.contains(entry.id)) continue;
+        entry.details = details_of(*job, whole.at(entry.id));
+        entry.priority = whole.at(entry.id).priority;
+      }
+      answer(std::move(page_));
+    });
+  }
+
+  wire::QueueDetails details_of(const JobRecord& job, const JobDescription& description) const {
+    wire::QueueDetails details;
+    details.cpus = static_cast<std::uint32_t>(description.requirement.cpus.value_or(1));
+    details.memory_bytes = description.requirement.memory_bytes.value_or(0);
+    details.gpus = static_cast<std::uint32_t>(description.requirement.gpus);
+    details.command = shortened(description.spec.command);
+    if (session().has_every_right() || is_own(job, session().submitter())) {
+      details.directory = description.spec.folder;
+      details.batch = *description.spec.batch;
+    } else if (const BatchScript* batch = description.spec.batch->get()) {
+      details.batch.emplace().tasks = batch->tasks;
+      details.batch->cpus_per_task = batch->cpus_per_task;
+      details.batch->labels->qos = batch->labels->qos;
+    }
+    return details;
+  }
+
+  wire::AskQueue request_;
+  Renew renewal_;
+  std::optional<Renewed> read_index_;
+  wire::QueuePage page_;
+  posix::Timer timer_;
+};
+
+}  // namespace
+
+void list_queue(const StatusContext& context, ClientSession& session, const OpenQuestion& question,
+                wire::AskQueue& request) {
+  if (request.jobs.size() > wire::AskQueue::max_jobs || !std::ranges::is_sorted(request.jobs) ||
+      request.from.task.value > last_task)
+    return session.refuse(question,
+                          Error{Code::invalid, "a listing takes a valid cursor and at most " +
+                                                   std::to_string(wire::AskQueue::max_jobs) +
+                                                   " job numbers in ascending order"});
+  session.work_on<QueueAnswer>(question, context, std::move(request));
+}
+
+}  // namespace gpl::peer
