@@ -36,9 +36,12 @@ struct TimedOut {
   Hint<4, Duration> gpu_idle_limit = {};  ///< set if that limit ended it
   friend bool operator==(const TimedOut&, const TimedOut&) = default;
 };
+enum class RequeueRequest : std::uint8_t { none = 0, requeue = 1, requeue_and_hold = 2 };
 /// A person ended it.
 struct Cancelled {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or never ran
+  /// The attempt's own request. It is never part of a task's final outcome.
+  Hint<4, RequeueRequest> requeue = {};
   friend bool operator==(const Cancelled&, const Cancelled&) = default;
 };
 /// The command never ran.
@@ -64,6 +67,13 @@ using Outcome = std::variant<Exited, Signalled, TimedOut, Cancelled, FailedToSta
 std::string_view name_of(const Outcome& outcome);
 /// What it is when a person ended it: Cancelled, by the signal that the outcome tells of.
 Cancelled cancelled_by(const Outcome& outcome);
+inline RequeueRequest requeue_request_of(const Outcome& outcome) {
+  const auto* stopped = std::get_if<Cancelled>(&outcome);
+  return stopped != nullptr ? *stopped->requeue : RequeueRequest::none;
+}
+inline bool requests_requeue(const Outcome& outcome) {
+  return requeue_request_of(outcome) != RequeueRequest::none;
+}
 /// Whether a command that ended so was begun: then there is output of it, even if none.
 bool has_begun(const Outcome& outcome);
 /// Code::invalid for one that no process can have: an exit code over 255, say.

@@ -160,6 +160,7 @@ struct JobRecord {
   Hint<4, Boxed<PackageRecord>> packages = {};
   /// A nested call for which its caller is waiting without a timeout.
   Hint<4, bool> is_awaited = {};
+  Hint<4, bool> is_deferred = {};  ///< it waits for BatchScript::begin: see command::BeginJobs
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.
@@ -240,6 +241,8 @@ struct PlacedTasks {
   /// Its position in JobRecord::setups, from 1. 0: it has not started, or has no GPUs and no
   /// environment of the worker. A position beyond the end is unknown.
   Hint<4, std::uint32_t> setup = {};
+  /// Those of `cancelled` that are queued again when they have stopped: command::Requeue.
+  Hint<4, std::vector<TaskRange>> requeued = {};
 
   PlacingName slot_name() const { return {name.epoch, slot.is_default() ? name.attempt : *slot}; }
   Fence attempt_at(TaskId task) const { return {name.epoch, name.attempt, task}; }
@@ -464,6 +467,8 @@ class ClusterState {
   std::uint64_t placings_left(JobId id) const;
   /// When the first of its tasks that wait may be placed: in the past, mostly.
   std::optional<Instant> ready_at(JobId id) const;
+  /// The earliest begin time of a deferred job.
+  std::optional<Instant> next_begin_time() const;
   /// The services that have not ended, by name. During an update, a name has several versions.
   const std::set<std::pair<std::string, JobId>>& services() const;
 

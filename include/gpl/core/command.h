@@ -347,6 +347,26 @@ struct SetHistoryLimits {
   friend bool operator==(const SetHistoryLimits&, const SetHistoryLimits&) = default;
 };
 
+/// Stops the assigned tasks of a batch script, or all nodes of its gang. They are queued again
+/// however they exit, without using a retry. A later Cancel overrides this. Refused if none of the
+/// tasks is assigned.
+struct Requeue {
+  static constexpr FeatureLevel added_in = 4;
+  JobId job;
+  std::optional<TaskRange> tasks;  ///< unset: all
+  bool holds = false;              ///< also acts like Hold
+  Instant at;
+  friend bool operator==(const Requeue&, const Requeue&) = default;
+};
+
+/// Unblocks the first `max_jobs` jobs whose begin time is not after `at`. The leader proposes it.
+struct BeginJobs {
+  static constexpr FeatureLevel added_in = 4;
+  std::uint32_t max_jobs = 1000;
+  Instant at;
+  friend bool operator==(const BeginJobs&, const BeginJobs&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -369,7 +389,8 @@ struct Commands
                    command::SetReadiness, command::ReplaceReplicas, command::Wake,
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
                    command::RecordAction, command::ChangePool, command::PlaceAhead,
-                   command::SetGpuIdleness, command::SetHistoryLimits> {};
+                   command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue,
+                   command::BeginJobs> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

@@ -68,6 +68,13 @@ struct BatchLabels {
   friend bool operator==(const BatchLabels&, const BatchLabels&) = default;
 };
 
+/// Whether a batch script may be stopped and queued again under its job number.
+enum class RequeuePolicy : std::uint8_t {
+  unsupported = 0,  ///< the client, the cluster or the keeper is older than level 4
+  allowed = 1,
+  refused = 2,  ///< --no-requeue
+};
+
 /// The settings of a Slurm batch script that gpl has no options for. The script itself is in the
 /// job's tree. `JobSpec::command` holds its name and arguments.
 struct BatchScript {
@@ -83,6 +90,13 @@ struct BatchScript {
   Since<4, bool> is_in_place = {};
   Since<4, std::string> input = {};  ///< --input: a file name pattern, like `output`
   Hint<4, BatchLabels> labels = {};
+  Hint<4, RequeuePolicy> requeue = {};
+  Since<4, std::optional<Instant>> begin = {};  ///< --begin, by the leader's clock
+  /// It depends on the end of its owner's earlier jobs with the same name.
+  Since<4, bool> is_singleton = {};
+  /// Identifies JobSpec::folder on the submitter's machine. A machine on which that path is another
+  /// directory refuses the job. See probe/directory_identity.h.
+  Since<4, std::string> shared_directory = {};
   friend bool operator==(const BatchScript&, const BatchScript&) = default;
 };
 
@@ -171,6 +185,17 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
 inline std::span<const WorkerData> worker_data_of(const JobSpec& spec) {
   if (!*spec.worker_data) return {};
   return **spec.worker_data;
+}
+
+inline bool needs_shared_directory(const JobSpec& spec) {
+  return *spec.batch && !(*spec.batch)->shared_directory->empty();
+}
+/// Whether the job tries machines in turn until one has its files.
+inline bool needs_files_on_worker(const JobSpec& spec) {
+  return !worker_data_of(spec).empty() || needs_shared_directory(spec);
+}
+inline std::optional<Instant> begin_time_of(const JobSpec& spec) {
+  return *spec.batch ? *(*spec.batch)->begin : std::nullopt;
 }
 
 /// Whether a path in a job's directory holds return values, which are not the user's own files.
@@ -319,9 +344,12 @@ enum class After : std::uint8_t {
   /// Each task waits for the success of the task with its number (Slurm's aftercorr). A task
   /// without such a counterpart waits for the success of the whole job.
   each = 3,
+  start = 4,  ///< the other job has started or ended (Slurm's after)
 };
 template <>
 inline constexpr AddedEnumerator<After> added<After::each> = {3, After::ok};
+template <>
+inline constexpr AddedEnumerator<After> added<After::start> = {4, After::any};
 
 struct Dependency {
   JobId job;

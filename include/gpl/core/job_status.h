@@ -36,12 +36,19 @@ enum class JobReason {
   pool,          ///< it waits for a pool to start a worker
   gpu_idle,      ///< its GPUs have been idle for longer than its GPU idle limit
   environment,   ///< its environment is being built from a lock file
+  begin_time,    ///< its --begin has not come
+  requeued,      ///< it is stopping in order to be queued again
 };
 template <>
 inline constexpr AddedEnumerator<JobReason> added<JobReason::gpu_idle> = {4, JobReason::none, true};
 template <>
 inline constexpr AddedEnumerator<JobReason> added<JobReason::environment> = {
     4, JobReason::resources, true};
+template <>
+inline constexpr AddedEnumerator<JobReason> added<JobReason::begin_time> = {4, JobReason::none,
+                                                                            true};
+template <>
+inline constexpr AddedEnumerator<JobReason> added<JobReason::requeued> = {4, JobReason::none, true};
 
 enum class CheckpointState {
   disabled,  ///< the job has no --checkpoint

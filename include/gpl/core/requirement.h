@@ -76,6 +76,14 @@ struct Avoidance {
   friend bool operator==(const Avoidance&, const Avoidance&) = default;
 };
 
+/// The machines that a batch script names. Unknown names have no effect.
+struct HostSelection {
+  static constexpr std::size_t max_bytes = 16384;  ///< of all names, with a separator for each
+  std::vector<std::string> excluded = {};          ///< --exclude
+  std::vector<std::string> allowed = {};           ///< --nodelist; empty: all
+  friend bool operator==(const HostSelection&, const HostSelection&) = default;
+};
+
 /// What a job asks of the peer that runs it.
 struct Requirement {
   static constexpr std::size_t max_excluded = 64;
@@ -105,6 +113,9 @@ struct Requirement {
   /// Set only in the scheduler's own copy. A submitted requirement that has it is invalid.
   Hint<4, Boxed<Avoidance>> avoid = {};
   Since<4, Boxed<LockedEnvironment>> locked = {};
+  /// A hint, because gpl 0.2.0 runs a script with --exclude. The client warns if it is left out.
+  Hint<4, Boxed<HostSelection>> hosts = {};
+  Since<4, bool> is_exclusive = {};  ///< it takes all CPUs of a machine that has at least `cpus`
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

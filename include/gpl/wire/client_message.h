@@ -398,6 +398,14 @@ struct SetHistoryLimits {
   std::optional<std::uint64_t> jobs;
 };
 
+/// See command::Requeue. Answered with Done or Refused.
+struct RequeueJob {
+  static constexpr FeatureLevel added_in = 4;
+  JobId job;
+  std::optional<TaskRange> tasks = {};
+  bool holds = false;
+};
+
 struct Questions
     : Alternatives<Hello, AskChunks, PutChunks, PutManifest, CommitTree, SubmitJob, Follow, Taken,
                    WaitFor, ListJobs, AskCluster, AskExplanation, CancelJob, HoldJob, ReleaseJob,
@@ -410,7 +418,7 @@ struct Questions
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
                    AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits,
-                   AskTasks, AskQueue> {};
+                   AskTasks, AskQueue, RequeueJob> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;

@@ -119,6 +119,9 @@ std::string after_words(const std::vector<Dependency>& after) {
       case After::fail:
         words += " fails";
         break;
+      case After::start:
+        words += " starts";
+        break;
       case After::each:
         words += " succeeds, task by task";
         break;

@@ -566,7 +566,7 @@ Status validate_gpu_idle_limit(Duration limit) {
 
 JobDescription abridged(const JobDescription& job) {
   static_assert(
-      job_field_count == 72,
+      job_field_count == 74,
       "a job has a new field. Decide whether abridged() keeps it for an ended job, "
       "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
       "notification_for() in notification_jobs.cc and build_for() in build_jobs.cc pass it on");

@@ -91,6 +91,9 @@ std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
       case After::fail:
         parts.push_back(name + " fails");
         break;
+      case After::start:
+        parts.push_back(name + " starts");
+        break;
       case After::each:
         parts.push_back("the matching tasks of " + name + " succeed");
         break;

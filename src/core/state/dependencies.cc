@@ -56,6 +56,7 @@ bool is_satisfied(const State& state, const Dependency& dependency, const JobRec
     case After::ok:
     case After::each:
       return job.failed_count == 0;
+    case After::start:
     case After::any:
       return true;
     case After::fail:

@@ -142,9 +142,10 @@ void put_tasks(std::vector<TaskRange>& ranges, TaskRange range);
 struct StateIndex {
   std::map<RequestId, JobId> requests;
   std::set<QueuePlace> placeable;
-  PersonalQueues queues;               ///< the same jobs, by person
-  std::set<QueuePlace> off_the_queue;  ///< held, blocked, or a notification
-  std::set<JobId> notifications;       ///< those that wait for a peer
+  PersonalQueues queues;                         ///< the same jobs, by person
+  std::set<QueuePlace> off_the_queue;            ///< held, blocked, or a notification
+  std::set<JobId> notifications;                 ///< those that wait for a peer
+  std::set<std::pair<Instant, JobId>> deferred;  ///< by begin time
   std::uint64_t peer_changes = 0;
   std::uint64_t queue_entries = 0;
   std::deque<QueuePlace> latest_entries;  ///< into `placeable`, oldest first

@@ -124,6 +124,8 @@ Status apply(State& state, const command::PlaceGang& place, Effect& effect);
 Status apply(State& state, const command::PlaceAhead& place, Effect& effect);
 Status apply(State& state, const command::SetGpuIdleness& set, Effect& effect);
 Status apply(State& state, const command::SetHistoryLimits& set, Effect& effect);
+Status apply(State& state, const command::Requeue& requeue, Effect& effect);
+Status apply(State& state, const command::BeginJobs& begin, Effect& effect);
 Status apply(State& state, const command::Start& start, Effect& effect);
 Status apply(State& state, const command::Report& report, Effect& effect);
 Status apply(State& state, const command::Cancel& cancel, Effect& effect);

@@ -56,7 +56,9 @@ bool replaces_software(const Requirement& old, const cli::ParsedOptions& changes
 /// `needs` has what the options alone describe.
 void merge_requirement(Requirement& needs, const Requirement& old,
                        const cli::ParsedOptions& changes) {
-  static_assert(member_count<Requirement> == 21, "decide whether a rerun keeps the new field");
+  static_assert(member_count<Requirement> == 23, "decide whether a rerun keeps the new field");
+  needs.is_exclusive = old.is_exclusive;
+  if (!changes.has("on")) needs.hosts = old.hosts;
   if (!needs.cpus) needs.cpus = old.cpus;
   if (!needs.memory_bytes) needs.memory_bytes = old.memory_bytes;
   if (!changes.has("platform")) needs.platform = old.platform;

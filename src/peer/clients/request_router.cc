@@ -205,6 +205,9 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](const wire::CancelJob& asked) {
             change(asked.job, command::Cancel{asked.job, asked.tasks, now()});
           },
+          [&](const wire::RequeueJob& asked) {
+            change(asked.job, command::Requeue{asked.job, asked.tasks, asked.holds, now()});
+          },
           [&](const wire::HoldJob& asked) {
             change(asked.job, command::Hold{asked.job, now()});
           },

@@ -75,6 +75,7 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
                                         : "data " + hex_of_bytes(data.tree.substr(0, 6)));
           },
           [&](const wire::CancelJob& cancel) { return on_job("cancel", cancel.job); },
+          [&](const wire::RequeueJob& requeue) { return on_job("requeue", requeue.job); },
           [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },
           [&](const wire::ReleaseJob& release) { return on_job("release", release.job); },
           [&](const wire::ModifyJob& modify) { return on_job("modify", modify.job); },

@@ -36,9 +36,9 @@ unsigned audience_of(const T& request) {
     return audience::members | audience::worker;
   else if constexpr (is_one_of<T, AskChunks, PutChunks, PutManifest, CommitTree, AskTree,
                                AskTransfers, FindEnvironment, SubmitJob, RerunJob, WithdrawJob,
-                               CancelJob, HoldJob, ReleaseJob, ModifyJob, ForgetJob, Follow,
-                               WaitFor, SignalTask, SendInput, ExecInTask, FetchFile, ForgetFiles,
-                               WatchRoutes, WakeService, AskTasks>)
+                               CancelJob, HoldJob, RequeueJob, ReleaseJob, ModifyJob, ForgetJob,
+                               Follow, WaitFor, SignalTask, SendInput, ExecInTask, FetchFile,
+                               ForgetFiles, WatchRoutes, WakeService, AskTasks>)
     return audience::users;
   else if constexpr (is_one_of<T, AskResults>)
     return audience::users | audience::worker;

@@ -1,0 +1,71 @@
+// The state machine's rule for command::Requeue.
+#include <vector>
+
+#include "core/state/state_change.h"
+#include "gpl/core/text.h"
+
+namespace gpl {
+
+static Status check_requeue(const JobRecord& job) {
+  const auto refusal = [&](const std::string& reason) {
+    return Error{Code::invalid, name_of_job(job.id) + " cannot be requeued: " + reason};
+  };
+  const BatchScript* batch = job.description->spec.batch->get();
+  if (job.has_ended()) return refusal("it has ended. Submit it again");
+  if (job.cancelled || job.failed_too_often) return refusal("it is being cancelled");
+  if (batch == nullptr || is_service(*job.description)) return refusal("it is not a batch script");
+  if (job.description->spec.pass_stdin) return refusal("its input cannot be repeated");
+  if (*batch->requeue == RequeuePolicy::refused) return refusal("it has --no-requeue");
+  if (*batch->requeue == RequeuePolicy::unsupported)
+    return refusal("it was submitted by or to a gpl older than 0.3.0");
+  if (job.gang && job.under_way_count > 0 && job.gang->failure &&
+      std::holds_alternative<Lost>(*job.gang->failure))
+    return refusal("one of its nodes was lost, and may still be running");
+  return success();
+}
+
+/// Leaves out tasks that a user has cancelled. The nodes of a gang also cancel each other.
+static std::vector<StateChange::Part> parts_to_requeue(const State& state, const JobRecord& job,
+                                                       TaskRange among) {
+  std::vector<StateChange::Part> parts;
+  for_each_of(state.index.by_job, job.id, [&](AttemptId id) {
+    const PlacedTasks& placed = *state.placed.find(id);
+    std::vector<TaskRange> tasks = placed.tasks;
+    if (!job.gang) {
+      for (const TaskRange& range : placed.cancelled) take_tasks(tasks, range);
+      for (const TaskRange& range : *placed.requeued) put_tasks(tasks, range);
+      tasks = common_tasks(tasks, among);
+    }
+    for (const TaskRange& range : tasks) parts.push_back({id, range});
+  });
+  return parts;
+}
+
+Status apply(State& state, const command::Requeue& requeue, Effect& effect) {
+  const JobRecord* job = state.jobs.find(requeue.job);
+  if (job == nullptr) return no_such_job(requeue.job);
+  if (Status allowed = check_requeue(*job); !allowed.ok()) return allowed;
+  const TaskRange among = requeue.tasks.value_or(tasks_of(job->description->shape));
+  if (among.first > among.last)
+    return Error{Code::invalid, "invalid task range: the last task is lower than the first"};
+  const std::vector<StateChange::Part> parts = parts_to_requeue(state, *job, among);
+  if (parts.empty())
+    return Error{Code::invalid,
+                 name_of_job(job->id) + " cannot be requeued: " +
+                     (requeue.tasks ? "none of these tasks is running" : "it is not running")};
+  StateChange change(state, effect.applied, requeue.at);
+  if (job->gang) {
+    GangTry& gang = *change.write_job(requeue.job).gang;
+    gang.failure = Cancelled{0, RequeueRequest::requeue};
+    gang.was_refused = true;
+  }
+  for (const auto& [id, tasks] : parts) {
+    PlacedTasks& placed = state.placed.write(id);
+    put_tasks(placed.cancelled, tasks);
+    put_tasks(*placed.requeued, tasks);
+  }
+  if (requeue.holds) change.hold(requeue.job, true);
+  return success();
+}
+
+}  // namespace gpl
