@@ -183,6 +183,9 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 *python*
 	Install the Python package *gpulayer*(3). See *gpl-python*(1).
 
+*slurm*
+	Install *sbatch*, *squeue* and other Slurm commands. See *gpl-slurm*(1).
+
 *completion*
 	Print a tab-completion script for a shell. See *gpl-completion*(1).
 
@@ -372,6 +375,9 @@ Batch script
 
 Secrets of a cluster job
 	65,536 bytes for all names and values together.
+
+Variables of a job from *sbatch* or *srun*
+	1 MiB together.
 
 Excluded machines (*--exclude*)
 	64 per job, with names of up to 253 bytes.

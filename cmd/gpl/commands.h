@@ -30,6 +30,7 @@ enum class Takes {
   data_word,    ///< ls, rm, pin
   key_word,     ///< show, new, set, derive and a role
   pool_word,    ///< an action, then an engine or a pool
+  slurm_word,   ///< an action, then a directory
   member,
   ssh_hosts,
   refused_word,  ///< none, and the command reports one without repeating it
@@ -82,7 +83,7 @@ struct Command {
 std::span<const Command* const> commands();
 
 extern const Command invite_command, join_command, members_command, revoke_command, pool_command;
-extern const Command ls_command, init_command, service_step_command;
+extern const Command ls_command, init_command, slurm_command, service_step_command;
 extern const Command docker_command, container_init_command;
 extern const Command dev_command, session_process_command;
 extern const Command ssh_relay_command, web_command, metrics_command, compare_command;

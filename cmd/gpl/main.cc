@@ -60,6 +60,7 @@ constexpr const Command* command_table[] = {
     &coordinator_command, &peers_command, &pool_command, &leave_command, &key_command,
     &invite_command, &join_command, &members_command, &revoke_command, &usage_command,
     &quota_command, &doctor_command, &devices_command, &match_command, &python_command,
+    &slurm_command,
     &completion_command, &wal_command, &keeper_command, &helper_command, &complete_command,
     &node_command, &terminal_command, &batch_command, &build_environment_command,
     &ssh_relay_command, &docker_command, &container_init_command, &service_step_command,

@@ -15,6 +15,8 @@
 
 namespace gpl::engine {
 
+bool is_in_slurm_allocation() { return is_in_slurm_job(probe::own_environment()); }
+
 Result<config::Lending> restrict_to_allocation(config::Lending lending) {
   const Variables environment = probe::own_environment();
   limit_cpus_and_memory(environment, probe::host_facts(probe::SystemRoot("")), lending);

@@ -11,8 +11,23 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
+#include "gpl/slurm/command_links.h"
 
 namespace gpl::engine {
+namespace {
+
+/// Skips the links of `gpl slurm install`. Returns false if the PATH has only such a link.
+bool select_real_slurm(posix::Command& command) {
+  std::string& program = command.argv.front();
+  if (std::ranges::count(slurm::command_names, program) == 0) return true;
+  command.environment.push_back(std::string(slurm::real_slurm_variable) + "=1");
+  if (!slurm::is_link_to_gpl(posix::find_program(command).path)) return true;
+  program =
+      slurm::find_real_command(program, posix::value_in(command.environment, "PATH").value_or(""));
+  return !program.empty();
+}
+
+}  // namespace
 
 ToolResult run_engine_tool(std::vector<std::string> argv, const std::atomic<bool>* is_stopping,
                            std::string_view input, Duration timeout) {
@@ -21,9 +36,13 @@ ToolResult run_engine_tool(std::vector<std::string> argv, const std::atomic<bool
   constexpr std::size_t max_message_bytes = 2000;
   constexpr int check_interval_ms = 50;
   const std::string name = argv.front();
-  posix::ToolRun run(
-      {std::move(argv), tool_environment(probe::own_environment()), probe::working_folder()},
-      input);
+  posix::Command command{std::move(argv), tool_environment(probe::own_environment()),
+                         probe::working_folder()};
+  if (!select_real_slurm(command))
+    return {Ending::not_started, "",
+            "cannot run " + name + " on " + probe::host_name() +
+                ": it is only a link to gpl. Start the peer with Slurm's " + name + " on its PATH"};
+  posix::ToolRun run(command, input);
   if (run.failure() != 0)
     return {Ending::not_started, "",
             "cannot run " + name + " on " + probe::host_name() + ": " +

@@ -18,7 +18,15 @@ bool matches_any(std::string_view globs, std::string_view name) {
 }  // namespace
 
 bool is_in_slurm_job(const Variables& environment) {
-  return !posix::value_in(environment, "SLURM_JOB_ID").value_or("").empty();
+  const auto value = [&](const char* name) {
+    return posix::value_in(environment, name).value_or("");
+  };
+  // A real sbatch inside a gpl job passes gpl's variables on, but its job has another number.
+  const std::string job(value("GPL_JOB_ID"));
+  const auto task = number_in<std::uint64_t>(value("SLURM_ARRAY_TASK_ID"));
+  const std::string own =
+      task ? std::to_string(number_in<std::uint64_t>(job).value_or(0) * 1'000'000 + *task) : job;
+  return !value("SLURM_JOB_ID").empty() && (job.empty() || value("SLURM_JOB_ID") != own);
 }
 
 bool is_allocation_variable(std::string_view name) {

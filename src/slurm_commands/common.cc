@@ -2,10 +2,14 @@
 
 #include <unistd.h>
 
+#include <cstdlib>
+#include <utility>
+
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
+#include "gpl/slurm/command_links.h"
 
 namespace gpl::slurm_commands {
 
@@ -22,6 +26,12 @@ int fail(std::string_view program, std::string_view message, int exit_code) {
 int print_version() { return cli::print("slurm 22.05.8\n"); }
 
 Result<std::unique_ptr<client::Session>> connect_to_cluster() {
+  if (std::getenv(slurm::real_slurm_variable) != nullptr)
+    return Error{Code::unsupported, "this command is a link to gpl, and a pool needs a real Slurm"};
+  // A job has its submitter's variables, which need not lead to the cluster from this machine.
+  for (const auto& [of_worker, name] : {std::pair("GPL_XDG_CONFIG_HOME", "XDG_CONFIG_HOME"),
+                                        std::pair("GPL_XDG_STATE_HOME", "XDG_STATE_HOME")})
+    if (const char* directory = std::getenv(of_worker)) ::setenv(name, directory, 1);
   static const client::Voice quiet(true);
   cli::ParsedOptions options;
   options.values["no-default"] = {"all"};

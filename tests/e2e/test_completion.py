@@ -13,7 +13,7 @@ import pytest
 from conftest import eventually
 
 COMMANDS = {"run", "submit", "call", "map", "status", "top", "explain", "wait", "logs", "attach", "cancel", "hold", "release",
-            "serve", "forward", "usage", "quota", "pool", "web", "metrics", "compare",
+            "serve", "forward", "usage", "quota", "pool", "web", "metrics", "compare", "slurm",
             "modify", "exec", "rsh", "rerun", "get", "ls", "forget", "history", "data", "worker", "coordinator", "peers", "leave", "key", "doctor", "devices", "match",
             "python", "completion", "wal", "invite", "join", "members", "revoke", "init", "dev"}
 BASH_COMPLETION = pathlib.Path("/usr/share/bash-completion/bash_completion")

@@ -15,7 +15,7 @@ PAGES = [
     "gpl-forget.1", "gpl-ls.1",
     "gpl-data.1", "gpl-doctor.1", "gpl-exec.1", "gpl-explain.1", "gpl-get.1", "gpl-history.1", "gpl-hold.1",
     "gpl-job.5", "gpl-key.1", "gpl-leave.1", "gpl-logs.1", "gpl-match.1", "gpl-peers.1", "gpl-protocol.7",
-    "gpl-sbatch.7", "gpl-serve.1", "gpl-forward.1", "gpl-usage.1", "gpl-quota.1", "gpl-pool.1",
+    "gpl-sbatch.7", "gpl-slurm.1", "gpl-serve.1", "gpl-forward.1", "gpl-usage.1", "gpl-quota.1", "gpl-pool.1",
     "gpl-web.1", "gpl-metrics.1", "gpl-compare.1",
     "gpl-release.1", "gpl-rerun.1", "gpl-run.1", "gpl-status.1", "gpl-submit.1", "gpl-wait.1",
     "gpl-wal.1", "gpl-wal.5", "gpl-worker.1", "gpl.1", "gpl.toml.5",

@@ -5,6 +5,7 @@
 #include "gpl/attempt/isolation.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/config/system_worker.h"
+#include "gpl/engine/allocation.h"
 #include "gpl/helper/root_helper.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/privileges.h"
@@ -132,7 +133,7 @@ std::string coordinator_fault(const ParsedOptions& options) { return action_faul
 std::string worker_fault(const ParsedOptions& options) {
   for (const std::string name : {"ticket-file", "time-limit", "idle-timeout", "scratch-dir"})
     if (options.has(name) && !options.has("ephemeral")) return "--" + name + " needs --ephemeral";
-  if (options.has("ephemeral") && options.has("detach") && std::getenv("SLURM_JOB_ID") != nullptr)
+  if (options.has("ephemeral") && options.has("detach") && engine::is_in_slurm_allocation())
     return "--detach would let the Slurm job end before its worker. Use 'exec gpl worker "
            "--ephemeral', or '&' and 'wait'";
   return action_fault(options, true);

@@ -329,6 +329,8 @@ void add_words(Candidates& to, Takes takes, Words before) {
       if (before.empty()) return to.add_all({"add", "list", "logs", "pause", "resume", "remove"});
       if (before.size() > 1 || before.back() == "list") return;
       return before.back() == "add" ? to.add_all({"slurm", "kubernetes"}) : add_pools(to);
+    case Takes::slurm_word:
+      return before.empty() ? to.add_all({"install", "uninstall"}) : to.ask_shell("folders");
     case Takes::member:
       return add_members(to);
     case Takes::shell:

@@ -9,6 +9,9 @@
 /// The allocation in which this process runs. Call these functions before any thread starts.
 namespace gpl::engine {
 
+/// Whether a real Slurm started this process. A job from gpl's own sbatch does not count.
+bool is_in_slurm_allocation();
+
 /// Reduces the resources to offer to those that were allocated.
 Result<config::Lending> restrict_to_allocation(config::Lending lending);
 
