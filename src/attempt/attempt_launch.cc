@@ -21,6 +21,7 @@
 #include "gpl/attempt/job_port.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/job_environment.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -187,11 +188,24 @@ std::string with_staged_copies(std::string_view search_path, std::string_view co
   return joined(entries, ":");
 }
 
-void add_function_variables(const std::string& calls, bool is_isolated,
-                            std::vector<EnvironmentVariable>& variables) {
-  variables.push_back({"GPL_CALLS", hex_of_bytes(calls)});
+/// An isolated job runs under another account than its submitter, so it keeps that account's home.
+Status add_secret(const wire::Secret& secret, bool is_isolated,
+                  std::vector<EnvironmentVariable>& variables) {
+  if (secret.name != environment_secret) {
+    variables.push_back({secret.name, secret.value});
+    return success();
+  }
+  Result<std::vector<EnvironmentVariable>> unpacked = unpack_environment(secret.value);
+  if (!unpacked.ok()) return unpacked.error();
+  for (EnvironmentVariable& each : unpacked.value())
+    if (!is_isolated || (each.name != "HOME" && !each.name.starts_with("XDG_")))
+      variables.push_back(std::move(each));
+  return success();
+}
+
+/// Nested calls and Slurm's commands find this machine's peer through these variables.
+void add_worker_directories(bool is_isolated, std::vector<EnvironmentVariable>& variables) {
   if (is_isolated) return;  // it finds the system worker like any user
-  // By which a call within the call finds this machine's peer.
   const char* home = std::getenv("HOME");
   for (const auto& [name, usual] :
        {std::pair("XDG_CONFIG_HOME", "/.config"), std::pair("XDG_STATE_HOME", "/.local/state")})
@@ -425,7 +439,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
             apply_grid_values(*grid, order.fence.task, staged_files, words, source.asked);
         !applied.ok())
       return applied.error();
-  for (const wire::Secret& secret : secrets) source.asked.push_back({secret.name, secret.value});
+  for (const wire::Secret& secret : secrets)
+    if (Status added = add_secret(secret, account.has_value(), source.asked); !added.ok())
+      return added.error();
   static const probe::User user = probe::current_user();
   source.user = account ? probe::User{account->uid, account->name, account->home, "/bin/sh"} : user;
   source.temp_folder = temp_folder;
@@ -453,8 +469,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     const Result<std::string> package = python::package_site(site.options.state_folder);
     if (!package.ok()) return package.error();
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
-    add_function_variables(*spec.calls, account.has_value(), source.asked);
+    source.asked.push_back({"GPL_CALLS", hex_of_bytes(*spec.calls)});
   }
+  if (spec.calls || *spec.batch) add_worker_directories(account.has_value(), source.asked);
   if (*spec.is_session) {
     words = {posix::own_program(), "__dev", "host", spec.name};
     source.asked.push_back({"GPL_SESSION", temp_folder + "/session"});

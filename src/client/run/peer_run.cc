@@ -441,7 +441,8 @@ void Attendance::interrupt(int number) {
     cancel_on_submit_ = number;
     return;
   }
-  if (attachment_.array || attachment_.targets.of_gang || attachment_.is_retried) {
+  if (attachment_.array || attachment_.targets.of_gang || attachment_.is_retried ||
+      attachment_.cancels_on_interrupt) {
     exit_instead_ = 128 + number;
     return cancel();
   }

@@ -7,6 +7,7 @@
 
 #include "gpl/auth/key.h"
 #include "gpl/core/id.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/keeper_message.h"
@@ -15,6 +16,12 @@ namespace gpl::peer {
 
 /// Of one job, names included.
 inline constexpr std::size_t most_secret_bytes = std::size_t{64} * 1024;
+
+/// The limit for these secrets. The variables of a job from sbatch have their own allowance.
+inline std::size_t max_bytes_of(const std::vector<wire::Secret>& secrets) {
+  const bool has_environment = !secrets.empty() && secrets.back().name == environment_secret;
+  return most_secret_bytes + (has_environment ? max_packed_environment_bytes : 0);
+}
 
 /// The values of jobs' secrets, outside of the log, from a job's submit to its end, on the peer
 /// that took the submit and on a second holder: STATE/secrets/REQUEST, mode 0600, by the request

@@ -204,9 +204,9 @@ void JobTrees::keep_copy(const wire::KeepCopy& asked, const std::function<void(S
   std::size_t secret_bytes = 0;
   for (const wire::Secret& secret : asked.secrets)
     secret_bytes += secret.name.size() + secret.value.size();
-  if (secret_bytes > most_secret_bytes)
+  if (secret_bytes > max_bytes_of(asked.secrets))
     return told(Error{Code::too_large, "the job's secrets are too large: the limit is " +
-                                           std::to_string(most_secret_bytes / 1024) +
+                                           std::to_string(max_bytes_of(asked.secrets) / 1024) +
                                            " KiB in total"});
   if (asked.secrets.empty()) return keep_trees(asked, told);
   deps_.pool.ask(

@@ -27,15 +27,18 @@ Status check_secrets(const wire::SubmitJob& asked) {
   std::size_t bytes = 0;
   for (const wire::Secret& secret : asked.secrets) {
     names.insert(secret.name);
+    if (secret.name == environment_secret)
+      if (const auto variables = unpack_environment(secret.value); !variables.ok())
+        return variables.error();
     bytes += secret.name.size() + secret.value.size();
   }
   const auto& wanted = asked.job.spec.secrets;
   if (names != std::set<std::string>(wanted.begin(), wanted.end()))
     return Error{Code::invalid, "the secret values do not match the job's --secret names"};
-  if (bytes > most_secret_bytes)
+  if (bytes > max_bytes_of(asked.secrets))
     return Error{Code::too_large, "the job's secrets are too large: " + format_file_size(bytes) +
-                                      " (the limit is " + format_file_size(most_secret_bytes) +
-                                      ")"};
+                                      " (the limit is " +
+                                      format_file_size(max_bytes_of(asked.secrets)) + ")"};
   return success();
 }
 
