@@ -21,15 +21,16 @@ constexpr std::string_view site_options =
 constexpr std::string_view other_options =
     "array= begin= chdir= container= cpus-per-gpu= cpus-per-task= deadline= dependency= error= "
     "exact exclusive export= export-file= gid= gpus= gpus-per-node= gpus-per-socket= "
-    "gpus-per-task= gres= hold input= job-name= jobid= kill-on-bad-exit label mem= mem-per-cpu= "
+    "gpus-per-task= gres= help hold input= job-name= jobid= kill-on-bad-exit label mem= "
+    "mem-per-cpu= "
     "mem-per-gpu= mpi= multi-prog nodes= ntasks= ntasks-per-gpu= ntasks-per-node= open-mode= "
     "output= overcommit overlap pty signal= tasks-per-node= test-only time= uid= unbuffered "
-    "workdir= wrap=";
+    "usage version workdir= wrap=";
 constexpr std::string_view short_options =
     "Aaccount aarray Bextra-node-info bbegin Cconstraint ccpus-per-task Dchdir ddependency eerror "
-    "Ggpus Hhold iinput Jjob-name Kkill-on-bad-exit kno-kill Llicenses llabel Mclusters "
+    "Ggpus Hhold hhelp iinput Jjob-name Kkill-on-bad-exit kno-kill Llicenses llabel Mclusters "
     "mdistribution Nnodes nntasks Oovercommit ooutput ppartition Qquiet qqos Score-spec "
-    "soversubscribe ttime uunbuffered vverbose Wwait wnodelist xexclude";
+    "soversubscribe ttime uunbuffered Vversion vverbose Wwait wnodelist xexclude";
 
 std::string_view without_equals(std::string_view entry) { return entry.substr(0, entry.find('=')); }
 

@@ -1,5 +1,6 @@
 #include "commands.h"
 #include "gpl/client/text_table.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/jobspec/rerun_filter.h"
 #include "gpl/jobspec/rerun_order.h"
 #include "gpl/jobspec/rerun_request.h"
@@ -102,6 +103,10 @@ struct RerunChanges {
 Result<JobId> submit_one_rerun(Call& call, const jobspec::Rerun& again, const RerunChanges& changes,
                                const client::Voice& voice) {
   const auto rejected = [](const Error& error) { return Error{Code::unsupported, error.message}; };
+  if (again.job.description &&
+      std::ranges::count(again.job.description->spec.secrets, environment_secret) > 0)
+    return Error{Code::unsupported,
+                 "its variables are not kept. Submit it again with sbatch or srun"};
   if (changes.empty() && !again.uses_current_files) {
     const Result<JobId> job = jobspec::submit_unchanged(*call.session, again, call.voice);
     return job.ok() ? job : rejected(job.error());

@@ -153,7 +153,7 @@ Status validate_batch(const JobSpec& spec) {
       std::max({batch->tasks, batch->cpus_per_task, batch->gpus_per_task}) > BatchScript::max_tasks)
     return invalid_job("batch script: task and CPU counts must be between 1 and " +
                        std::to_string(BatchScript::max_tasks));
-  if (spec.terminal || spec.calls)
+  if ((spec.terminal && !*batch->is_in_place) || spec.calls)
     return invalid_job("a batch script cannot be combined with --tty or a function call");
   return success();
 }

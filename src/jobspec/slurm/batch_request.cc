@@ -86,4 +86,18 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   return asked;
 }
 
+Result<JobRequest> read_in_place_request(const InPlaceJob& job, std::string& faulty) {
+  Result<BatchOptions> translated = translate_in_place(job, faulty);
+  if (!translated.ok()) return translated.error();
+  BatchOptions& script = translated.value();
+  script.options.rest = job.command;
+  script.options.values["quiet"] = {};
+  Result<JobRequest> asked = read_job(script.options);
+  if (!asked.ok()) return asked;
+  asked.value().job.spec.batch = Boxed<BatchScript>(std::move(script.batch));
+  asked.value().attachments[std::string(attempt::script_path)] = job.script;
+  asked.value().warnings = std::move(script.notes);
+  return asked;
+}
+
 }  // namespace gpl::jobspec

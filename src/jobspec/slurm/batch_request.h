@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/jobspec/in_place_request.h"
 #include "gpl/jobspec/job_request.h"
 
 /// `gpl run` and `gpl submit` with a Slurm batch script: gpl-sbatch(7).
@@ -27,6 +28,9 @@ struct BatchOptions {
 Result<BatchOptions> translate_batch_script(std::string_view text, const std::string& file,
                                             const cli::ParsedOptions& flags,
                                             const std::string& here);
+
+/// Likewise for sbatch and srun. See `read_in_place_request`.
+Result<BatchOptions> translate_in_place(const InPlaceJob& job, std::string& faulty);
 
 /// `given.rest` is the script, followed by more options from `table` or by its arguments.
 Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,

@@ -78,6 +78,12 @@ class BatchTranslation {
   BatchTranslation(const cli::ParsedOptions& flags, const std::string& here)
       : flags_(flags), here_(here) {}
 
+  /// The caller passes the job's variables itself.
+  void follow_slurm_conventions() {
+    result_.batch.is_in_place = true;
+    texts_["export"] = "NONE";
+  }
+
   Status read(const slurm::Option& option) {
     const auto& [name, value] = option;
     for (const auto& [repeated, variable] : repeated_options)
@@ -339,6 +345,20 @@ Result<BatchOptions> translate_batch_script(std::string_view text, const std::st
         file + ", " + format_line_numbers(ignored) +
         ": as in Slurm, #SBATCH is ignored if it is indented or follows a command");
   return result;
+}
+
+Result<BatchOptions> translate_in_place(const InPlaceJob& job, std::string& faulty) {
+  cli::ParsedOptions flags = job.flags;
+  flags.values["no-stage"] = flags.values["no-git"] = {};
+  BatchTranslation translation(flags, job.directory);
+  translation.follow_slurm_conventions();
+  for (const slurm::Option& option : job.options) {
+    if (Status read = translation.read(option); !read.ok()) {
+      faulty = option.name;
+      return read.error();
+    }
+  }
+  return std::move(translation).finish(with_included_scripts(job.script));
 }
 
 }  // namespace gpl::jobspec
