@@ -188,24 +188,24 @@ std::vector<wire::KeeperToPeer> AttemptExec::take_news() { return std::exchange(
 void AttemptExec::take_events() {
   if (gone_) return;
   for (const RunnerEvent& event : runner_.take_events()) {
-    std::visit(Overloaded{[&](const Started& started) { pid_ = started.pid; },
-                          [&](const SpawnFailed& failed) {
-                            outcome_ = failure_of(program_, failed.failure);
-                            gone_ = true;
-                          },
-                          [&](const FirstProcessEnded& ended) {
-                            outcome_ = outcome_of(ended.wait_status);
-                          },
-                          [&](const AllGone& gone) {
-                            if (kill_notice_.empty()) kill_notice_ = gone.kill_notice;
-                            gone_ = true;
-                          },
-                          [&](const LimitExceeded& exceeded) {
-                            kill_notice_ = format_limit_notice(exceeded, enforces_limits_);
-                          },
-                          [](const LeaseExpired&) {},  // only the attempt has a lease
-                          [&](const GuardLost&) { gone_ = true; }},
-               event);
+    std::visit(
+        Overloaded{
+            [&](const Started& started) { pid_ = started.pid; },
+            [&](const SpawnFailed& failed) {
+              outcome_ = failure_of(program_, failed.failure);
+              gone_ = true;
+            },
+            [&](const FirstProcessEnded& ended) { outcome_ = outcome_of(ended.wait_status); },
+            [&](const AllGone& gone) {
+              if (kill_notice_.empty()) kill_notice_ = gone.kill_notice;
+              gone_ = true;
+            },
+            [&](const LimitExceeded& exceeded) {
+              kill_notice_ = format_limit_notice(exceeded, enforces_limits_);
+            },
+            [](RequeueRequest) {}, [](const LeaseExpired&) {},  // only the attempt has a lease
+            [&](const GuardLost&) { gone_ = true; }},
+        event);
   }
   if (runner_.descriptor() < 0 || gone_) {
     link_.cancel();

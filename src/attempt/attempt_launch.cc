@@ -14,6 +14,7 @@
 
 #include "attempt/grid_launch.h"
 #include "attempt/rendezvous_port.h"
+#include "attempt/requeue_policy.h"
 #include "attempt/uv_stand_in.h"
 #include "gpl/artifact/git_copy.h"
 #include "gpl/attempt/attachments.h"
@@ -458,6 +459,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   const std::vector<EnvironmentVariable> of_slurm =
       slurm::slurm_variables(job, offer.name, folder, temp_folder);
   source.asked.insert(source.asked.begin(), of_slurm.begin(), of_slurm.end());
+  std::ranges::move(requeue_variables(order, site, temp_folder), std::back_inserter(source.asked));
   follow_python(order, words.front());
   if (!found.uv_folder.empty()) use_uv_stand_in(found.uv_folder, words, source.asked);
   if (!is_gang(job)) {

@@ -15,6 +15,7 @@
 #include "attempt/isolation/errands.h"
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_view.h"
+#include "attempt/requeue_policy.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/attempt/output_links.h"
@@ -567,6 +568,9 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   launch.checks_folder = order_.description.spec.staging == StagingMode::none;
   for (const WorkerData& data : worker_data_of(order_.description.spec))
     launch.required_paths.push_back(data.path);
+  launch.requeue_path = requeue_path_of(order_, site_, temp_folder_);
+  if (const BatchScript* batch = order_.description.spec.batch->get())
+    launch.shared_directory = *batch->shared_directory;
   launch.outputs = literal_outputs(order_.description.spec);
   if (mounts_) {
     launch.mounts = mounts_->mounts();
@@ -621,6 +625,7 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
             if (limits_.is_enforced) exceeded_ = exceeded;
           },
+          [&](RequeueRequest request) { requeue(now, request); },
           [&](const LeaseExpired&) {
             decided_ = decided_.value_or(
                 Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
@@ -639,6 +644,18 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
             none_is_left(lost.survivors, "its guard process was killed");
           }},
       event);
+}
+
+/// The request replaces the command's outcome and its time limit, but not a loss.
+void AttemptRun::requeue(Moment now, RequeueRequest request) {
+  // The script can log that scontrol has returned, or exit by itself.
+  constexpr Duration terminate_after = milliseconds(200);
+  if (decided_ && std::holds_alternative<Lost>(*decided_)) return;
+  RequeueDecision decision = decide_requeue(order_, request);
+  warnings_.push_back(std::move(decision.notice));
+  decided_ = Cancelled{0, decision.request};
+  if (outcome_) outcome_ = settled(*outcome_);
+  if (!ending_) terminate_at_ = now + terminate_after;
 }
 
 Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
@@ -662,6 +679,17 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
       message += ". No other machine that could run the job has its data";
     return FailedToStart{0, 125, std::move(message)};
   }
+  if (failure.exit_status == unshared_directory)
+    return FailedToStart{
+        0, 125,
+        std::string(is_gang(order_.description) ? "too few machines share"
+                                                : "no machine that could run the job shares") +
+            " the directory " + command_.working_folder + " (on " + site_.offer.name +
+            (isolation_ ? ", as " + isolation_->account.name : "") + ": " +
+            (failure.errno_value == EXDEV ? "another directory has this path"
+                                          : posix::errno_text(failure.errno_value)) +
+            "). Submit from a shared file system, or use 'gpl submit SCRIPT', which copies the "
+            "directory"};
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =
       isolation_ && failure.errno_value == EACCES
@@ -703,7 +731,9 @@ Outcome AttemptRun::settled(const Outcome& how) const {
     return Signalled{SIGKILL, false, exceeded_};
   if (!decided_) return how;
   if (timed_out()) return TimedOut{cancelled_by(how).signal};
-  return std::holds_alternative<Cancelled>(*decided_) ? cancelled_by(how) : *decided_;
+  return std::holds_alternative<Cancelled>(*decided_)
+             ? Cancelled{cancelled_by(how).signal, requeue_request_of(*decided_)}
+             : *decided_;
 }
 
 void AttemptRun::finish(Outcome outcome) {

@@ -19,6 +19,7 @@
 #include "attempt/container_signals.h"
 #include "attempt/limit_watch.h"
 #include "gpl/attempt/output_links.h"
+#include "gpl/attempt/requeue_channel.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -33,6 +34,7 @@
 #include "gpl/posix/signals.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/probe/directory_identity.h"
 
 namespace gpl::attempt {
 namespace {
@@ -146,6 +148,7 @@ class GuardProcess {
     if (phase_ != Phase::running || interrupted_at_ms_)
       report.failure = {ECANCELED, ended_before_start};
     if (report.failure.errno_value == 0 && write_mark(report.failure)) {
+      requeue_.open(launch_.requeue_path);
       ::umask(launch_.umask.value_or(own_umask_) & 0777U);
       limits_ = LimitWatch(launch_.limits, launch_.cpus);
       launch_.command.cgroup = limits_.cgroup();
@@ -165,6 +168,11 @@ class GuardProcess {
 
   posix::SpawnFailure prepare_folders(std::uint32_t& unreadable_paths) {
     const posix::Command& command = launch_.command;
+    if (!launch_.shared_directory.empty())
+      if (const int error =
+              probe::check_directory(command.working_folder, launch_.shared_directory);
+          error != 0)
+        return {error, unshared_directory};
     if (struct stat folder{};
         launch_.checks_folder && ::stat((command.working_folder + "/.").c_str(), &folder) != 0)
       return {errno, unusable_folder};
@@ -187,6 +195,7 @@ class GuardProcess {
 
   /// The keeper has a directory with contents removed, unless the keeper is gone.
   void remove_temp_folder() {
+    requeue_.close();
     if (!temp_folder_lock_.valid()) return;
     temp_folder_lock_.reset();
     if (::rmdir(launch_.temp_folder.c_str()) != 0 && parent_gone_)
@@ -212,6 +221,13 @@ class GuardProcess {
     terminate(std::max<std::int64_t>(kill_at_ms - boot_now_ms(), 0));
   }
 
+  void check_requeue() {
+    GuardReport report;
+    report.kind = GuardReport::Kind::requeue_requested;
+    report.requeue = requeue_.take();
+    if (report.requeue != RequeueRequest::none) reports_.push_back(report);
+  }
+
   void schedule_scan() {
     if (const auto interval = posix::stray_scan_interval())
       scan_at_ms_ = guard_now_ms() + interval->count_ms;
@@ -231,7 +247,9 @@ class GuardProcess {
   /// Whether there may be orders. Until its start is told they wake nobody: a short command is over
   /// by then, and the next one is there.
   bool wait() {
-    pollfd events[] = {{link_.get(), POLLIN, 0}, {children_->descriptor(), POLLIN, 0}};
+    pollfd events[] = {{link_.get(), POLLIN, 0},
+                       {children_->descriptor(), POLLIN, 0},
+                       {requeue_.descriptor(), POLLIN, 0}};
     const bool is_new = !reports_.empty();
     if (parent_gone_ || is_new) events[0].fd = -1;
     constexpr std::int64_t longest_ms = 60'000;
@@ -246,7 +264,8 @@ class GuardProcess {
     if (lease_ms) wait_ms = std::min({wait_ms, *lease_ms, lease_poll_ms});
     const bool waits = lease_ms || deadline_ms_ || limits_.due_at_ms() || !reports_.empty() ||
                        next_ || scan_at_ms_;
-    (void)::poll(events, 2, waits ? static_cast<int>(std::max<std::int64_t>(wait_ms, 0)) : -1);
+    (void)::poll(events, std::size(events),
+                 waits ? static_cast<int>(std::max<std::int64_t>(wait_ms, 0)) : -1);
     if (events[1].revents != 0) children_->take_one();
     return is_new || events[0].revents != 0;
   }
@@ -384,6 +403,7 @@ class GuardProcess {
       schedule_scan();
     }
     check_lease();
+    check_requeue();
     if (const auto exceeded = limits_.poll()) on_limit_exceeded(*exceeded);
     if (first_ended_ || guard_now_ms() >= tell_at_ms_) tell();
     if (!deadline_ms_ || guard_now_ms() < *deadline_ms_) return;
@@ -461,6 +481,7 @@ class GuardProcess {
 
   /// One that had to outrun its attempt has another priority now, and is no good for others.
   void be_over() {
+    check_requeue();
     const bool ends = !stays_ || parent_gone_ || phase_ == Phase::killing;
     phase_ = Phase::over;
     deadline_ms_.reset();
@@ -570,6 +591,7 @@ class GuardProcess {
   std::optional<std::int64_t> scan_at_ms_;  ///< for strays, on a system without subreapers
   std::optional<posix::OomScore> oom_score_;
   LimitWatch limits_;
+  RequeueChannel requeue_;
   posix::Fd temp_folder_lock_;  ///< while Launch::temp_folder exists
   std::uint32_t number_ = 1;    ///< of the attempt
   std::optional<Next> next_;    ///< begins when this one is over

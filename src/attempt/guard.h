@@ -25,6 +25,8 @@ constexpr int no_temp_folder = 123;
 constexpr int ended_before_start = 122;
 /// Likewise: an entry of Launch::required_paths is not readable. The errno is that of the first.
 constexpr int unreadable_path = 121;
+/// Likewise: the working directory is not Launch::shared_directory.
+constexpr int unshared_directory = 120;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
@@ -55,6 +57,7 @@ struct GuardReport {
     returned,  ///< the next attempt: it has not begun
     limit_exceeded,
     lease_expired,
+    requeue_requested,
   };
   Kind kind = Kind::started;
   std::uint32_t attempt = 0;  ///< its number
@@ -65,6 +68,7 @@ struct GuardReport {
   bool ends = false;  ///< with this: it takes no other command
   FirstProcessEnded ended;
   LimitExceeded exceeded;
+  RequeueRequest requeue = RequeueRequest::none;
   std::array<char, 512> kill_notice = {};  ///< see AllGone; ends with a NUL byte
 };
 constexpr std::size_t most_reports_together = 8;

@@ -26,6 +26,8 @@ std::string pack_launch(const Launch& launch) {
   }
   add(command.working_folder);
   add(launch.temp_folder);
+  add(launch.requeue_path);
+  add(launch.shared_directory);
   add(std::to_string(command.view));
   if (command.account) add(std::to_string(command.account->uid));
   return packed;
@@ -45,6 +47,8 @@ void unpack_launch(std::string_view packed, Launch& launch) {
   }
   command.working_folder = next();
   launch.temp_folder = next();
+  launch.requeue_path = next();
+  launch.shared_directory = next();
   command.view = number_in<pid_t>(next()).value_or(0);
   if (!packed.empty())
     command.account = JobAccount{number_in<std::uint32_t>(next()).value_or(UINT32_MAX)};

@@ -274,6 +274,9 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
     case GuardReport::Kind::limit_exceeded:
       events.push_back(report.exceeded);
       break;
+    case GuardReport::Kind::requeue_requested:
+      events.push_back(report.requeue);
+      break;
     case GuardReport::Kind::lease_expired:
       events.push_back(LeaseExpired{});
       break;

@@ -270,6 +270,7 @@ class AttemptRun {
   void follow(AttemptRun& before, Moment until);
   void take_turn(Moment now);
   void begin_anew();
+  void requeue(Moment now, RequeueRequest request);
   void send_warning();
   bool has_killed_ranks() const;
   void leave_link();

@@ -49,6 +49,9 @@ struct Launch {
   std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
   std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first
   std::string temp_folder = {};  ///< the guard creates it, and removes it if it is empty
+  // For a batch script:
+  std::string requeue_path = {};      ///< of its RequeueChannel
+  std::string shared_directory = {};  ///< the identity that the working directory must have
 };
 
 struct Started {
@@ -81,7 +84,7 @@ struct GuardLost {
 struct LeaseExpired {};
 
 using RunnerEvent = std::variant<Started, SpawnFailed, FirstProcessEnded, AllGone, GuardLost,
-                                 LimitExceeded, LeaseExpired>;
+                                 LimitExceeded, LeaseExpired, RequeueRequest>;
 
 /// Runs one attempt: start, signal, end, events. Each call returns at once.
 ///

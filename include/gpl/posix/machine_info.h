@@ -26,6 +26,7 @@ struct KernelFiles {
   std::string release;
   std::string binary_formats;
   std::string nvidia_gpus;
+  std::string own_mounts = {};
 };
 /// Returns nothing on other back ends.
 std::optional<KernelFiles> kernel_files();

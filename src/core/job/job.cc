@@ -149,6 +149,14 @@ Status validate_batch(const JobSpec& spec) {
     if (label->size() > BatchLabels::max_bytes)
       return invalid_job("batch script: a partition, account, QOS or comment is longer than " +
                          std::to_string(BatchLabels::max_bytes) + " bytes");
+  constexpr Instant year_3000{32'503'680'000'000};
+  if (const Instant begin = batch->begin->value_or(Instant{});
+      begin < Instant{} || begin > year_3000)
+    return invalid_job("batch script: the begin time is out of range");
+  if (const std::string& identity = *batch->shared_directory;
+      holds_nul(identity) || identity.size() > 2 * JobInput::max_path_bytes ||
+      (!identity.empty() && spec.staging != StagingMode::none))
+    return invalid_job("batch script: the identity of its directory is invalid");
   if (batch->tasks == 0 || batch->cpus_per_task == 0 ||
       std::max({batch->tasks, batch->cpus_per_task, batch->gpus_per_task}) > BatchScript::max_tasks)
     return invalid_job("batch script: task and CPU counts must be between 1 and " +

@@ -257,6 +257,11 @@ Error invalid_requirement(std::string message) { return Error{Code::invalid, std
 
 Status check_exclusions(const Requirement& requirement) {
   if (*requirement.avoid) return invalid_requirement("only the scheduler can steer a job");
+  if (const HostSelection* hosts = requirement.hosts->get();
+      hosts != nullptr && joined(hosts->excluded, ",").size() + joined(hosts->allowed, ",").size() >
+                              HostSelection::max_bytes)
+    return invalid_requirement("the names of --exclude and --nodelist exceed " +
+                               std::to_string(HostSelection::max_bytes) + " bytes");
   if (requirement.exclude->size() > Requirement::max_excluded)
     return invalid_requirement("--exclude can name at most " +
                                std::to_string(Requirement::max_excluded) +

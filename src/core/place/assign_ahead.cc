@@ -26,7 +26,7 @@ bool allows_assigning_ahead(const JobDescription& job) {
   return (job.on_loss == OnLoss::retry || *job.assigns_ahead) && !is_spread(job) &&
          !*job.preemptible && !job.checkpoint && job.services->empty() && !is_notification(job) &&
          !spec.pass_stdin && !spec.terminal && !*spec.port && !is_actor(spec) &&
-         spec.inputs->empty();
+         spec.inputs->empty() && !*job.requirement.is_exclusive;
 }
 
 bool is_ready(const ClusterState& state, JobId job, Instant now) {

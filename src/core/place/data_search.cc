@@ -18,7 +18,7 @@ std::string peers_without_data(const ClusterState& state, const JobRecord& job) 
   for (const RefusedBy& each : job.refused_by)
     if (const PeerRecord* peer = state.find_peer(each.peer); peer != nullptr && !each.until)
       names.push_back(peer->offer.name);
-  return names.empty() || worker_data_of(job.description->spec).empty() ? "" : in_words(names);
+  return names.empty() || !needs_files_on_worker(job.description->spec) ? "" : in_words(names);
 }
 
 std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRecord& job,
@@ -27,7 +27,7 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
   std::vector<PeerId> peers = state.peers();
   std::erase_if(peers, [&](PeerId id) {
     const PeerOffer& offer = state.find_peer(id)->offer;
-    if (worker_data_of(job.description->spec).empty() &&
+    if (!needs_files_on_worker(job.description->spec) &&
         (state.find_peer(id)->down_at || !offer.closed.empty()))
       return true;
     if (has_refused_permanently(job, id) || state.find_peer(id)->is_given_up ||
@@ -42,7 +42,7 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
 
 bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now) {
   const JobDescription& description = *job.description;
-  if (worker_data_of(description.spec).empty())
+  if (!needs_files_on_worker(description.spec))
     return *description.requirement.locked &&
            possible_data_holders(state, job, now).size() >= least_peers(description.shape);
   // The next worker of a pool would lack the data too.

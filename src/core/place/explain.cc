@@ -139,6 +139,8 @@ std::string never_headline(const Requirement& requirement, const std::vector<Pee
     if (!has(peer, ReasonCode::other_peer)) meant.push_back(&peer);
   }
   const std::string asked = " (" + counted(peers.size(), "peer") + " checked)";
+  if (meant.empty() && *requirement.hosts)
+    return "never: the script's --exclude or --nodelist leaves no peer" + asked;
   if (meant.empty() && !requirement.exclude->empty() && requirement.on.empty())
     return "never: --exclude leaves no peer" + asked;
   if (meant.empty() && !requirement.exclude->empty())

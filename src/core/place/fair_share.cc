@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/place/exclusive_demand.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -51,10 +52,12 @@ Status check_fits_quota(const ClusterState& state, const Submitter& submitter,
     for (const JobRecord* version : active_versions(state, job.spec.name))
       person = person_of(*version);
   const ResourceAmounts caps = state.accounts().quota_of(person).caps;
-  if (*job.preemptible || fits_caps(caps, {}, demand_of(job))) return success();
+  const ResourceAmounts demand = least_demand_of(state, job);
+  if (*job.preemptible || fits_caps(caps, {}, demand)) return success();
   return Error{Code::denied,
                "the job exceeds " + format_person(person) + "'s quota of " +
-                   format_exceeded_cap(caps, {}, demand_of(job)) + ". Request less, " +
+                   format_exceeded_cap(caps, {}, demand) +
+                   (*job.requirement.is_exclusive ? ". Remove --exclusive, " : ". Request less, ") +
                    (is_service(job) || job.spec.pass_stdin ? "" : "pass --preemptible, ") +
                    "or ask an administrator to raise the quota"};
 }
@@ -100,7 +103,7 @@ std::string format_quota_wait(const ClusterState& state, const JobRecord& job) {
   const std::string_view person = person_of(job);
   const ResourceAmounts caps = state.accounts().quota_of(person).caps;
   if (*job.description->preemptible || caps == Quota{}.caps) return "";
-  const ResourceAmounts demand = demand_of(*job.description);
+  const ResourceAmounts demand = least_demand_of(state, *job.description, job.refused_by);
   const ResourceAmounts used = state.accounts().use_of(person).regular;
   const std::string quota = format_person(person) + "'s quota";
   if (!fits_caps(caps, {}, demand))
@@ -110,7 +113,7 @@ std::string format_quota_wait(const ClusterState& state, const JobRecord& job) {
   const auto queue = state.queues().find(queue_of(job));
   if (queue == state.queues().end()) return "";
   const JobRecord& first = *state.find_job(queue->second.begin()->job);
-  const ResourceAmounts ahead = demand_of(*first.description);
+  const ResourceAmounts ahead = least_demand_of(state, *first.description, first.refused_by);
   if (fits_caps(caps, {}, ahead) && !fits_caps(caps, used, ahead) &&
       !fits_caps(caps, used + ahead, demand))
     return "the rest of " + quota + " is reserved for " + name_of_job(first.id);

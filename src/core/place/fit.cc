@@ -45,6 +45,19 @@ void judge_exclusion(const Requirement& requirement, const PeerView& peer,
          .remedies = {{"it is tried again"}}});
 }
 
+void judge_hosts(const HostSelection& hosts, const PeerView& peer, std::vector<Reason>& reasons) {
+  const auto names_peer = [&](const std::string& name) { return is_meant(name, peer); };
+  const bool is_excluded = std::ranges::any_of(hosts.excluded, names_peer);
+  if (!is_excluded && (hosts.allowed.empty() || std::ranges::any_of(hosts.allowed, names_peer)))
+    return;
+  const std::string option = is_excluded ? "exclude" : "nodelist";
+  reasons.push_back({.code = ReasonCode::other_peer,
+                     .text = "excluded by the script's --" + option,
+                     .subject = option,
+                     .has = peer.name,
+                     .remedies = {{"you omit --" + option}}});
+}
+
 void judge_contact(const PeerView& peer, Instant now, std::vector<Reason>& reasons) {
   Reason reason;
   reason.subject = "peer";
@@ -98,25 +111,26 @@ void judge_cpus(const Requirement& requirement, const PeerView& peer, Instant no
                 std::vector<Reason>& reasons, FreeTimes& free_times) {
   const int has = peer.host.cpus;
   const int free = std::max(has - std::max(peer.cpus_held, 0), 0);
-  if (!requirement.cpus || *requirement.cpus <= free) return;
+  const int needed = std::max(requirement.cpus.value_or(0), *requirement.is_exclusive ? has : 0);
+  if (needed <= free) return;
   Reason reason;
-  reason.passes = *requirement.cpus <= has;
+  reason.passes = needed <= has;
   reason.code = reason.passes ? ReasonCode::cpus_held : ReasonCode::cpus;
   reason.subject = "cpus";
-  reason.asked = std::to_string(*requirement.cpus);
+  reason.asked = std::to_string(needed);
   reason.has = has > 0 ? std::to_string(has) : "unknown";
   reason.free = has > 0 ? std::to_string(free) : "unknown";
   reason.text =
-      "CPUs: " + reason.asked + " requested, " +
+      "CPUs: " + reason.asked +
+      (*requirement.is_exclusive && reason.passes ? " needed for --exclusive, " : " requested, ") +
       (reason.passes ? reason.free + " of " + reason.has + " free" : reason.has + " offered");
   if (reason.passes) {
-    const std::int64_t missing = std::int64_t{*requirement.cpus} + peer.cpus_held - has;
+    const std::int64_t missing = std::int64_t{needed} + peer.cpus_held - has;
     const LoadUse use = LoadUse::of_cpus(peer, static_cast<std::uint64_t>(missing));
     reason.holder = use.holders();
     reason.text += use.described(now);
     const std::string ends = use.awaited_ends();
-    const std::string amount =
-        reason.asked + (*requirement.cpus == 1 ? " CPU is" : " CPUs are") + " free";
+    const std::string amount = reason.asked + (needed == 1 ? " CPU is" : " CPUs are") + " free";
     reason.remedies = {{ends.empty() ? amount : ends}};
     free_times.push_back(use.free_by());
   } else if (has == 0) {
@@ -126,7 +140,7 @@ void judge_cpus(const Requirement& requirement, const PeerView& peer, Instant no
     reason.remedies = {{reason.has + (has == 1 ? " CPU is" : " CPUs are") + " enough",
                         "the job requests " + reason.asked,
                         Remedy::effort_of_less(static_cast<std::uint64_t>(std::max(has, 0)),
-                                               static_cast<std::uint64_t>(*requirement.cpus))}};
+                                               static_cast<std::uint64_t>(needed))}};
   }
   reasons.push_back(std::move(reason));
 }
@@ -219,6 +233,7 @@ Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   Fit fit;
   judge_name(requirement, peer, fit.reasons);
   judge_exclusion(requirement, peer, fit.reasons);
+  if (*requirement.hosts) judge_hosts(**requirement.hosts, peer, fit.reasons);
   judge_contact(peer, now, fit.reasons);
   if (!peer.reported_at) return fit;
   Placement placement;

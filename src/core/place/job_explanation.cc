@@ -15,6 +15,7 @@
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/links.h"
 #include "gpl/core/one_of.h"
+#include "gpl/core/requeue.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -61,7 +62,7 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
                                      : "running on " + peer.offer.name + " for " +
                                            format_short(now - placed.begun->at);
     if (!placed.cancelled.empty())
-      text += ", being cancelled";
+      text += is_being_requeued(job, placed) ? ", being requeued" : ", being cancelled";
     else if (const std::string idleness = format_idleness(state, placed); !idleness.empty())
       text += ", " + idleness;
     else if (*placed.is_preempted)
@@ -174,8 +175,10 @@ std::string data_headline(const ClusterState& state, const JobRecord& job, Insta
     const PeerRecord& peer = *state.find_peer(id);
     others.push_back(peer.offer.name + (peer.down_at ? " (unreachable)" : ""));
   }
-  return "waiting: its --worker-data is not on " + lacking +
-         (others.empty() ? "" : ", which leaves " + in_words(others));
+  return (needs_shared_directory(job.description->spec)
+              ? "waiting: its directory is not shared with "
+              : "waiting: its --worker-data is not on ") +
+         lacking + (others.empty() ? "" : ", which leaves " + in_words(others));
 }
 
 void explain_waiting(const ClusterState& state, const JobRecord& job,
@@ -243,6 +246,9 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
   } else if (!state.blocked_by(id).empty()) {
     explanation.verdict = Verdict::blocked;
     explanation.headline = blocked_headline(state, *job);
+  } else if (*job->is_deferred) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + why_it_waits(state, id, now).text;
   } else if (const std::optional<Wait> wait = service_wait(state, *job)) {
     explanation.verdict = Verdict::blocked;
     explanation.headline = (wait->reason == JobReason::idle ? "idle: " : "blocked: ") + wait->text;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "core/place/exclusive_demand.h"
 #include "core/state/state.h"
 #include "gpl/core/fair_share.h"
 
@@ -23,12 +24,23 @@ bool QuotaLedger::allows(const JobRecord& job, const ResourceAmounts& demand) co
   return fits_caps(caps, used, demand);
 }
 
+bool QuotaLedger::allows_least(const JobRecord& job) const {
+  return state_.accounts().quota_of(person_of(job)).caps == Quota{}.caps ||
+         allows(job, least_demand_of(state_, *job.description, job.refused_by));
+}
+
+bool QuotaLedger::allows_machine(const JobRecord& job, PeerId peer) const {
+  return !*job.description->requirement.is_exclusive ||
+         allows(job,
+                exclusive_demand_of(*job.description, state_.find_peer(peer)->offer.host.cpus));
+}
+
 bool QuotaLedger::allows_ignoring_earmarks(const JobRecord& job) const {
   const std::string_view person = person_of(job);
   return *job.description->preemptible ||
          fits_caps(state_.accounts().quota_of(person).caps,
                    state_.accounts().use_of(person).regular + planned_for(person).regular,
-                   demand_of(*job.description));
+                   least_demand_of(state_, *job.description, job.refused_by));
 }
 
 void QuotaLedger::add(const JobRecord& job, const Allocation& allocation) {
@@ -56,7 +68,7 @@ void QuotaLedger::earmark(const JobRecord& job) {
     if (person_of(*state_.find_job(service)) == person)
       for (const AttemptId id : state_.placed_of(service))
         permanent = permanent + amounts_of(state_.find_placed(id)->allocation);
-  const ResourceAmounts demand = demand_of(*job.description);
+  const ResourceAmounts demand = least_demand_of(state_, *job.description, job.refused_by);
   if (fits_caps(state_.accounts().quota_of(person).caps, permanent, demand))
     earmarks_[std::string(person)] = {place_of(job), demand};
 }

@@ -26,6 +26,10 @@ class QuotaLedger {
   /// Keeps the owner's later jobs from using the part of the caps that this job needs.
   void earmark(const JobRecord& job);
   std::uint64_t standing_of(std::string_view person, Instant now) const;
+  /// Whether `allows` holds for the smallest assignment that the job could get.
+  bool allows_least(const JobRecord& job) const;
+  /// Whether the quota lets an exclusive job have all CPUs of this peer. True for other jobs.
+  bool allows_machine(const JobRecord& job, PeerId peer) const;
 
  private:
   CurrentUse planned_for(std::string_view person) const;

@@ -25,6 +25,8 @@ constexpr std::size_t most_in_front = 4;
 bool may_start(const ClusterState& state, const JobDescription& description) {
   if (description.held || !description.services->empty() || !is_placed_by_task(description.shape))
     return false;
+  // Only a pass compares the size of a machine with the owner's quota.
+  if (*description.requirement.is_exclusive) return false;
   // One that ended otherwise than it had to, ends this one: that is for the state to say.
   return std::all_of(description.after.begin(), description.after.end(),
                      [&](const Dependency& dependency) {
@@ -137,7 +139,7 @@ Requirement asked_in_cluster(const Requirement& requirement) {
 Allocation allocation_of(const Requirement& asked, const Placement& placement,
                          const PeerView& peer) {
   Allocation allocation;
-  allocation.cpus = asked.cpus.value_or(0);
+  allocation.cpus = *asked.is_exclusive ? peer.host.cpus : asked.cpus.value_or(0);
   allocation.memory_bytes = asked.memory_bytes.value_or(0);
   allocation.unified_bytes = unified_bytes_of(asked, peer, placement.devices);
   for (const DeviceChoice& device : placement.devices)

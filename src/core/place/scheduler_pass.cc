@@ -130,7 +130,7 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
                                         bool counts_checks) {
   if (remaining.ready.empty() || remaining.assignments == 0) return Look::done;
   if (awaits_builds(*state_, job)) return Look::done;
-  if (!ledger_.allows(job, demand_of(*job.description))) {
+  if (!ledger_.allows_least(job)) {
     if (ledger_.may_earmark(job) && !is_impossible(place_of(job))) ledger_.earmark(job);
     return Look::capped;
   }
@@ -148,9 +148,12 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
   ++looked_;
   const auto room = find_room(wish, job);
   if (!room && place_on_trial(job, steering, remaining)) return Look::placed;
+  // Machines that lack a shared directory are common, and must not cost the job its reservation.
   if (!room)
-    return job.refused_by.empty() && running_build(*state_, job) == nullptr ? Look::stuck
-                                                                            : Look::refused;
+    return (job.refused_by.empty() || needs_shared_directory(job.description->spec)) &&
+                   running_build(*state_, job) == nullptr
+               ? Look::stuck
+               : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
   assign(job, remaining.take_batch(), *room, *wish.seen[*room].allocation);
   return Look::placed;
@@ -241,7 +244,8 @@ void PassAtWork::keep_connected(std::vector<std::size_t>& rooms, std::size_t wan
 }
 
 bool PassAtWork::refuses(const JobRecord& job, std::size_t room, bool for_good) const {
-  return search_.rooms()[room].refuses(job, now_, for_good);
+  const Room& candidate = search_.rooms()[room];
+  return candidate.refuses(job, now_, for_good) || !ledger_.allows_machine(job, candidate.peer());
 }
 
 /// Of those that have not refused it: now, or once they are free.
@@ -426,7 +430,8 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
   });
   wish.never_alone = candidates.empty() && fits_lifetimes && record.refused_by.empty() &&
-                     record.builds->empty() && fixed_port_of(job) == 0 && job.services->empty() &&
+                     record.builds->empty() && fixed_port_of(job) == 0 &&
+                     !*job.requirement.is_exclusive && job.services->empty() &&
                      format_keeper_wait(*state_, job).empty();
   return std::nullopt;
 }

@@ -94,7 +94,9 @@ Wait wait_for_room(const ClusterState& state, const Requirement& asked, Instant 
   }
   std::vector<std::string> parts;
   if (asked.gpus > 0) parts.push_back(asked_devices(asked));
-  if (asked.cpus)
+  if (*asked.is_exclusive)
+    parts.emplace_back("a whole machine");
+  else if (asked.cpus)
     parts.push_back(std::to_string(*asked.cpus) + (*asked.cpus == 1 ? " CPU" : " CPUs"));
   if (asked.memory_bytes) parts.push_back(format_memory_size(*asked.memory_bytes));
   for (const FrameworkWish& wish : asked.frameworks) parts.push_back(wish.shown_name());
@@ -113,6 +115,8 @@ Wait wait_for_room(const ClusterState& state, const Requirement& asked, Instant 
 
 std::string format_last_attempt(const JobRecord& job) {
   if (pauses_after_preemption(job)) return "was preempted";
+  if (*job.description->spec.batch)
+    return job.description->retries == 0 ? "was requeued" : "failed or was requeued";
   if (pauses_after_interruption(job)) return "was interrupted";
   return *job.description->preemptible ? "failed or was preempted" : "failed";
 }
@@ -154,6 +158,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (job.held) return {JobReason::held, "held"};
   const std::vector<Dependency> blocking = state.blocked_by(id);
   if (!blocking.empty()) return {JobReason::dependency, wait_for_jobs(blocking)};
+  if (const auto begin = begin_time_of(job.description->spec); begin && *job.is_deferred)
+    return {JobReason::begin_time, "its --begin time is in " + format_short(*begin - now)};
   if (std::optional<Wait> wait = service_wait(state, job)) return std::move(*wait);
   if (std::string build = format_build_wait(state, job); !build.empty())
     return {JobReason::environment, std::move(build)};

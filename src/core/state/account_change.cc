@@ -66,6 +66,24 @@ std::string person_of_service(const State& state, const command::Submit& submit)
   return std::string(person);
 }
 
+void extend_exclusive_allocation(State& state, PeerId peer) {
+  const int offered = state.peers.find(peer)->offer.host.cpus;
+  std::optional<AttemptId> exclusive;
+  for_each_of(state.index.by_peer, peer, [&](AttemptId id) {
+    const PlacedTasks& placed = *state.placed.find(id);
+    if (*state.jobs.find(placed.job)->description->requirement.is_exclusive &&
+        placed.allocation.cpus < offered)
+      exclusive = id;
+  });
+  if (!exclusive) return;
+  PlacedTasks& placed = state.placed.write(*exclusive);
+  state.index.remove(placed);
+  stop_charging(state, placed, std::nullopt);
+  placed.allocation.cpus = offered;
+  state.index.add(placed);
+  start_charging(state, placed);
+}
+
 void index_use(State& state, const PlacedTasks& placed) {
   if (waits_in_slot(placed)) return;
   const QueueName owner = queue_of(*state.jobs.find(placed.job));

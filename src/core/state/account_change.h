@@ -11,6 +11,10 @@ Status apply(State& state, const command::SetQuota& set, Effect& effect);
 Status apply(State& state, const command::UsageTick& tick, Effect& effect);
 Status apply(State& state, const command::Preempt& preempt, Effect& effect);
 
+/// Gives an exclusive job the CPUs that its peer has added to its offer, which keeps other jobs
+/// out.
+void extend_exclusive_allocation(State& state, PeerId peer);
+
 /// Returns Code::busy if `demand` would take the job's owner over a cap.
 Status check_caps(const State& state, const JobRecord& job, const ResourceAmounts& demand);
 

@@ -39,6 +39,7 @@ Status check_job_takes(const State& state, const JobRecord& job) {
   const std::string name = name_of_job(job.id);
   if (job.has_ended()) return Error{Code::invalid, name + " has ended"};
   if (job.held) return Error{Code::invalid, name + " is held. Release it first"};
+  if (*job.is_deferred) return Error{Code::invalid, name + " is waiting for its begin time"};
   if (is_blocked(state, job))
     return Error{Code::invalid, name + " is waiting for a job that it depends on"};
   const auto limit = limit_of(*job.description);
@@ -311,6 +312,8 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   job.description = std::make_shared<const JobDescription>(submit.job);
   job.submitted_at = submit.at;
   job.held = submit.job.held;
+  job.is_deferred = begin_time_of(submit.job.spec) > submit.at;
+  if (Status added = add_singleton_dependencies(state, job); !added.ok()) return added;
   if (Status resumed = inherit_checkpoints(state, job); !resumed.ok()) return resumed;
   if (state.counters.feature_level >= decltype(job.submitted_at_level)::added_in)
     job.submitted_at_level = state.counters.feature_level;
@@ -355,7 +358,8 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
   for_each_of(state.index.by_job, cancel.job, [&](AttemptId id) { placed.push_back(id); });
   for (const AttemptId id : placed) {
     const PlacedTasks& tasks = *state.placed.find(id);
-    if (common_tasks(tasks.cancelled, range) != common_tasks(tasks.tasks, range))
+    if (common_tasks(tasks.cancelled, range) != common_tasks(tasks.tasks, range) ||
+        !common_tasks(*tasks.requeued, range).empty())
       effect.changed = true;
     change.tell_to_end(PlacedTasks(tasks), range);
   }
@@ -536,6 +540,7 @@ Status apply(State& state, const command::PeerUp& up, Effect&) {
   if (!before->down_at && before->life == up.life) record.up_at = before->up_at;
   ++state.index.peer_changes;
   state.peers.write(up.peer) = std::move(record);
+  extend_exclusive_allocation(state, up.peer);
   if (has_started) pool_worker_started(state, up.peer, up.offer);
   return success();
 }

@@ -223,7 +223,7 @@ std::vector<Dependency> ClusterState::blocked_by(JobId id) const {
   const JobRecord* job = find_job(id);
   if (job == nullptr || job->has_ended() || !is_blocked(*state_, *job)) return blocking;
   for (const Dependency& dependency : job->description->after) {
-    if (!find_job(dependency.job)->has_ended()) blocking.push_back(dependency);
+    if (is_undecided(*state_, dependency)) blocking.push_back(dependency);
   }
   return blocking;
 }
@@ -280,6 +280,11 @@ std::uint64_t ClusterState::placings_left(JobId id) const {
   const auto limit = limit_of(*job->description);
   if (!limit) return std::numeric_limits<std::uint64_t>::max();
   return *limit - std::min(*limit, count_placings(*state_, id));
+}
+
+std::optional<Instant> ClusterState::next_begin_time() const {
+  const auto& deferred = state_->index.deferred;
+  return deferred.empty() ? std::nullopt : std::optional(deferred.begin()->first);
 }
 
 std::optional<Instant> ClusterState::ready_at(JobId id) const {
@@ -606,7 +611,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
                     job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
-                    job.is_awaited);
+                    job.is_awaited, job.is_deferred);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -81,6 +81,8 @@ void Coordinator::pass(const LeaderView& view) {
   const Moment now = view.clocks.now;
   next_pass_ = now + options_.pass_every;
   tick_usage(view);
+  if (const auto begin = view.state.next_begin_time(); begin && *begin <= view.clocks.at)
+    proposals_.push_back(command::BeginJobs{.at = view.clocks.at});
   for (const PeerId peer : view.state.peers()) {
     if (now < heard_at(peer) + across_clocks(options_.silence)) continue;
     if (!view.state.find_peer(peer)->down_at)

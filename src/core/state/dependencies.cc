@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <cassert>
 #include <optional>
+#include <set>
+
+#include "gpl/core/command_line.h"
+#include "gpl/core/service.h"
 
 namespace gpl {
 namespace {
@@ -66,15 +70,45 @@ bool is_satisfied(const State& state, const Dependency& dependency, const JobRec
   return false;
 }
 
+bool is_undecided(const State& state, const Dependency& dependency) {
+  const JobRecord& job = *state.jobs.find(dependency.job);
+  return !job.has_ended() && (dependency.after != After::start || job.attempt_peers->empty());
+}
+
+Status add_singleton_dependencies(const State& state, JobRecord& job) {
+  const BatchScript* batch = job.description->spec.batch->get();
+  if (batch == nullptr || !*batch->is_singleton) return success();
+  const auto slurm_name = [](const JobRecord& each) {
+    const JobSpec& spec = each.description->spec;
+    return spec.name.empty() ? base_name(spec.command.front()) : std::string_view(spec.name);
+  };
+  std::set<JobId> namesakes;
+  const auto consider = [&](JobId id) {
+    const JobRecord& other = *state.jobs.find(id);
+    if (slurm_name(other) == slurm_name(job) && is_same_user(other.submitter, job.submitter))
+      namesakes.insert(id);
+  };
+  for (const auto* queue : {&state.index.placeable, &state.index.off_the_queue})
+    for (const QueuePlace& place : *queue) consider(place.job);
+  for (const auto& [id, assignment] : state.index.by_job) consider(id);
+  JobDescription description = *job.description;
+  for (const JobId id : namesakes) description.after.push_back({id, After::any});
+  if (description.after.size() > most_dependencies)
+    return Error{Code::invalid, "--dependency=singleton: a job can wait for at most " +
+                                    std::to_string(most_dependencies) + " others"};
+  if (Status valid = validate(description); !valid.ok()) return valid;
+  job.description = std::make_shared<const JobDescription>(std::move(description));
+  return success();
+}
+
 bool has_task_dependencies(const JobRecord& job) {
   return std::ranges::count(job.description->after, After::each, &Dependency::after) > 0;
 }
 
 bool is_blocked(const State& state, const JobRecord& job) {
   for (const Dependency& dependency : job.description->after)
-    if (dependency.after != After::each && !state.jobs.find(dependency.job)->has_ended())
-      return true;
-  if (!job.awaited_services->empty()) return true;
+    if (dependency.after != After::each && is_undecided(state, dependency)) return true;
+  if (!job.awaited_services->empty() || *job.is_deferred) return true;
   return (has_task_dependencies(job) || is_service(*job.description)) &&
          waiting_from(state.waiting, job.id) == std::vector{once_unblocked};
 }

@@ -21,6 +21,12 @@ bool has_task_dependencies(const JobRecord& job);
 /// Whether dependencies keep all of the job's waiting tasks from starting.
 bool is_blocked(const State& state, const JobRecord& job);
 
+/// Whether the other job has yet to end or, for After::start, to start.
+bool is_undecided(const State& state, const Dependency& dependency);
+
+/// Resolves BatchScript::is_singleton of a job that is not in the state yet.
+Status add_singleton_dependencies(const State& state, JobRecord& job);
+
 /// Tasks whose After::each dependencies are decided.
 struct UnblockedTasks {
   TaskRange tasks;

@@ -168,7 +168,7 @@ EndedAttempt HeldAttempts::ended(const Clocks& clocks, const Fence& fence, Outco
     case Ending::no:
       break;
     case Ending::asked:
-      outcome = cancelled_by(outcome);
+      if (!requests_requeue(outcome)) outcome = cancelled_by(outcome);
       break;
     case Ending::lease_over:
       outcome = Lost{"its peer lost contact with the leader and stopped it when its lease expired"};

@@ -64,6 +64,8 @@ bool has_task(const std::vector<TaskRange>& ranges, TaskId task) {
 
 void StateIndex::add_live(const JobRecord& job) {
   requests.emplace(job.request, job.id);
+  if (const auto begin = begin_time_of(job.description->spec); begin && *job.is_deferred)
+    deferred.emplace(*begin, job.id);
   if (is_service(*job.description)) services.emplace(job.description->spec.name, job.id);
   for (const std::string& name : *job.awaited_services) service_waiters.emplace(name, job.id);
   for (const Dependency& dependency : job.description->after) {
@@ -96,6 +98,7 @@ void StateIndex::index_call(const JobRecord& job) {
 }
 
 void StateIndex::end(const JobRecord& job) {
+  if (const auto begin = begin_time_of(job.description->spec)) deferred.erase({*begin, job.id});
   if (is_service(*job.description)) services.erase({job.description->spec.name, job.id});
   for (const std::string& name : *job.awaited_services) service_waiters.erase({name, job.id});
   for (const Dependency& dependency : job.description->after) {

@@ -68,13 +68,17 @@ Status audit_counts(const JobRecord& job, std::uint64_t outgoing_replicas) {
 }
 
 Status audit_dependencies(const State& state, const JobRecord& job) {
+  if (*job.is_deferred && !job.has_ended() &&
+      (job.under_way_count > 0 || !begin_time_of(job.description->spec)))
+    return wrong(name_of_job(job.id) + " is deferred, but is active or has no begin time");
   for (const Dependency& dependency : job.description->after) {
     if (dependency.job >= job.id) return wrong(name_of_job(job.id) + " depends on a later job");
     if (job.has_ended()) continue;
     const JobRecord* on = state.jobs.find(dependency.job);
     if (on == nullptr) return wrong(name_of_job(job.id) + " depends on a missing job");
     if (dependency.after == After::each) continue;
-    if (on->has_ended() ? !is_satisfied(state, dependency, job) : job.under_way_count > 0)
+    if (on->has_ended() ? !is_satisfied(state, dependency, job)
+                        : job.under_way_count > 0 && is_undecided(state, dependency))
       return wrong(name_of_job(job.id) + " is active although a dependency is not satisfied");
   }
   return success();
@@ -272,7 +276,7 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (job == nullptr) return wrong(name + " belongs to a missing job");
     const TaskRange all = tasks_of(job->description->shape);
     if (placed.tasks.empty() || !are_ranges_in(placed.tasks, all) ||
-        !are_ranges_in(placed.cancelled, all))
+        !are_ranges_in(placed.cancelled, all) || !are_ranges_in(*placed.requeued, all))
       return wrong(name + " has invalid task ranges");
     if (is_service(*job->description) ? placed.tasks.front().first != placed.tasks.back().last
                                       : !placed.replica.is_default())
@@ -284,6 +288,9 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     for (const TaskRange& range : placed.cancelled)
       if (common_tasks(placed.tasks, range) != std::vector{range})
         return wrong(name + " cancels tasks that it does not contain");
+    for (const TaskRange& range : *placed.requeued)
+      if (common_tasks(placed.cancelled, range) != std::vector{range})
+        return wrong(name + " requeues tasks that it does not stop");
     if (placed.begun && !has_task(placed.tasks, placed.begun->task))
       return wrong(name + " has started a task that it does not contain");
     if (state.peers.find(placed.peer) == nullptr) return wrong(name + " is on a missing peer");

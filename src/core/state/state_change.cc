@@ -161,6 +161,7 @@ void StateChange::tell_to_end(const PlacedTasks& placed, TaskRange tasks) {
   const std::vector<TaskRange> there = common_tasks(placed.tasks, tasks);
   PlacedTasks& record = state_.placed.write(placed.name.attempt);
   for (const TaskRange& range : there) put_tasks(record.cancelled, range);
+  take_tasks(*record.requeued, tasks);
 }
 
 void StateChange::backdate(const PlacedTasks& placed, Duration delay) {
@@ -184,6 +185,7 @@ void StateChange::leave(const Part& part) {
   PlacedTasks& placed = state_.placed.write(part.placing);
   take_tasks(placed.tasks, part.tasks);
   take_tasks(placed.cancelled, part.tasks);
+  take_tasks(*placed.requeued, part.tasks);
   if (placed.begun && part.tasks.contains(placed.begun->task)) placed.begun.reset();
   write_job(placed.job).under_way_count -= part.tasks.count();
   if (!placed.tasks.empty()) return;
@@ -310,6 +312,12 @@ static bool runs_only_once(const JobRecord& job) {
   return follows_restarts(job) && job.description->retries == 0;
 }
 
+/// Under `gpl run`, --preemptible and pools take precedence over --no-requeue, as in gpl 0.2.0.
+static bool ends_if_preempted(const JobRecord& job) {
+  const BatchScript* batch = job.description->spec.batch->get();
+  return batch != nullptr && *batch->is_in_place && *batch->requeue == RequeuePolicy::refused;
+}
+
 static bool runs_again(OnLoss on_loss, const Lost& lost) {
   return on_loss == OnLoss::retry || (on_loss == OnLoss::restart && *lost.is_gone);
 }
@@ -340,6 +348,8 @@ void StateChange::queue_preempted(const Part& part, bool has_started) {
   if (!has_started) return queue_again(part, {});
   if (runs_only_once(*state_.jobs.find(state_.placed.find(part.placing)->job)))
     return end(part, Lost{outcome_text::actor_preempted()});
+  if (ends_if_preempted(*state_.jobs.find(state_.placed.find(part.placing)->job)))
+    return end(part, Cancelled{});
   for (RetriedTasks run : tried_alike(state_, state_.placed.find(part.placing)->job, part.tasks)) {
     ++run.lost;
     note_tries(state_, run);
@@ -359,9 +369,15 @@ void StateChange::end_node(const Part& part, const Outcome& outcome, bool is_ref
   const bool is_final = job.description->on_loss == OnLoss::restart && job.gang->failure &&
                         std::holds_alternative<Lost>(*job.gang->failure) &&
                         !*std::get<Lost>(*job.gang->failure).is_gone;
-  if (!is_success(outcome) && !is_final && (!job.gang->failure || is_cause)) {
+  const std::optional<Outcome>& failure = job.gang->failure;
+  // Only a loss outranks a requeue.
+  const bool counts =
+      !failure || (requests_requeue(outcome)    ? !std::holds_alternative<Lost>(*failure)
+                   : requests_requeue(*failure) ? std::holds_alternative<Lost>(outcome)
+                                                : is_cause);
+  if (!is_success(outcome) && !is_final && counts) {
     job.gang->failure = outcome;
-    job.gang->was_refused = is_refused;
+    job.gang->was_refused = is_refused || requests_requeue(outcome);
   }
   queue_again(part, {});
   if (!is_success(outcome)) tell_all_to_end(placed.job);
@@ -381,7 +397,9 @@ void StateChange::end_try(JobId id) {
   if (job.cancelled && !is_success(outcome)) return end_waiting(id, all, cancelled_by(outcome));
   if (!again) return end_waiting(id, all, outcome);
   if (!is_lost && !job.gang->was_refused) ++job.gang->failures;
-  if (asks_for_build(outcome)) --job.gang->number;  // no rank has started
+  const bool is_searching = needs_shared_directory(asked.spec) && job.gang->was_refused &&
+                            std::holds_alternative<FailedToStart>(outcome);
+  if (asks_for_build(outcome) || is_searching) --job.gang->number;  // no rank has started
   for (const Instant from : waiting_from(state_.waiting, id))
     take_runs(state_.waiting, id, all, from);
   add_run(state_.waiting,
@@ -436,7 +454,7 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
       *state_.jobs.find(id)->description->requirement.exclude;
   // Only the scheduler knows whether another peer could run a job that is looking for its data.
   if (*placed.allocation.is_last_resort && !is_for_now) return false;
-  bool another = is_for_now || !worker_data_of(state_.jobs.find(id)->description->spec).empty();
+  bool another = is_for_now || needs_files_on_worker(state_.jobs.find(id)->description->spec);
   for (const PeerRecord* peer = state_.peers.first(); peer != nullptr && !is_bound && !another;
        peer = state_.peers.after(peer->id))
     another = peer->id != refuses && !peer->down_at && peer->offer.closed.empty() &&
@@ -497,13 +515,17 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const bool awaits_build = update_builds(state_, *this, placed, end, at_);
   record_result(state_, placed, part.tasks, end, at_);
   const std::optional<Outcome> idle_outcome = idle_outcome_of(placed, end.outcome);
+  if (requeue_request_of(end.outcome) == RequeueRequest::requeue_and_hold &&
+      (state_.jobs.find(placed.job)->gang || !has_task(placed.cancelled, part.tasks.first)))
+    hold(placed.job, true);
   if (state_.jobs.find(placed.job)->gang) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
     if (placed.idleness->stage == GpuIdleness::Stage::stopping)
       return end_node(part, idle_outcome.value_or(end.outcome), false);
     // A node may fail because another one was preempted a moment earlier.
-    const bool is_preempted =
-        *placed.is_preempted && !std::holds_alternative<TimedOut>(end.outcome);
+    const bool is_preempted = *placed.is_preempted &&
+                              !std::holds_alternative<TimedOut>(end.outcome) &&
+                              !ends_if_preempted(*state_.jobs.find(placed.job));
     const bool is_returned = end.refusal == TasksEnd::Refusal::given_back &&
                              may_return_nodes(*state_.jobs.find(placed.job));
     return end_node(part, end.outcome,
@@ -522,6 +544,12 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
       (*description.spec.worker_data || description.spec.staging == StagingMode::none ||
        *description.requirement.locked);
   std::vector<TaskRange> others{part.tasks};
+  for (const TaskRange& range : common_tasks(*placed.requeued, part.tasks)) {
+    take_tasks(placed.cancelled, range);
+    if (std::holds_alternative<Lost>(end.outcome)) continue;
+    queue_preempted({part.placing, range}, started_among(placed, range, end).has_value());
+    take_tasks(others, range);
+  }
   for (const TaskRange& range : common_tasks(placed.cancelled, part.tasks)) {
     this->end({part.placing, range}, cancelled);
     take_tasks(others, range);
@@ -532,6 +560,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
       lose_recorded({other}, *lost);
     else if (idle_outcome)
       end_or_try_again(other, *idle_outcome);
+    else if (requests_requeue(end.outcome))
+      queue_preempted(other, true);
     else if (*placed.is_preempted && std::holds_alternative<Cancelled>(end.outcome))
       queue_preempted(other, started_among(placed, range, end).has_value());
     else if (awaits_build || end.refusal == TasksEnd::Refusal::given_back ||
@@ -619,6 +649,10 @@ void StateChange::lose(const std::vector<Part>& parts, const std::string& why, b
 void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost) {
   std::set<JobId> failed;
   for (const Part& part : parts) {
+    // A lost task may still be running, so its loss policy decides instead of a requeue.
+    for (const TaskRange& range :
+         common_tasks(*state_.placed.find(part.placing)->requeued, part.tasks))
+      take_tasks(state_.placed.write(part.placing).cancelled, range);
     const PlacedTasks placed = *state_.placed.find(part.placing);
     const OnLoss on_loss = state_.jobs.find(placed.job)->description->on_loss;
     std::vector<TaskRange> others = common_tasks(placed.tasks, part.tasks);

@@ -81,6 +81,12 @@ void add_attempt_peer(State& state, JobId id, PeerId peer) {
   const auto position = at - job.attempt_peers->begin();
   std::vector<JobWorker>& peers = *state.jobs.write(id).attempt_peers;
   peers.insert(peers.begin() + position, {peer, state.peers.find(peer)->offer.name});
+  if (peers.size() > 1) return;
+  for_each_of(state.index.dependents, id, [&](JobId other) {
+    const JobRecord& dependent = *state.jobs.find(other);
+    if (std::ranges::count(dependent.description->after, Dependency{id, After::start}) > 0)
+      file_in_queue(state, dependent);
+  });
 }
 
 }  // namespace

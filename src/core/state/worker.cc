@@ -47,7 +47,7 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
 
 /// The cluster itself cancels the other nodes of a gang, and replicas that are no longer wanted.
 StopKind stop_kind_of(const JobRecord& job, const PlacedTasks& placed, TaskId task) {
-  if (has_task(placed.cancelled, task) &&
+  if (has_task(placed.cancelled, task) && !has_task(*placed.requeued, task) &&
       (job.cancelled || (!job.gang && !is_service(*job.description))))
     return StopKind::prompt;
   return *placed.is_preempted ? StopKind::with_warning : StopKind::with_grace;
@@ -58,7 +58,7 @@ constexpr Duration signal_spread = seconds(1);
 constexpr int exit_by_sigterm = 128 + 15;
 
 bool was_interrupted(const EndedAttempt& ended, const HandBack& hand_back) {
-  if (!ended.started_at) return false;
+  if (!ended.started_at || requests_requeue(ended.outcome)) return false;
   if (std::holds_alternative<Cancelled>(ended.outcome) ||
       exit_status(ended.outcome) == exit_by_sigterm)
     return true;

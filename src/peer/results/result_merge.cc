@@ -137,8 +137,9 @@ class ResultMerger {
   /// An attempt that resumes finds only the checkpoint directory, and so cannot append elsewhere.
   bool starts_again(const wire::ResultFile& later, const wire::ResultFile& earlier) const {
     const auto& checkpoint = query_.job.description->checkpoint;
-    return later.attempt != earlier.attempt && earlier.size_bytes > 0 && checkpoint &&
-           !checkpoint->covers(later.path);
+    return later.attempt != earlier.attempt && earlier.size_bytes > 0 &&
+           (checkpoint ? !checkpoint->covers(later.path)
+                       : query_.job.description->spec.batch->has_value());
   }
 
   void add(PeerId peer, const wire::ResultFile& file) {

@@ -35,8 +35,12 @@ std::string boot_id() { return read_first_line("/proc/sys/kernel/random/boot_id"
 std::string machine_id() { return read_first_line("/etc/machine-id"); }
 
 std::optional<KernelFiles> kernel_files() {
-  return KernelFiles{"/proc/meminfo", "/proc/self/cgroup", "/proc/sys/kernel/osrelease",
-                     "/proc/sys/fs/binfmt_misc/", "/proc/driver/nvidia/gpus/"};
+  return KernelFiles{"/proc/meminfo",
+                     "/proc/self/cgroup",
+                     "/proc/sys/kernel/osrelease",
+                     "/proc/sys/fs/binfmt_misc/",
+                     "/proc/driver/nvidia/gpus/",
+                     "/proc/self/mountinfo"};
 }
 
 // A handler cannot open a close-on-exec descriptor, so execveat(2) fails with ENOENT if one

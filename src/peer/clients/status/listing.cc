@@ -18,6 +18,7 @@
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/gpu_idle.h"
+#include "gpl/core/requeue.h"
 #include "gpl/core/text.h"
 #include "gpl/peer/offer.h"
 #include "gpl/wire/status_fields.h"
@@ -116,6 +117,10 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     if (summary.why.empty()) {
       summary.why = format_idleness(state, placed);
       if (!summary.why.empty()) summary.status->reason = JobReason::gpu_idle;
+    }
+    if (is_being_requeued(job, placed) && summary.why.empty()) {
+      summary.status->reason = JobReason::requeued;
+      summary.why = "being requeued";
     }
     if (*placed.is_preempted && summary.why.empty()) {
       summary.status->reason = JobReason::preempted;

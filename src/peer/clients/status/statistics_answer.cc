@@ -41,7 +41,7 @@ class StatisticsAnswer : public AnsweringWith<StatisticsContext> {
       ++statistics_.blocked;
     } else {
       ++statistics_.queued;
-      if (has_never_run(job))
+      if (has_never_run(job) && !*job.is_deferred)
         statistics_.longest_wait = std::max(statistics_.longest_wait, now_ - job.submitted_at);
     }
   }

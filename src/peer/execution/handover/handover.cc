@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/requeue.h"
 #include "gpl/core/text.h"
 
 namespace gpl::peer {
@@ -20,7 +21,9 @@ constexpr int handover_failures_per_warning = 60;
 
 bool may_skip_handover(const ClusterState& state, const Fence& attempt) {
   const PlacedTasks* placed = state.find_under_way(attempt);
-  return placed == nullptr || (has_task(placed->cancelled, attempt.task) && !*placed->is_preempted);
+  return placed == nullptr ||
+         (has_task(placed->cancelled, attempt.task) && !*placed->is_preempted &&
+          !is_being_requeued(*state.find_job(placed->job), *placed));
 }
 
 Handover::Handover(Dependencies dependencies) : deps_(std::move(dependencies)) {}
