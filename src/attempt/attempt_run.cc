@@ -252,8 +252,10 @@ void AttemptRun::send_warning() {
   warn_at_.reset();
   warned_at_ = site_.loop.now();
   stopping_since_ = stopping_since_.value_or(*warned_at_);
-  runner_->warn(posix::to_local_signal((*order_.description.spec.stop)->signal),
-                is_gang(order_.description));
+  const StopOptions& options = **order_.description.spec.stop;
+  const int number = posix::to_local_signal(options.signal);
+  if (options.target != SignalTarget::usual) return runner_->signal_batch(number, options.target);
+  runner_->warn(number, is_gang(order_.description));
 }
 
 bool AttemptRun::has_killed_ranks() const {
@@ -269,8 +271,10 @@ void AttemptRun::end_as(Outcome outcome, Duration grace) {
   end(grace);
 }
 
-void AttemptRun::signal(int number) {
+void AttemptRun::signal(int number, SignalTarget target) {
   if (phase_ != Phase::running || number <= 0) return;
+  if (target != SignalTarget::usual && *order_.description.spec.batch && number < NSIG)
+    return runner_->signal_batch(number, target);
   runner_->signal(number);
   if (pid_ == 0 && !abandon_at_ &&
       (number == SIGINT || number == SIGTERM || number == SIGHUP || number == SIGKILL))
@@ -285,6 +289,10 @@ void AttemptRun::limit_to(std::optional<Duration> limit) {
   const StopOptions* options = order_.description.spec.stop->get();
   if (options == nullptr || options->signal == 0 || ending_ || terminate_at_) return;
   if (limit_at_) warn_at_ = *limit_at_ + milliseconds(-options->lead.count_ms);
+  // Slurm sends an overdue signal at its next check of the limits, which it makes every 30 seconds.
+  // Programs rely on that time to install their handlers.
+  if (limit && options->target != SignalTarget::usual && options->lead >= *limit)
+    warn_at_ = started_ + std::min(seconds(30), milliseconds(limit->count_ms / 2));
   // A limit that was raised after its warning gets another.
   if (warned_at_ && warn_at_ && *warn_at_ <= site_.loop.now()) return warn_at_.reset();
   warned_at_.reset();

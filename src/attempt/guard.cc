@@ -35,6 +35,7 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/directory_identity.h"
+#include "gpl/slurm/signal_request.h"
 
 namespace gpl::attempt {
 namespace {
@@ -67,6 +68,17 @@ void add_stray_mark(std::vector<std::string>& environment) {
   const std::string prefix = posix::stray_variable + std::string("=");
   std::erase_if(environment, [&](const std::string& each) { return each.starts_with(prefix); });
   environment.push_back(prefix + *mark);
+}
+
+/// Does nothing on a node where the script is not running.
+void request_batch_signal(const posix::Command& command, const GuardOrder& order) {
+  const std::string temp(posix::value_in(command.environment, "SLURM_TMPDIR").value_or(""));
+  // Opening it for reading too rules out SIGPIPE.
+  const posix::Fd fifo(::open((temp + slurm::signal_fifo).c_str(),
+                              O_RDWR | O_NONBLOCK | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC));
+  const slurm::SignalRequest request{static_cast<std::uint8_t>(order.signal_number), order.target};
+  if (struct stat file{}; fifo.valid() && ::fstat(fifo.get(), &file) == 0 && S_ISFIFO(file.st_mode))
+    (void)!::write(fifo.get(), &request, sizeof request);
 }
 
 class GuardProcess {
@@ -298,6 +310,8 @@ class GuardProcess {
           tell();
         }
         terminate(order_.grace_ms);
+      } else if (order_.kind == GuardOrder::Kind::signal_batch) {
+        request_batch_signal(launch_.command, order_);
       } else if (order_.kind == GuardOrder::Kind::signal || !signal_handlers()) {
         forward_signal(order_.signal_number);
       }

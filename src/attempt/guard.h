@@ -30,7 +30,15 @@ constexpr int unshared_directory = 120;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
-  enum class Kind : std::int32_t { signal, end, start, warn, warn_below_first, renew };
+  enum class Kind : std::int32_t {
+    signal,
+    end,
+    start,
+    warn,
+    warn_below_first,
+    renew,
+    signal_batch
+  };
   Kind kind = Kind::signal;
   std::uint32_t attempt = 0;  ///< its number: what comes too late is for none
   std::int32_t signal_number = 0;
@@ -45,6 +53,7 @@ struct GuardOrder {
   std::int32_t cpus = 1;    ///< of a start
   std::uint64_t open_files = 0;  ///< of a start: the soft limit that the keeper gives to jobs
   LeaseEnd lease = {};           ///< of a start or a renewal
+  SignalTarget target = {};      ///< of signal_batch
 };
 
 /// What the guard tells, some in one packet; the fields of the other kinds are zero.

@@ -206,6 +206,13 @@ void GuardRunner::warn(int signal_number, bool spares_first) {
   send_order(link_->socket.get(), {kind, number_, signal_number, 0, 0, 0});
 }
 
+void GuardRunner::signal_batch(int signal_number, SignalTarget target) {
+  if (!link_) return;
+  GuardOrder order{GuardOrder::Kind::signal_batch, number_, signal_number};
+  order.target = target;
+  send_order(link_->socket.get(), order);
+}
+
 void GuardRunner::end(std::int64_t grace_ms) {
   if (!link_) return;
   const GuardOrder order{GuardOrder::Kind::end, number_, 0, 0, grace_ms, 0};

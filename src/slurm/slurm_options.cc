@@ -5,6 +5,7 @@
 
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/signal_numbers.h"
 
 namespace gpl::slurm {
 namespace {
@@ -26,7 +27,12 @@ constexpr std::string_view other_options =
     "mem-per-gpu= mpi= multi-prog nodes= ntasks= ntasks-per-gpu= ntasks-per-node= open-mode= "
     "output= overcommit overlap pty signal= tasks-per-node= test-only time= uid= unbuffered "
     "usage version workdir= wrap=";
+// These yield to the tables above in abbreviations.
+constexpr std::string_view step_options =
+    "accel-bind= disable-status gpu_bind= mem_bind= preserve-env quit-on-interrupt relative= "
+    "resv-ports slurmd-debug= whole";
 constexpr std::string_view short_options =
+    "Epreserve-env rrelative Xdisable-status "
     "Aaccount aarray Bextra-node-info bbegin Cconstraint ccpus-per-task Dchdir ddependency eerror "
     "Ggpus Hhold hhelp iinput Jjob-name Kkill-on-bad-exit kno-kill Llicenses llabel Mclusters "
     "mdistribution Nnodes nntasks Oovercommit ooutput ppartition Qquiet qqos Score-spec "
@@ -45,6 +51,9 @@ std::string_view find_entry(Program program, std::string_view name) {
       if (entry.starts_with(name) && entry != "jobid=") matches.push_back(entry);
     }
   }
+  if (matches.empty() && program == Program::srun)
+    for (const std::string_view entry : split(step_options, ' '))
+      if (entry.starts_with(name)) matches.push_back(entry);
   return matches.size() == 1 ? matches.front() : "";
 }
 
@@ -121,6 +130,31 @@ Result<std::uint64_t> parse_minutes(const Option& option) {
     total += *number * seconds_in[unit++];
   }
   return (total + 59) / 60;
+}
+
+std::optional<int> parse_signal(std::string_view text) {
+  constexpr int last_signal = 31;
+  std::string name = to_lower(text);
+  if (name.starts_with("sig")) name.erase(0, 3);
+  for (int number = 1; number <= last_signal; ++number)
+    if (name == to_lower(posix::signal_name(number)) || name == std::to_string(number))
+      return number;
+  return std::nullopt;
+}
+
+Result<StopOptions> parse_signal_option(const Option& option) {
+  const std::string lower = to_lower(option.value);
+  const std::size_t start = lower.find(':') + 1;
+  const std::string flags = lower.substr(0, start);
+  const std::size_t at = lower.find('@', start);
+  const std::optional<int> signal = parse_signal(lower.substr(start, at - start));
+  const auto lead = number_in<std::uint16_t>(at == lower.npos ? "60" : lower.substr(at + 1));
+  if (!signal || !lead || flags.find_first_not_of("rb:") != flags.npos)
+    return bad_value(option, "[B:]SIGNAL[@SECONDS] with at most 65535 seconds, as in B:USR1@60");
+  // R concerns reservations, which gpl does not have.
+  const bool is_for_shell = flags.find('b') != flags.npos;
+  return StopOptions{std::nullopt, *signal, seconds(std::max<std::int64_t>(*lead, 1)),
+                     is_for_shell ? SignalTarget::batch_shell : SignalTarget::steps};
 }
 
 Result<GpuRequest> parse_gpus(const Option& option) {

@@ -1,8 +1,22 @@
 #include "gpl/slurm/slurm_variables.h"
 
+#include <algorithm>
+
 #include "gpl/core/command_line.h"
+#include "gpl/core/text.h"
 
 namespace gpl::slurm {
+
+bool is_set_only_in_place(std::string_view name) {
+  constexpr std::string_view prefix = "SLURM_";
+  constexpr std::string_view names =
+      "CLUSTER_NAME DISTRIBUTION GTIDS JOB_GID JOB_GPUS JOB_START_TIME JOB_UID LAUNCH_NODE_IPADDR "
+      "NODE_ALIASES OPEN_MODE PRIO_PROCESS SRUN_COMM_HOST STEPID STEP_GPUS STEP_ID STEP_NODELIST "
+      "STEP_NUM_NODES STEP_NUM_TASKS STEP_TASKS_PER_NODE TASK_PID TOPOLOGY_ADDR "
+      "TOPOLOGY_ADDR_PATTERN UMASK";
+  return name.starts_with(prefix) &&
+         std::ranges::count(split(names, ' '), name.substr(prefix.size())) > 0;
+}
 
 std::vector<EnvironmentVariable> slurm_variables(const JobDescription& job, const std::string& peer,
                                                  const std::string& folder,
@@ -25,6 +39,9 @@ std::vector<EnvironmentVariable> slurm_variables(const JobDescription& job, cons
   if (needs.gpus > 0) variables.push_back({"SLURM_GPUS_ON_NODE", std::to_string(needs.gpus)});
   if (needs.memory_bytes)
     variables.push_back({"SLURM_MEM_PER_NODE", std::to_string(*needs.memory_bytes >> 20U)});
+  if (batch != nullptr && *batch->is_in_place) variables.push_back({in_place_variable, "1"});
+  if (batch != nullptr && !batch->input->empty())
+    variables.push_back({input_variable, *batch->input});
   return variables;
 }
 

@@ -155,7 +155,7 @@ class AttemptRun {
   /// Ends it as the job's StopOptions and the worker's cap allow. A later call can only advance
   /// that.
   void stop(StopKind kind);
-  void signal(int number);
+  void signal(int number, SignalTarget target = SignalTarget::usual);
   /// In place of the time limit of its order.
   void limit_to(std::optional<Duration> limit);
   /// What was in its way may not be there any more.

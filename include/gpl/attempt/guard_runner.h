@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gpl/core/attempt.h"
+#include "gpl/core/job.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
@@ -106,6 +107,8 @@ class Runner {
   /// them. If none does, it acts like `signal`. With `spares_first`, the first process does not
   /// count.
   virtual void warn(int signal_number, bool spares_first) = 0;
+  /// Passes a signal to the process that runs a batch script, which delivers it to the target.
+  virtual void signal_batch(int signal_number, SignalTarget /*target*/) { signal(signal_number); }
 
   /// SIGTERM to every process of the attempt, SIGKILL to those left after `grace_ms`.
   virtual void end(std::int64_t grace_ms) = 0;
@@ -216,6 +219,7 @@ class GuardRunner : public Runner {
   bool has_passed_on() const override { return passed_on_; }
   void signal(int signal_number) override;
   void warn(int signal_number, bool spares_first) override;
+  void signal_batch(int signal_number, SignalTarget target) override;
   void end(std::int64_t grace_ms) override;
   void renew(const LeaseEnd& lease) override;
   void abandon() override;

@@ -17,6 +17,10 @@ Result<int> be_batch_script(const BatchScript& batch, std::vector<std::string> w
 /// Whether this process descends from such a script.
 bool is_inside_batch_script();
 
+/// Removes the "NAME=VALUE" entries that describe the enclosing batch job, if there is one. They
+/// would be wrong in a job that it submits.
+std::vector<std::string> without_job_variables(std::vector<std::string> environment);
+
 /// Starts the tasks of one job step on the job's nodes, and waits for them.
 Result<int> be_srun(const std::vector<std::string>& arguments);
 /// Implements `scontrol show hostnames`, and explains that nothing else is available.

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/job.h"
 #include "gpl/core/result.h"
 
 /// The command-line syntax that sbatch(1) and srun(1) share. Callers decide what an option means.
@@ -37,6 +38,12 @@ Result<std::uint32_t> parse_count(const Option& option);
 /// Parses MINUTES, MM:SS, HH:MM:SS or DAYS-HH[:MM[:SS]], and rounds up to whole minutes as Slurm
 /// does. 0 stands for no limit.
 Result<std::uint64_t> parse_minutes(const Option& option);
+
+/// Parses "USR1", "SIGUSR1" or "10", and returns the signal's number on Linux.
+std::optional<int> parse_signal(std::string_view text);
+
+/// Parses `--signal=[{R|B}:]SIGNAL[@SECONDS]`.
+Result<StopOptions> parse_signal_option(const Option& option);
 
 struct GpuRequest {
   std::uint32_t count = 0;

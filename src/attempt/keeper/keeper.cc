@@ -447,7 +447,7 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  [&](const to::Follow& said) { follow_output(said); },
                  [&](const to::Signal& said) {
                    if (KeptAttempt* run = find(said.attempt))
-                     run->signal(posix::to_local_signal(said.number));
+                     run->signal(posix::to_local_signal(said.number), *said.target);
                  },
                  [&](const to::Limit& said) {
                    if (KeptAttempt* run = find(said.attempt)) run->limit_to(said.time);

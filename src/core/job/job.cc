@@ -139,7 +139,7 @@ Status validate_worker_data(const JobSpec& spec) {
 Status validate_batch(const JobSpec& spec) {
   const BatchScript* batch = spec.batch->get();
   if (batch == nullptr) return success();
-  for (const std::string* path : {&batch->directory, &batch->output, &batch->error})
+  for (const std::string* path : {&batch->directory, &batch->output, &batch->error, &*batch->input})
     if (holds_nul(*path) || path->size() > JobInput::max_path_bytes)
       return invalid_job("batch script: a path contains a NUL byte or is longer than " +
                          std::to_string(JobInput::max_path_bytes) + " bytes");
@@ -236,6 +236,8 @@ Status validate_stop(const JobSpec& spec) {
   if (stop->lead <= Duration{} || stop->lead > StopOptions::max_lead)
     return invalid_description("signal: the time must be greater than zero and at most " +
                                format_duration(StopOptions::max_lead));
+  if (stop->target != SignalTarget::usual)
+    return *spec.batch ? success() : invalid_description("signal: only a batch script has steps");
   if (spec.time_limit && stop->lead >= *spec.time_limit)
     return invalid_description("signal: it is sent " + format_duration(stop->lead) +
                                " before the time limit, so the limit must be longer than that");
@@ -482,7 +484,7 @@ Status validate(const JobDescription& job) {
   if (Status kept = validate_checkpoint(job); !kept.ok()) return kept;
   // A node survives only these: HUP, INT, QUIT, USR1 and USR2.
   constexpr std::int32_t gang_signals[] = {0, 1, 2, 3, 10, 12};
-  if (is_gang(job) && *job.spec.stop &&
+  if (is_gang(job) && *job.spec.stop && (*job.spec.stop)->target == SignalTarget::usual &&
       std::ranges::count(gang_signals, (*job.spec.stop)->signal) == 0)
     return invalid_description("signal: with --nodes, use USR1, USR2, INT, HUP or QUIT");
   if (job.spec.terminal && (is_spread(job) || !job.spec.pass_stdin))

@@ -137,7 +137,7 @@ void signal_task(const TaskContext& context, ClientSession& session, const OpenQ
   const std::optional<Fence> attempt =
       attempt_for(context, session, question, asked.job, asked.task);
   if (!attempt) return;
-  context.keeper.send(wire::to_keeper::Signal{*attempt, asked.signal});
+  context.keeper.send(wire::to_keeper::Signal{*attempt, asked.signal, asked.target});
   session.answer(question, wire::Done{});
 }
 
