@@ -1,0 +1,1 @@
+../pools/conftest.py
