@@ -455,6 +455,9 @@ Status AttemptRun::prepare() {
 }
 
 Status AttemptRun::prepare_command() {
+  // The job's variables report the CPUs that it got.
+  if (Requirement& needs = order_.description.requirement; *needs.is_exclusive)
+    needs.cpus = std::max(needs.cpus.value_or(1), order_.allocation.cpus);
   // Creating and removing a directory would be a fifth of the keeper's work for a warm call.
   const bool uses_temp_folder = has_temp_folder_ || !runner_->has_temp_folder();
   if (!uses_temp_folder) temp_folder_.clear();

@@ -389,7 +389,8 @@ constexpr JobOption declared_options[] = {
      [](Text, JobRequest& to) { return assign(true, to.job.assigns_ahead); }},
     {{"after", Kind::list, "JOB[:COND]", "Job:",
       "start only after JOB (a number, a name or 'last') has ended. COND is 'ok' (exit code 0, "
-      "default), 'fail', 'any' or 'each' (task N of this array starts once task N of JOB has "
+      "default), 'fail', 'any', 'start' (JOB has started) or 'each' (task N of this array starts "
+      "once task N of JOB has "
       "succeeded). Repeatable"},
      Type::text,
      everywhere,

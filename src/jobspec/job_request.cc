@@ -292,6 +292,9 @@ std::string needing_cluster(const JobRequest& asked) {
     if (option.needs == JobOption::Requires::cluster || is_set)
       return "--" + std::string(option.row.name);
   }
+  if (begin_time_of(asked.job.spec)) return "--begin";
+  if (*asked.job.spec.batch && *(*asked.job.spec.batch)->is_singleton)
+    return "--dependency=singleton";
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });
   return of_jobs ? "--data JOB:PATH" : "";

@@ -64,12 +64,13 @@ Result<Dependency> parse_after(std::string_view text, std::vector<std::string>& 
         "is not a job number, a name or 'last'. Examples: 12, prepare:any, last:fail. For several "
         "jobs, repeat --after");
   if (job == JobId{}) names.push_back(name);
-  for (const After how : {After::ok, After::any, After::fail, After::each})
+  for (const After how : {After::ok, After::any, After::fail, After::each, After::start})
     if (colon == text.npos || text.substr(colon + 1) == enumerator_name(how))
       return Dependency{job, how};
-  return wrong(text,
-               "has an unknown condition: expected :ok, :any, :fail or :each. For several jobs, "
-               "repeat --after");
+  return wrong(
+      text,
+      "has an unknown condition: expected :ok, :any, :fail, :start or :each. For several jobs, "
+      "repeat --after");
 }
 
 Result<std::string> parse_secret(std::string_view text) {

@@ -100,7 +100,11 @@ void DirectoryIdentity::read_mount(std::string_view table, std::string_view path
   }
   if (mount.empty()) return;
   const std::string_view source = mount[mount.size() - 2];
-  is_remote = is_remote || names_file_server(source);
+  const std::string_view type = mount[mount.size() - 3];
+  is_remote =
+      is_remote || names_file_server(source) ||
+      std::ranges::count(
+          split("virtiofs wekafs gfs2 ocfs2 fuse.ceph-fuse fuse.daos fuse.quobyte", ' '), type) > 0;
   if (!is_remote) return;
   origin = printable(
       std::string(source).append(mount[3] == "/" ? "" : mount[3]).append(path.substr(longest)));

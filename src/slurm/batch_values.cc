@@ -17,8 +17,11 @@ std::optional<std::uint64_t> parse_slurm_memory(std::string_view text) {
 }
 
 std::optional<std::vector<std::string>> parse_slurm_dependencies(std::string_view text) {
-  constexpr std::pair<std::string_view, const char*> conditions[] = {
-      {"afterok", ":ok"}, {"afterany", ":any"}, {"afternotok", ":fail"}, {"aftercorr", ":each"}};
+  constexpr std::pair<std::string_view, const char*> conditions[] = {{"afterok", ":ok"},
+                                                                     {"afterany", ":any"},
+                                                                     {"afternotok", ":fail"},
+                                                                     {"aftercorr", ":each"},
+                                                                     {"after", ":start"}};
   std::vector<std::string> after;
   const char* condition = ":any";  // for bare job numbers
   for (const std::string_view item : split(text, ',')) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "client/run/editable_sources.h"
+#include "client/run/placement_warnings.h"
 #include "client/run/producer.h"
 #include "client/run/python_files.h"
 #include "client/run/tree_upload.h"
@@ -147,19 +148,6 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
                              " times. Run the command again to resume the upload"};
 }
 
-/// An unknown name is not an error, because that machine may have left or may join later.
-static void warn_of_unknown_exclusions(Session& session, const Requirement& requirement,
-                                       const Voice& voice) {
-  if (requirement.exclude->empty()) return;
-  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
-  if (!cluster.ok()) return;  // the submission reports that
-  for (const std::string& name : *requirement.exclude)
-    if (std::ranges::none_of(cluster.value().peers, [&](const wire::PeerSummary& peer) {
-          return is_meant(name, peer.view);
-        }))
-      voice.say("warning: --exclude: no peer is named " + in_quotes(name) + ". See 'gpl peers'");
-}
-
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
                                      const Voice& voice) {
   JobDescription checked = request.job;
@@ -172,7 +160,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (!request.skips_directory ||
       std::ranges::count(request.data, ContainerImage::staged_path, &DataWish::name) > 0)
     detect_platform(request);
-  warn_of_unknown_exclusions(session, request.job.requirement, voice);
+  warn_of_placement(session, request.job, voice);
   Submission submission(std::move(request));
   Result<RequestId> id = draw_request_id();
   if (!id.ok()) return std::move(id).error();

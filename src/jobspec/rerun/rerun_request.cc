@@ -6,6 +6,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch_attachment.h"
 #include "gpl/jobspec/job_attachments.h"
+#include "gpl/jobspec/shared_directory.h"
 #include "gpl/slurm/batch_directives.h"
 #include "jobspec/rerun/original_files.h"
 #include "jobspec/slurm/batch_request.h"
@@ -48,6 +49,8 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
   if (const Status some = rerun.tasks.empty() ? success() : narrow_to(job, rerun.tasks); !some.ok())
     return some.error();
   if (!rerun.uses_current_files) return asked;
+  if (needs_shared_directory(job.spec))
+    if (Status found = require_shared_directory(job.spec); !found.ok()) return found.error();
   // Submission finds the rest again.
   job.tree.clear();
   if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {

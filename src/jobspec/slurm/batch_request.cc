@@ -11,6 +11,7 @@
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/slurm/batch_directives.h"
+#include "jobspec/slurm/scheduling_directives.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -67,7 +68,7 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   if (!here.ok()) return here.error();
   Result<BatchOptions> translated = translate_batch_script(text.value(), file, flags, here.value());
   if (!translated.ok()) return translated.error();
-  auto& [options, batch, notes] = translated.value();
+  auto& [options, batch, notes, hosts, is_exclusive] = translated.value();
   if (has_more_flags && reads_arguments(text.value()))
     notes.push_back(given.rest[1] + " is read as an option of gpl. " + advice);
   options.rest = {file};
@@ -78,6 +79,8 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   if (!defaults.ok()) return defaults.error();
   Result<JobRequest> asked = defaults.value().read_job_with(options);
   if (!asked.ok()) return Error{Code::invalid, file + ": " + asked.error().message};
+  if (Status applied = apply_scheduling(translated.value(), asked.value().job); !applied.ok())
+    return applied.error();
   record_origins(asked.value(), options, flags, file);
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
   if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
@@ -94,6 +97,8 @@ Result<JobRequest> read_in_place_request(const InPlaceJob& job, std::string& fau
   script.options.values["quiet"] = {};
   Result<JobRequest> asked = read_job(script.options);
   if (!asked.ok()) return asked;
+  if (Status applied = apply_scheduling(script, asked.value().job); !applied.ok())
+    return applied.error();
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(script.batch));
   asked.value().attachments[std::string(attempt::script_path)] = job.script;
   asked.value().warnings = std::move(script.notes);

@@ -21,6 +21,8 @@ struct BatchOptions {
   cli::ParsedOptions options;  ///< from the #SBATCH lines and the flags together
   BatchScript batch;
   std::vector<std::string> notes;  ///< for the user
+  HostSelection hosts = {};
+  bool is_exclusive = false;
 };
 
 /// Translates the #SBATCH lines of a decoded script into gpl's options. `flags` override them.

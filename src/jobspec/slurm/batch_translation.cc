@@ -12,13 +12,13 @@
 #include "gpl/slurm/batch_values.h"
 #include "jobspec/slurm/batch_export.h"
 #include "jobspec/slurm/batch_request.h"
+#include "jobspec/slurm/scheduling_directives.h"
 
 namespace gpl::jobspec {
 namespace {
 
 /// What to do instead of an option that gpl refuses.
 std::string advice_on(const std::string& name) {
-  if (name == "exclusive") return "Request the machine's CPUs with --cpus-per-task instead";
   if (name == "hold") return "Remove it, and use 'gpl hold'";
   if (name == "wait") return "Remove it, and use 'gpl run', which waits";
   if (name == "input") return "Use 'exec < FILE' in the script instead";
@@ -91,7 +91,7 @@ class BatchTranslation {
     if (name == "job-name") return set("name", value);
     if (name == "array") return read_array(value);
     if (name == "time") return read_time(option);
-    if (name == "dependency") return read_dependencies(value);
+    if (std::optional<Status> read = read_scheduling_directive(option, result_)) return *read;
     if (name == "mem" || name == "mem-per-cpu" || name == "mem-per-gpu") return read_memory(option);
     if (name == "gres" || name == "gpus" || name == "gpus-per-node" || name == "gpus-per-task")
       return read_gpus(option);
@@ -119,6 +119,7 @@ class BatchTranslation {
     if (!flags_.has("out") && !flags_.has("no-stage")) options.values["out"] = {"."};
     if (flags_.has("after")) options.values.erase("after");
     options.add(flags_);
+    settle_scheduling(script, result_);
     if (options.last("nodes") == "1")
       for (const char* name : {"nodes", "ranks-per-node", "launcher"}) options.values.erase(name);
     if (const auto unset = unset_slurm_variables(script, options.all("env")); !unset.empty())
@@ -179,17 +180,6 @@ class BatchTranslation {
     return limit.value() == 0 ? success() : set("time-limit", std::to_string(limit.value()) + "m");
   }
 
-  Status read_dependencies(const std::string& value) {
-    std::optional<std::vector<std::string>> after = slurm::parse_slurm_dependencies(value);
-    if (!after)
-      return Error{Code::invalid,
-                   "--dependency: expected afterok, afterany, afternotok or aftercorr with job "
-                   "numbers, as in afterok:12:13, not " +
-                       in_quotes(value)};
-    result_.options.values["after"] = *std::move(after);
-    return success();
-  }
-
   Status read_memory(const slurm::Option& option) {
     constexpr std::uint64_t max_bytes = std::uint64_t{1} << 46U;
     const std::optional<std::uint64_t> bytes = slurm::parse_slurm_memory(option.value);
@@ -228,6 +218,8 @@ class BatchTranslation {
   }
 
   void settle_resources() {
+    if (const std::uint64_t listed = result_.hosts.allowed.size(); listed > 0)
+      counts_.try_emplace("nodes", std::min(listed, count_of("ntasks").value_or(listed)));
     const std::uint64_t nodes = std::max<std::uint64_t>(count_of("nodes", "nodes").value_or(1), 1);
     const auto per_node = count_of("ntasks-per-node", "ranks-per-node");
     const std::uint64_t tasks =

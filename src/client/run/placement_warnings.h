@@ -1,0 +1,13 @@
+#pragma once
+
+#include "gpl/client/session.h"
+#include "gpl/client/voice.h"
+#include "gpl/core/job.h"
+
+namespace gpl::client {
+
+/// Warns of excluded machines that the cluster does not know, and of a directory that its machines
+/// are unlikely to share. Most jobs need no request to the peer for this.
+void warn_of_placement(Session& session, const JobDescription& job, const Voice& voice);
+
+}  // namespace gpl::client
