@@ -26,7 +26,8 @@ files of the jobs that it depends on, unless you pass *--data* _JOB_:_PATH_. On 
 file system, *--no-stage* runs the script in place, as Slurm does.
 
 After *--*, as in *gpl run -- bash job.sbatch*, a script is an ordinary command. Its
-directives are then ignored with a warning.
+directives are then ignored with a warning. *gpl* also warns if it reads a Slurm variable that
+the job does not get, and has no default for it.
 
 # DIRECTIVES
 
@@ -133,6 +134,18 @@ SLURM_JOB_ID, SLURM_JOBID
 
 SLURM_NTASKS, SLURM_NPROCS, SLURM_TASKS_PER_NODE, SLURM_NODELIST
 	As in Slurm.
+
+# MODULES AND PYTHON ENVIRONMENTS
+
+A shell continues after a failed *module load*, *conda activate* or *source*, and then runs the
+wrong programs. *gpl* therefore looks for these lines at submission, in the script and in the
+files that *--export* searches, and warns with the change to make. It judges by the submitting
+machine, and does not check the names of modules or conda environments.
+
+Under the *sbatch* of *gpl-slurm*(1), the lines work as in Slurm: a bash script inherits
+*module*, and *conda activate* needs conda's shell hook. Under *gpl run* and *gpl submit*, the
+script must initialize *module* itself, and the job's copy contains no virtual environment.
+Activate it before you submit, or pass *--environment*.
 
 # SRUN
 

@@ -13,6 +13,7 @@
 #include "jobspec/slurm/batch_export.h"
 #include "jobspec/slurm/batch_request.h"
 #include "jobspec/slurm/scheduling_directives.h"
+#include "jobspec/slurm/script_setup.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -110,7 +111,8 @@ class BatchTranslation {
     return success();
   }
 
-  BatchOptions finish(std::string_view script) && {
+  BatchOptions finish(std::string_view text) && {
+    const std::string script = with_included_scripts(text);
     settle_variables();
     settle_resources();
     settle_files();
@@ -125,6 +127,10 @@ class BatchTranslation {
     if (const auto unset = unset_slurm_variables(script, options.all("env")); !unset.empty())
       result_.notes.push_back("warning: gpl does not set " + in_words(unset) +
                               " for this script. To supply a value, pass --env NAME=VALUE");
+    const bool exports_all = to_lower(text_of("export").value_or("all")).starts_with("all");
+    for (std::string& warning : setup_warnings(
+             text, {!options.has("no-stage"), *result_.batch.is_in_place && exports_all}))
+      result_.notes.push_back(std::move(warning));
     if (!skipped_.empty())
       result_.notes.push_back("skipped #SBATCH options that only apply to a Slurm site: " +
                               joined(skipped_, ", "));
@@ -331,7 +337,7 @@ Result<BatchOptions> translate_batch_script(std::string_view text, const std::st
     if (Status read = translation.read(option); !read.ok())
       return Error{Code::invalid,
                    file + ":" + std::to_string(line) + ": #SBATCH: " + read.error().message};
-  BatchOptions result = std::move(translation).finish(with_included_scripts(text));
+  BatchOptions result = std::move(translation).finish(text);
   if (const std::vector<std::size_t>& ignored = directives.value().ignored_lines; !ignored.empty())
     result.notes.push_back(
         file + ", " + format_line_numbers(ignored) +
@@ -350,7 +356,7 @@ Result<BatchOptions> translate_in_place(const InPlaceJob& job, std::string& faul
       return read.error();
     }
   }
-  return std::move(translation).finish(with_included_scripts(job.script));
+  return std::move(translation).finish(job.script);
 }
 
 }  // namespace gpl::jobspec
