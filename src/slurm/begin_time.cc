@@ -59,8 +59,8 @@ bool take_time_of_day(TextCursor& text, std::tm& time) {
   return true;
 }
 
-/// `time` starts as today. A date without a year is today or later.
-bool take_date(TextCursor& text, std::tm& time) {
+/// `time` starts as today.
+bool take_date(TextCursor& text, std::tm& time, TimeDirection direction) {
   if (text.take("today")) return true;
   if (text.take("tomorrow")) {
     ++time.tm_mday;
@@ -77,8 +77,11 @@ bool take_date(TextCursor& text, std::tm& time) {
   if (!is_iso) {
     take_separator();
     const int given = take_time_field(in);
-    const bool has_passed = std::pair(month - 1, day) < std::pair(time.tm_mon, time.tm_mday);
-    year = given >= 0 ? 2000 + given : 1900 + time.tm_year + (has_passed ? 1 : 0);
+    const std::pair date(month - 1, day);
+    const std::pair today(time.tm_mon, time.tm_mday);
+    const int years_ahead =
+        direction == TimeDirection::future ? int{date < today} : -int{today < date};
+    year = given >= 0 ? 2000 + given : 1900 + time.tm_year + years_ahead;
   }
   if (month < 1 || day < 1 || !(std::chrono::year(year) / month / day).ok()) return false;
   time.tm_year = year - 1900;
@@ -93,7 +96,7 @@ Instant from_local_time(std::tm time) {
   return Instant{} + seconds(std::mktime(&time));
 }
 
-std::optional<Instant> read_slurm_time(TextCursor in, Instant now) {
+std::optional<Instant> read_slurm_time(TextCursor in, Instant now, TimeDirection direction) {
   if (in.take("now")) {
     const std::optional<Duration> offset = read_time_offset(in);
     return offset ? std::optional(now + *offset) : std::nullopt;
@@ -107,21 +110,23 @@ std::optional<Instant> read_slurm_time(TextCursor in, Instant now) {
   while (!in.at_end()) {
     if (!has_time && take_time_of_day(in, time))
       has_time = true;
-    else if (!has_date && take_date(in, time))
+    else if (!has_date && take_date(in, time, direction))
       has_date = true;
     else if (in.at() == 0 || !(in.take('t') || in.take('-') || in.take(' ')))
       return std::nullopt;
   }
   if (!has_date && !has_time) return std::nullopt;
-  if (!has_date && from_local_time(time) + seconds(1) <= now) ++time.tm_mday;
+  if (!has_date && direction == TimeDirection::past && now < from_local_time(time)) --time.tm_mday;
+  if (!has_date && direction == TimeDirection::future && from_local_time(time) + seconds(1) <= now)
+    ++time.tm_mday;
   return from_local_time(time);
 }
 
 }  // namespace
 
-Result<Instant> parse_slurm_time(std::string_view text, Instant now) {
+Result<Instant> parse_slurm_time(std::string_view text, Instant now, TimeDirection direction) {
   const std::string lower = to_lower(trimmed(text));
-  const std::optional<Instant> time = read_slurm_time(TextCursor(lower), now);
+  const std::optional<Instant> time = read_slurm_time(TextCursor(lower), now, direction);
   if (time && std::max(*time - now, now - *time) <= longest_duration) return *time;
   return Error{Code::invalid,
                "expected a time within 100 years, such as 16:00, now+1hour, tomorrow or "

@@ -57,8 +57,8 @@ std::string_view find_entry(Program program, std::string_view name) {
   return matches.size() == 1 ? matches.front() : "";
 }
 
-std::string_view long_name_of(char letter) {
-  for (const std::string_view entry : split(short_options, ' '))
+std::string_view long_name_of(std::string_view letters, char letter) {
+  for (const std::string_view entry : split(letters, ' '))
     if (entry.front() == letter) return entry.substr(1);
   return "";
 }
@@ -68,19 +68,25 @@ Error bad_value(const Option& option, const std::string& expected) {
                "--" + option.name + ": expected " + expected + ", not " + in_quotes(option.value)};
 }
 
-}  // namespace
-
-Result<Arguments> parse_arguments(Program program, const std::vector<std::string>& words) {
+/// With `permutes`, options may also follow other arguments.
+template <class FindEntry>
+Result<Arguments> parse_with(FindEntry entry_of, std::string_view letters, bool permutes,
+                             const std::vector<std::string>& words) {
   Arguments parsed;
   auto next = words.begin();
   std::string grouped;  // the rest of a group such as -lu
-  while (!grouped.empty() || (next != words.end() && next->size() > 1 && next->starts_with('-'))) {
+  while (!grouped.empty() || next != words.end()) {
+    if (grouped.empty() && (next->size() < 2 || !next->starts_with('-'))) {
+      if (!permutes) break;
+      parsed.rest.push_back(*next++);
+      continue;
+    }
     const std::string word = grouped.empty() ? *next++ : std::exchange(grouped, {});
     if (word == "--") break;
     const bool is_long = word.starts_with("--");
     const std::string_view entry =
-        find_entry(program, is_long ? without_equals(std::string_view(word).substr(2))
-                                    : long_name_of(word[1]));
+        entry_of(is_long ? without_equals(std::string_view(word).substr(2))
+                         : long_name_of(letters, word[1]));
     if (entry.empty())
       return Error{Code::invalid, "unknown option " + in_quotes(without_equals(word))};
     Option option{std::string(without_equals(entry)), ""};
@@ -97,8 +103,27 @@ Result<Arguments> parse_arguments(Program program, const std::vector<std::string
     if (option.name == "workdir") option.name = "chdir";
     parsed.options.push_back(std::move(option));
   }
-  parsed.rest.assign(next, words.end());
+  parsed.rest.insert(parsed.rest.end(), next, words.end());
   return parsed;
+}
+
+}  // namespace
+
+Result<Arguments> parse_arguments(Program program, const std::vector<std::string>& words) {
+  return parse_with([&](std::string_view name) { return find_entry(program, name); }, short_options,
+                    false, words);
+}
+
+Result<Arguments> parse_arguments(OptionSyntax syntax, const std::vector<std::string>& words) {
+  const auto entry_of = [&](std::string_view name) {
+    std::vector<std::string_view> matches;
+    for (const std::string_view entry : split(syntax.names, ' ')) {
+      if (without_equals(entry) == name) return entry;
+      if (entry.starts_with(name)) matches.push_back(entry);
+    }
+    return matches.size() == 1 ? matches.front() : std::string_view();
+  };
+  return parse_with(entry_of, syntax.letters, true, words);
 }
 
 bool is_site_option(std::string_view name) {

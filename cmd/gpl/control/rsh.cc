@@ -126,8 +126,6 @@ std::optional<int> run_for_launcher(std::string_view called, std::vector<std::st
   }
   if (called == "srun" && gang::is_inside_batch_script())
     return end_alike("srun", gang::be_srun(words), exit_usage);
-  if (called == "scontrol" && gang::is_inside_batch_script())
-    return end_alike("scontrol", gang::be_scontrol(words), 1);
   if (called == "gpl-python") {  // that of the launcher
     const std::string python = posix::process_first_argument(::getppid());
     words.insert(words.begin(), python.empty() ? "python3" : python);

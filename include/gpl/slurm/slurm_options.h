@@ -28,6 +28,14 @@ enum class Program { sbatch, srun };
 /// option or a missing value.
 Result<Arguments> parse_arguments(Program program, const std::vector<std::string>& words);
 
+/// The options of another Slurm command. Spaces separate the entries.
+struct OptionSyntax {
+  std::string_view names;    ///< a name that ends in '=' needs a value
+  std::string_view letters;  ///< each letter is followed by its option's name
+};
+/// These options may also follow other arguments, all of which are in `rest`.
+Result<Arguments> parse_arguments(OptionSyntax syntax, const std::vector<std::string>& words);
+
 /// Whether the option only concerns a site's policy, placement or tuning, and so can be skipped.
 bool is_site_option(std::string_view name);
 

@@ -454,6 +454,8 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   if (ready.ok()) {
     order.job = place.run().job;
     order.description.spec.env = request.job.spec.env;
+    // scontrol must not take this run's number for that of a job in the cluster.
+    if (*request.job.spec.batch) order.description.spec.env.push_back({"GPL_BATCH_IS_LOCAL", "1"});
     ready = place.run().folder.write_order(order, {temp_folder, std::nullopt});
     if (!ready.ok()) {
       place.run().folder.close_order();

@@ -38,6 +38,13 @@ constexpr std::pair<std::string_view, const char*> repeated_options[] = {
     {"gpus-per-task", "SLURM_GPUS_PER_TASK"},
     {"cpus-per-gpu", "SLURM_CPUS_PER_GPU"}};
 
+/// squeue and sacct show the values of these options.
+constexpr std::pair<std::string_view, std::string BatchLabels::*> listed_options[] = {
+    {"partition", &BatchLabels::partition},
+    {"account", &BatchLabels::account},
+    {"qos", &BatchLabels::qos},
+    {"comment", &BatchLabels::comment}};
+
 std::uint64_t divided_up(std::uint64_t total, std::uint64_t parts) {
   return (total + parts - 1) / parts;
 }
@@ -89,6 +96,8 @@ class BatchTranslation {
     const auto& [name, value] = option;
     for (const auto& [repeated, variable] : repeated_options)
       if (name == repeated) variables_[variable] = value;
+    for (const auto& [listed, label] : listed_options)
+      if (name == listed) (*result_.batch.labels).*label = value.substr(0, BatchLabels::max_bytes);
     if (name == "job-name") return set("name", value);
     if (name == "array") return read_array(value);
     if (name == "time") return read_time(option);

@@ -14,9 +14,9 @@ namespace gpl::peer {
 template <class... Args>
 class Event {
  public:
-  /// Calls `callback` for each event until `guard` is dropped. Subscribe when a component is
-  /// constructed: the list never shrinks, and must not grow during `publish`.
+  /// Calls `callback` for each event until `guard` is dropped. Must not be called during `publish`.
   void subscribe(const Ticket& guard, std::function<void(Args...)> callback) {
+    std::erase_if(subscribers_, [](const Subscriber& each) { return each.guard.expired(); });
     subscribers_.push_back({guard.watch(), std::move(callback)});
   }
 

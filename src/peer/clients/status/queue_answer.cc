@@ -18,7 +18,7 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
               wire::AskQueue request)
       : AnsweringWith(session, std::move(question), context),
         request_(std::move(request)),
-        renewal_{++renewals, context.local.loop.now(), newest_feature_level} {}
+        renewal_{++renewals, context.local.loop.now()} {}
 
   void begin() override {
     context().events.lease_renewed.subscribe(ticket(), [this](const Renewed& response) {
@@ -51,6 +51,7 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
                           "is current. See 'gpl peers'"});
     timer_ = context().local.loop.after(milliseconds(read_index_ ? 2 : 100),
                                         guarded([this] { poll(); }));
+    renewal_.feature_level = state->feature_level();  // only the worker's renewals may raise it
     if (!read_index_) consensus.ask(renewal_);
   }
 

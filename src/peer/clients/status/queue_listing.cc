@@ -60,9 +60,10 @@ class QueuePager {
   wire::QueueJob::Wait wait_of(const JobRecord& job) const {
     using Reason = wire::QueueJob::Wait;
     if (job.held) return Reason::held;
+    if (*job.is_deferred) return Reason::start_time;
     const std::optional<Instant> ready = state_.ready_at(job.id);
-    if (!job.description->after.empty() &&
-        (ready == once_unblocked || !state_.blocked_by(job.id).empty()))
+    if ((!ready && job.waiting_count > 0 && !job.description->after.empty()) ||
+        !state_.blocked_by(job.id).empty())
       return Reason::dependency;
     if (ready && !is_due(*ready, page_.now)) return Reason::start_time;
     if (state_.placings_left(job.id) == 0) return Reason::task_limit;
@@ -84,6 +85,7 @@ class QueuePager {
       entry.account = batch->labels->account;
     }
     entry.submitted_at = job.submitted_at;
+    entry.eligible_at = begin_time_of(spec);
     entry.time_limit = spec.time_limit;
     entry.priority = description.priority;
     entry.nodes = least_peers(description.shape);
