@@ -87,10 +87,7 @@ class BatchTranslation {
       : flags_(flags), here_(here) {}
 
   /// The caller passes the job's variables itself.
-  void follow_slurm_conventions() {
-    result_.batch.is_in_place = true;
-    texts_["export"] = "NONE";
-  }
+  void follow_slurm_conventions() { result_.batch.is_in_place = true; }
 
   Status read(const slurm::Option& option) {
     const auto& [name, value] = option;
@@ -126,7 +123,8 @@ class BatchTranslation {
     settle_resources();
     settle_files();
     cli::ParsedOptions& options = result_.options;
-    options.add(options_for_export(text_of("export"), script, flags_));
+    if (!*result_.batch.is_in_place)
+      options.add(options_for_export(text_of("export"), script, flags_));
     if (!flags_.has("out") && !flags_.has("no-stage")) options.values["out"] = {"."};
     if (flags_.has("after")) options.values.erase("after");
     options.add(flags_);
