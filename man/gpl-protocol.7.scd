@@ -718,6 +718,10 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	the request to the holders, and names in _succeeded_ the tasks whose files are
 	complete. Response: task report.
 
+*72 requeue job* (job, tasks?, holds)
+	Level 4. Only for those who may cancel the job. Proposes requeue. Response: done, or
+	refused.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
@@ -1431,6 +1435,13 @@ encoded like a message. The field _at_ is the time at which the command was crea
 *31 set history limits* (age?, jobs?, at)
 	Level 4. Changes the given history limits, by which the leader proposes prune.
 
+*32 requeue* (job, tasks?, holds, at)
+	Level 4. Stops the assigned tasks of a batch script, and queues them again without using
+	a retry. With _holds_, the job is also held. A later cancel overrides it.
+
+*33 begin jobs* (max jobs, at)
+	Level 4. Unblocks up to _max jobs_ jobs whose begin time is not after _at_.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -1730,9 +1741,12 @@ sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4)
 	The job gets port _number_ if that is free. Otherwise, or if it is below 1024, the
 	worker chooses one. With _is fixed_, the job starts only with _number_.
 
-*batch script* (directory, output, error, appends, tasks, cpus per task, gpus per task)
+*batch script* (directory, output, error, appends, tasks, cpus per task, gpus per task,
+is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared directory@4)
 	The settings of a Slurm script; see *gpl-sbatch*(7). The script is the file
 	_.gpl/script_ in the job's tree, and _command_ holds its name and arguments.
+	_Requeue_ is unsupported, allowed or refused. _Shared directory_ is the identity that
+	the job's directory must have on its worker.
 
 *job input* (job, path, name, tasks?@4)
 	The output file or directory _path_ of an earlier job, to be staged at _name_. Both
@@ -1781,7 +1795,8 @@ gpu memory bytes?@4, is awaited?@4)
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
 platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
-locked?@4)
+locked?@4, hosts?@4, is exclusive@4)
+	_Hosts_ is (excluded..., allowed...): the names of a script's *--exclude* and *--nodelist*.
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
@@ -1892,7 +1907,7 @@ failure?, replicas..., last lines...)
 	The keeper message of the same name.
 
 *dependency* (job, after)
-	After: ok, any, fail, each@3.
+	After: ok, any, fail, each@3, start@4.
 
 *submitter* (client, peer, uid, person@3, account@4)
 	_Account_ is the name of _uid_, if _peer_ is a system worker that shares its accounts.
@@ -1951,8 +1966,9 @@ is ephemeral@3)
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
 	asked to.
 
-*cancelled* (signal)
-	_Signal_ is as in timed out.
+*cancelled* (signal, requeue@4)
+	_Signal_ is as in timed out. _Requeue_ is the attempt's own request: none, requeue, or
+	requeue and hold.
 
 *failed to start* (errno, exit, message, needs build@4)
 	_Errno_ is 0 if the cause was not a system error.
@@ -1987,7 +2003,8 @@ build@4, folder@4, is call@4, record?@4) _(+)_
 
 	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
 	resources, lost contact, max failures, service, idle, update, quota, fair share,
-	preempted, pool, gpu idle@4, environment@4. For the last nine, see
+	preempted, pool, gpu idle@4, environment@4, begin time@4, requeued@4.
+	For the last eleven, see
 	*gpl-status*(1). Retry delay means that the next attempt is
 	not due yet. Keeper upgrade means that the running keepers do not support an
 	option of the job. Peer unavailable means that the job's possible peers are

@@ -201,6 +201,8 @@ the handling of signals.
 
 	*any*: _JOB_ ended in any way.
 
+	*start*: a task of _JOB_ has started, or _JOB_ has ended.
+
 	*each*, for arrays: each task starts as soon as the task of _JOB_ with the same number
 	has succeeded, and fails to start if that task fails. A task without such a counterpart
 	is treated as with *ok*. It cannot be combined with *--data* from the same _JOB_.

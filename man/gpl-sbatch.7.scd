@@ -57,8 +57,34 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	The GPUs to reserve. _MODEL_ must occur in the GPU's name; *--gpu-model* overrides it.
 
 *--dependency*
-	*afterok*, *afterany*, *afternotok* and *aftercorr* are the conditions *ok*, *any*,
-	*fail* and *each* of *--after*. Other types, and alternatives with ?, are refused.
+	*afterok*, *afterany*, *afternotok*, *aftercorr* and *after* are the conditions *ok*,
+	*any*, *fail*, *each* and *start* of *--after*. *singleton* waits for your earlier jobs
+	with the same name, at most 1,024. Other types, delays with +, and alternatives with ?
+	are refused.
+
+*--begin*
+	The earliest start, within 100 years: *now+*_N_ with an optional unit from *seconds* to
+	*weeks*, or a date, a time of day or both. Dates are _YYYY-MM-DD_, _MM/DD_[/_YY_],
+	_MMDD_[_YY_], *today* and *tomorrow*. Times are _HH:MM_[:_SS_] [*AM*|*PM*], *midnight*,
+	*elevenses*, *noon*, *fika* and *teatime*, in your time zone. The leader's clock decides
+	when the time has come. *gpl rerun* keeps the original time. Needs a cluster.
+
+*--exclusive*
+	Each node or array task waits for an empty machine and gets all CPUs that it offers.
+	GPUs and memory must still be requested. The values *user* and *mcs* mean the same.
+	A CPU quota must cover the largest machine times the number of nodes. A run without a
+	worker reserves nothing.
+
+*--exclude*, *--nodelist*
+	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path
+	with a slash to a file that holds one. The expanded names may take 16 KiB. An unknown
+	name in *--exclude* causes a warning. *--on* overrides both options.
+
+	*--nodelist* applies only under *gpl-slurm*(1). It must name at least *--nodes*
+	machines, and its length is the default for that option.
+
+*--requeue*, *--no-requeue*
+	Allow or forbid a requeue. It is allowed by default. See REQUEUE.
 
 *--output*, *--error*, *--open-mode*
 	The files that receive the script's output. The default is _slurm-%j.out_, or
@@ -89,9 +115,8 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	values are stored with the job. A job with secrets cannot be rerun with *--as-it-was*.
 
 Options for a site's policy, placement or tuning are skipped, and listed in one message.
-They include *--partition*, *--account*, *--qos*, *--constraint*, *--nodelist*,
-*--requeue* and *--mail-type*. Any other option, such as *--exclusive*, *--signal* or
-*--begin*, is refused with its line number and exit code 2.
+They include *--partition*, *--account*, *--qos*, *--constraint* and *--mail-type*. Any
+other option, such as *--deadline*, is refused with its line number and exit code 2.
 
 # ENVIRONMENT
 
@@ -176,6 +201,37 @@ it is 256 MiB ahead of another.
 
 *scontrol show hostnames* lists the job's machines. *gpl* provides no other Slurm commands,
 and no *module* command.
+
+# REQUEUE
+
+*scontrol requeue* _JOB_ stops a running script or array task with SIGTERM, and queues it
+again under the same number, whatever its exit code. All nodes stop. The next run has the
+full time limit and uses no retry. SLURM_RESTART_COUNT holds the number of earlier runs,
+including retries and preemptions. The pause before a run doubles from about a second to
+a minute. *scontrol requeuehold* also holds the job, or the whole array of a task.
+
+A job can requeue itself, also while it handles the SIGTERM of its time limit. A
+cancellation overrides a requeue. If the machine is lost, *--on-loss* decides.
+
+A job cannot be requeued if it is waiting, has ended, reads your standard input, runs
+without a worker, or has *--no-requeue*. Under *gpl-slurm*(1), that option also ends a job
+whose pool worker is withdrawn.
+
+Under *gpl run* and *gpl submit*, each run starts in a new copy of the directory. Pass
+*--checkpoint* _DIR_ to carry one directory over, or *--no-stage* on a shared file system.
+Without either option, *gpl* warns, and cancels a job that requeues itself in its fourth
+run. An output file outside _DIR_ holds only the last run.
+
+# SHARED DIRECTORY
+
+A job from *gpl-slurm*(1) starts only where its path leads to the submitter's own
+directory. Each machine checks that before each task, without writing to the directory. A
+machine that fails the check is not tried again for that job while another could run it.
+If none is left, the job fails to start, and *gpl status* _JOB_ shows the reason.
+
+A local directory that was deleted and created again counts as another one. The server of
+an sshfs mount is not recognized as sharing it. To skip the check, use
+*gpl submit --no-stage*.
 
 # EXAMPLES
 

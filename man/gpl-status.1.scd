@@ -284,6 +284,7 @@ has the list *jobs*. Otherwise it has these keys:
 	(resources are passing between two versions of a service), quota (a cap of its owner),
 	fair_share (another person goes first), preempted, pool (see *gpl-pool*(1)),
 	environment (it is being built from a lock file),
+	begin_time and requeued (see *gpl-sbatch*(7)),
 	gpu_idle (past its *--gpu-idle-limit*) or null. Later releases may
 	add values. A peer of gpl 0.1.0 reports only lost_contact and max_failures.
 

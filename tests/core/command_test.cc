@@ -54,7 +54,9 @@ TEST_CASE("every command keeps its number in the log") {
                                           "change pool",
                                           "place ahead",
                                           "set gpu idleness",
-                                          "set history limits"};
+                                          "set history limits",
+                                          "requeue",
+                                          "begin jobs"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -50,6 +50,13 @@ def restart(system, **options):
     system.start_worker(**options)
 
 
+def test_an_isolated_job_requeues_itself_but_another_user_cannot_requeue_it(system):
+    body = '[ "$SLURM_RESTART_COUNT" ] || exec scontrol requeue $SLURM_JOB_ID; echo again; exec sleep 600'
+    number = output(system, f"echo {shlex.quote(body)} > a.sbatch; gpl submit --quiet a.sbatch").strip()
+    poll(lambda: "again" in system.run(f"gpl logs {number}", "ana")[1], "the second run")
+    assert "another user" in output(system, f"gpl slurm install .; ! ./scontrol requeue {number} 2>&1", "bob")
+
+
 def test_worker_data_must_be_readable_by_the_account_of_the_job(system):
     system.output("install -d -o gpl -m 700 /tmp/of-the-worker")
     output(system, job("test -f link/passwd", "--worker-data /etc=link"))

@@ -98,6 +98,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {about_job<WakeService>(job), "AUP"},
       {OpenTunnel{attempt, SessionScene::lab2}, "AUP"},
       {about_job<HoldJob>(job), "AUP"},
+      {about_job<RequeueJob>(job), "AUP"},
       {about_job<ReleaseJob>(job), "AUP"},
       {about_job<ModifyJob>(job), "AUP"},
       {about_job<RerunJob>(job), "AUP"},

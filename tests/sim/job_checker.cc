@@ -91,6 +91,11 @@ void JobChecker::placed(AttemptId id, const ClusterState& state) {
             world_.violate(name_of(id) + " has a task whose counterpart has not succeeded");
   }
   for (const auto other_id : state.placed_on(placed->peer)) {
+    const auto is_exclusive = [&](AttemptId each) {
+      return *state.find_job(state.find_placed(each)->job)->description->requirement.is_exclusive;
+    };
+    if (other_id != id && (is_exclusive(id) || is_exclusive(other_id)))
+      world_.violate(name_of(id) + " and " + name_of(other_id) + " share an exclusive machine");
     if (other_id != id && share_device(*placed, *state.find_placed(other_id)))
       world_.violate(name_of(id) + " and " + name_of(other_id) + " hold one device of peer " +
                      std::to_string(placed->peer.value));

@@ -47,7 +47,10 @@ void ProcessChecker::check_repeat(const ProcessKey& last, const AttemptOrder& or
   if (is_gang(job) || job.on_loss == OnLoss::retry || job.on_loss == OnLoss::restart) return;
   if (const auto end = ends_.find(last); end != ends_.end()) {
     const Outcome& outcome = end->second.second;
-    const bool may_retry = job.retries > 0 && outcome != Outcome{Exited{0}};
+    // A requeue also applies to an attempt whose exit has not been reported yet.
+    const bool may_retry =
+        (job.retries > 0 && outcome != Outcome{Exited{0}}) ||
+        (*job.spec.batch && *(*job.spec.batch)->requeue == RequeuePolicy::allowed);
     if (!std::holds_alternative<Lost>(outcome) && (may_retry || interrupted_.contains(last.fence)))
       return;
   }

@@ -160,6 +160,8 @@ inline std::vector<Command> sample_commands() {
       command::SetGpuIdleness{
           fence.placing(), {GpuIdleness::Stage::warned, seconds(1), JobId{13}}, at},
       command::SetHistoryLimits{seconds(7200), 5000, at},
+      command::Requeue{JobId{12}, TaskRange{TaskId{1}, TaskId{2}}, true, at},
+      command::BeginJobs{1000, at},
   };
 }
 
