@@ -1,61 +1,23 @@
 """Each script must leave the same files under gpl as under Slurm. Start this through tests/sbatch/run."""
-import os
 import pathlib
 import re
 import subprocess
-import time
 
 import pytest
 
+from real_slurm import GPL, both_schedulers, wait_until
+
 HERE = pathlib.Path(__file__).resolve().parent
-GPL = pathlib.Path(os.environ.get("GPL_BINARY", HERE.parents[1] / "build/gpl")).resolve()
-SLURM_CONF = """ClusterName=test
-SlurmctldHost=node1(127.0.0.1)
-SlurmUser=root
-AuthType=auth/munge
-ProctrackType=proctrack/linuxproc
-TaskPlugin=task/none
-SelectType=select/cons_tres
-SelectTypeParameters=CR_Core_Memory
-DefMemPerCPU=100
-SchedulerParameters=sched_min_interval=0,sched_interval=1,batch_sched_delay=0
-StateSaveLocation={base}
-SlurmdSpoolDir={base}/spool
-SlurmdParameters=config_overrides
-NodeName=node1 NodeAddr=127.0.0.1 CPUs=2 RealMemory=1000
-PartitionName=main Nodes=node1 Default=YES
-"""
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.2)
 
 
 @pytest.fixture(scope="module")
 def command(tmp_path_factory):
-    """Runs a command that can reach both schedulers. Their daemons end with the PID namespace."""
-    assert os.getppid() <= 1, "run tests/sbatch/run"
+    """Runs a command that can reach both schedulers."""
     base = tmp_path_factory.mktemp("daemons")
-    (base / "slurm.conf").write_text(SLURM_CONF.format(base=base))
-    (base / ".config/gpl").mkdir(parents=True)
-    (base / ".config/gpl/gpl.toml").write_text('mdns = false\nlisten = "127.0.0.1:0"\n')
-    env = {"PATH": "/usr/sbin:/usr/bin:/bin", "HOME": str(base), "SLURM_CONF": str(base / "slurm.conf"), "SEED": "7"}
-
-    def run(*words, cwd=base, check=True):
-        return subprocess.run(words, cwd=cwd, env=env, check=check, text=True, timeout=300, stdout=subprocess.PIPE)
-
-    os.mkdir("/run/munge")
-    run("mungekey", "-k", base / "munge.key")
-    run("munged", "--force", "--key-file", base / "munge.key", "--log-file", base / "munge.log",
-        "--seed-file", base / "munge.seed")
-    for daemon in ("slurmctld", "slurmd"):
-        subprocess.Popen([daemon, "-D"], env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    wait_until(lambda: "idle" in run("sinfo", "-h", check=False).stdout)
-    run(GPL, "worker", "--detach")
-    return run
+    with both_schedulers(base) as env:
+        def run(*words, cwd=base, check=True):
+            return subprocess.run(words, cwd=cwd, env=env, check=check, text=True, timeout=300, stdout=subprocess.PIPE)
+        yield run
 
 
 def directory_for(base, name):
