@@ -718,6 +718,12 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	the request to the holders, and names in _succeeded_ the tasks whose files are
 	complete. Response: task report.
 
+*71 ask queue* (jobs..., ended within?, details, from)
+	Level 4. Lists the unfinished tasks of _jobs_, and those that ended within the given
+	time. _Jobs_ has at most 100,000 ascending numbers; none stands for all. _From_ is a
+	queue cursor. The peer first applies the leader's whole log, and refuses if that takes
+	8 seconds. Response: queue page.
+
 *72 requeue job* (job, tasks?, holds)
 	Level 4. Only for those who may cancel the job. Proposes requeue. Response: done, or
 	refused.
@@ -890,6 +896,10 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 	Level 4. A client gets one row for each task. A peer gets one for each file that the
 	sender has read, and one with _is running_ for each attempt that has started there.
 	Its _listing_ has up to two matching files of each attempt, and one other.
+
+*42 queue page* (jobs..., next?, now)
+	Level 4. Ascending queue jobs. If _next_ is set, the client repeats its request from
+	that cursor. A page may be empty, and an array may continue on the next page.
 
 # FLOW CONTROL
 
@@ -1659,7 +1669,20 @@ carry no known answers.
 
 *placing name* (epoch, attempt)
 
-*task row* (attempt, is running, outcome?, run time?, metrics)
+*task row* (attempt, is running, outcome?, run time?, metrics, started at?)
+
+*queue cursor* (job, task)
+
+*queue job* (id, name, user, is own, partition, account, submitted at, eligible at?,
+time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?)
+	Waits: resources, priority, held, dependency, start time, task limit, quota.
+
+*queue tasks* (tasks, phase, outcome?, peers..., started at?, ended at?, restarts)
+	Phases: waiting, running, stopping, ended. A gang or a service counts as one task.
+
+*queue details* (cpus, memory, gpus, blocked by..., command..., directory, batch?)
+	The amounts are those of one node. Only the owner and administrators get _directory_,
+	and the paths and the comment in _batch_.
 
 *task metrics* (path, mtime, records..., problem, note)
 	Each record is a list of metric values. _Path_ is empty if no file was found.
@@ -1747,6 +1770,9 @@ is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared di
 	_.gpl/script_ in the job's tree, and _command_ holds its name and arguments.
 	_Requeue_ is unsupported, allowed or refused. _Shared directory_ is the identity that
 	the job's directory must have on its worker.
+
+*batch labels* (partition, account, qos, comment)
+	For listings. Each has at most 1,024 bytes.
 
 *job input* (job, path, name, tasks?@4)
 	The output file or directory _path_ of an earlier job, to be staged at _name_. Both

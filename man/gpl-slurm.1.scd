@@ -90,6 +90,147 @@ Ctrl-C, SIGTERM or closing the terminal cancels the job. Ctrl-\\ detaches from i
 A job on several nodes has neither standard input nor a terminal. *srun* then refuses
 *--pty* and piped data.
 
+# JOB IDS AND STATES
+
+A job ID is gpl's job number, and the commands also apply to jobs from *gpl run*. *7\_3* and
+*7000003* are task 3 of job 7, and *7\_[0-2,5]* names several tasks. Job steps have no IDs.
+A command takes at most 50,000 IDs.
+
+[[ *State*
+:< *Meaning*
+|  PENDING (PD)
+:  Queued, held or requeued.
+|  RUNNING (R)
+:  Assigned to a machine, even if that machine is unreachable.
+|  COMPLETING (CG)
+:  Being cancelled, preempted or requeued. *sacct* prints RUNNING.
+|  COMPLETED (CD)
+:  Exited with code 0.
+|  FAILED (F)
+:  Exited with another code, was killed by a signal, or could not start.
+|  CANCELLED (CA)
+:  Cancelled by a user, or because a dependency failed.
+|  TIMEOUT (TO)
+:  Reached its time limit.
+|  OUT_OF_MEMORY (OOM)
+:  Exceeded its memory limit.
+|  NODE_FAIL (NF)
+:  Lost with its machine.
+
+A listing includes every change that was acknowledged before the command started. If the
+cluster's leader does not confirm this within 8 seconds, the command exits with 1. So does
+an option or field that is not listed below. *--help* lists the long options.
+
+Every partition name is valid, and stands for all machines. The default is *main*. The
+partition, account, QOS and comment of a job are only labels, and are cut to 1,024 bytes.
+Only the owner and administrators see its comment, directory and output paths. Your own
+jobs appear under your login name. *--clusters* has no effect.
+
+Control characters in values are escaped. A column is at most 10,000 characters wide.
+
+# SQUEUE
+
+*squeue* lists unfinished jobs. With *-t*, it also knows those that ended within 5 minutes.
+
+Filters
+	*-j*, *-u*, *--me*, *-n*, *-t*, *-p*, *-A*, *-w*
+
+Output
+	*-o*, *-O*, *-l*, *--start*, *-h*, *-r*, *-S*, and the variables *SQUEUE_FORMAT*,
+	*SQUEUE_FORMAT2* and *SQUEUE_SORT*
+
+Fields of *-O*, with their letters for *-o* and *-S*
+	Account (a), ArrayJobID (F), ArrayTaskID (K), BatchFlag, BatchHost (B), Cluster,
+	Command (o), Comment (k), cpus-per-task, Dependency (E), EligibleTime, EndTime (e),
+	exit_code, JobArrayID (i), JobID (A), MinCpus (c), MinMemory (m), Name (j), NodeList (N),
+	NumCPUs (C), NumNodes (D), NumTasks, Partition (P), Priority (p), PriorityLong (Q),
+	QOS (q), Reason (r), ReasonList (R), Requeue, RestartCnt, SchedNodes (Y), StartTime (S),
+	State (T), StateCompact (t), StdErr, StdOut, SubmitTime (V), system_comment, TimeLeft (L),
+	TimeLimit (l), TimeUsed (M), tres-alloc, tres-per-node (b), UserName (u), WorkDir (Z)
+
+The priority is that of *gpl run --priority*. CPUs and memory are the requested amounts.
+Start times are not estimated. *gpl explain* gives a more precise reason for waiting.
+
+# SACCT
+
+*sacct* lists the jobs in the cluster's history, by default those since midnight. It prints
+the latest attempt of each job or task, and no steps, as Slurm does with *-X*.
+
+Filters
+	*-j*, *-u*, *-a*, *--name*, *-s*, *-r*, *-A*, *-N*, *-S*, *-E*
+
+Output
+	*-o*, *-b*, *-n*, *-p*, *-P*, *--delimiter*, *--array*, and the variable *SACCT_FORMAT*
+
+Fields
+	Account, AllocCPUS, AllocTRES, Cluster, Comment, Elapsed, ElapsedRaw, Eligible, End,
+	ExitCode, JobID, JobIDRaw, JobName, NCPUS, NNodes, NodeList, NTasks, Partition, Priority,
+	QOS, Reason, ReqCPUS, ReqMem, ReqTRES, Restarts, Start, State, StdErr, StdOut, Submit,
+	SystemComment, Timelimit, User, WorkDir
+
+SystemComment explains why a job could not start or was lost. AveCPU, AveRSS, MaxRSS and
+MaxVMSize are fields of steps, and are empty.
+
+The times of an array's ended tasks come from their workers. They are Unknown or INVALID for
+another user's tasks, and once the worker has no record. *-S* and *-E* treat consecutive
+tasks with the same outcome as if all had ended with the last one.
+
+# SINFO
+
+*sinfo* lists the peers. An unreachable peer is down, and one that accepts no jobs is
+drained. Peers share a line only if their values are equal, as with *-e* in Slurm.
+
+Filters
+	*-p*, *-n*, *-t*, *-d*, *-r*
+
+Output
+	*-o*, *-O*, *-l*, *-N*, *-s*, *-R*, *-h*, *-S*, and the variable *SINFO_FORMAT*
+
+Fields of *-O*, with their letters for *-o* and *-S*
+	AllocMem, Available (a), CPUs (c), CPUsState (C), DefaultTime (L), Disk (d), Features (f),
+	Gres (G), GresUsed, Groups (g), Memory (m), NodeAI (A), NodeAIOT (F), NodeHost (n),
+	NodeList (N), Nodes (D), OverSubscribe (h), Partition (P), PartitionName (R), Reason (E),
+	Root (r), Size (s), SocketCoreThread (z), StateCompact (t), StateLong (T), Time (l),
+	TimeStamp (H), User (u), Weight (w)
+
+# SCANCEL
+
+*scancel* cancels the jobs that match its IDs and the filters *-u*, *--me*, *-n*, *-t*, *-p*,
+*-A* and *-w*. Without an ID or *-u*, it selects only your own jobs, including services and
+sessions. An ID that is unknown or has ended is not an error; *-v* reports it.
+
+*-s* _SIGNAL_ signals the steps of a running job instead. With *-b* it signals the batch
+shell, and with *-f* both. KILL cancels the job. Signalling a pending job is an error.
+
+# SCONTROL
+
+*show* *job*|*node*|*partition* [_NAME_], *show config*
+	Print the subset of Slurm's fields that applies to gpl. *-o* prints one line for each
+	record.
+
+*show* *hostnames*|*hostlist*|*hostlistsorted* _LIST_
+	Expand or compress a host list. *hostnames* defaults to *SLURM_JOB_NODELIST*. Unlike in
+	Slurm, an empty or invalid list exits with 1.
+
+*hold*|*uhold*|*release* _JOB_...
+	Keep a job from starting, or let it start.
+
+*requeue*|*requeuehold* _JOB_...
+	Stop a running batch job or task and queue it again: see *gpl-sbatch*(7). A job that has
+	ended cannot be requeued.
+
+*update* JobId=_JOB_ [TimeLimit=[+|-]_TIME_] [JobName=_NAME_] [ArrayTaskThrottle=_COUNT_]
+	Change a job, as *gpl-modify*(1) does.
+
+*ping*
+	Print the cluster's leader.
+
+Holds and updates apply to a whole array, and are refused for a part of one. *requeuehold*
+of a task holds its whole array.
+
+In a script from *gpl run* or *gpl submit*, *scontrol show* exits with 0 even after an error,
+because such a job may have no cluster.
+
 # SEE ALSO
 
 *gpl-sbatch*(7), *gpl-run*(1), *gpl-pool*(1)
