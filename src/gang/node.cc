@@ -12,6 +12,7 @@
 #include "gang/lightning_watch.h"
 #include "gang/own_host_name.h"
 #include "gang/report_line.h"
+#include "gang/slurm/batch_node.h"
 #include "gang/tagged_lines.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
@@ -45,7 +46,10 @@ class Node {
                 "/gangXXXXXX"),
         links_(loop, plan_, std::move(key),
                {[this](const wire::GangMessage& message) { take(message); },
-                [this](std::uint32_t node) { lose(node); }}) {}
+                [this](std::uint32_t node) { lose(node); }}),
+        batch_(plan_, command_, [this](std::string line) {
+          links_.send({Run{"0", std::move(line), ""}, 0, 0, 0, next_call()});
+        }) {}
 
   Result<int> live() {
     const Result<posix::Signals> signals =
@@ -58,6 +62,7 @@ class Node {
         {[this](posix::Fd socket, const auto&) { admit(std::move(socket)); }, {}});
     if (!door.ok()) return door.error();
     command_.environment.push_back(node_socket_variable + ("=" + folder_) + "/socket");
+    host_name_ = batch_.offered_host_name();
     if (plan_.node == 0) conductor_.emplace(loop_, plan_, links_);
     if (Status opened = links_.open(); !opened.ok()) return opened.error();
     const posix::Timer deadline =
@@ -79,6 +84,7 @@ class Node {
     std::optional<std::uint32_t> node = {};  ///< where its command runs
     std::optional<std::uint32_t> rank = {};
     std::optional<TaggedLines> lines = {};
+    bool is_task = false;
   };
 
   void report(wire::GangWord word) { links_.send({std::move(word), 0, 0, round_}); }
@@ -174,14 +180,21 @@ class Node {
     timer_.cancel();
     is_idle_ = false;
     status_ = 0;
-    if (conductor_) return report(Reached{site_of(port.host)});
+    if (conductor_) return report_site(Reached{site_of(port.host)});
     links_.try_port({port.host, port.port},
-                    [this](Reached reached) { report(std::move(reached)); });
+                    [this](Reached reached) { report_site(std::move(reached)); });
+  }
+
+  void report_site(Reached reached) {
+    if (reached.from) reached.from->host_name = host_name_;
+    report(std::move(reached));
   }
 
   void begin(const Go& go) {
     if (stops_ || go.sites.size() != plan_.peers.size()) return;
-    Result<NodeWork> work = work_of(plan_, go, command_, folder_);
+    const Status prepared = batch_.prepare(loop_, go, folder_);
+    Result<NodeWork> work =
+        prepared.ok() ? work_of(plan_, go, command_, folder_) : prepared.error();
     if (!work.ok()) return end_command({W_EXITCODE(125, 0), {}, true, work.error().message});
     work_ = std::move(work).value();
     go_ = go;
@@ -341,7 +354,8 @@ class Node {
     Caller& caller = entry.mapped();
     if (caller.lines) report(Over{SIGKILL, caller.rank, false, caller.lines->finish(), true});
     if (caller.node) {
-      links_.send({Signal{SIGHUP}, *caller.node, 0, 0, call});
+      // A task of srun must not outlive its step, even if it ignores SIGHUP.
+      links_.send({Signal{caller.is_task ? SIGKILL : SIGHUP}, *caller.node, 0, 0, call});
       links_.send({Took{UINT64_MAX}, *caller.node, 0, 0, call});
     }
     look();
@@ -369,6 +383,7 @@ class Node {
   }
 
   void route(Caller& caller, Run& run) {
+    caller.is_task = run.command.starts_with(remote_task_prefix);
     const std::string& top = command_.working_folder;
     run.folder = run.folder.starts_with(top + "/") ? run.folder.substr(top.size()) : "";
     for (std::uint32_t node = 0; node < plan_.peers.size() && !caller.node; ++node)
@@ -415,6 +430,8 @@ class Node {
   posix::Command command_;
   std::string folder_;
   Links links_;
+  BatchNode batch_;
+  std::string host_name_;
   std::optional<Conductor> conductor_;
   std::optional<NodeWork> work_;
   Go go_;  ///< that `work_` was made for

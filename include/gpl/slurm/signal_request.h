@@ -12,6 +12,7 @@ inline constexpr const char* signal_fifo = "/.gpl-signals";
 struct SignalRequest {
   std::uint8_t local_number = 0;
   SignalTarget target = {};
+  bool is_forwarded = false;  ///< from another node
 };
 
 }  // namespace gpl::slurm

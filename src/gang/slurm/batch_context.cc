@@ -4,28 +4,22 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 
+#include "gang/own_host_name.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/batch_script.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/process_info.h"
+#include "gpl/slurm/slurm_variables.h"
 
 namespace gpl::gang {
 namespace {
 
 /// Scripts connect to this name, so it must resolve even without DNS.
 std::string local_node_name() {
-  constexpr std::size_t max_hosts_bytes = std::size_t{1} << 20U;
-  std::array<char, 256> buffer = {};
-  ::gethostname(buffer.data(), buffer.size() - 1);
-  const std::string_view name = buffer.data();
-  std::string hosts = posix::read_file_at(AT_FDCWD, "/etc/hosts", max_hosts_bytes).value_or("");
-  std::ranges::replace(hosts, '\t', ' ');
-  for (const std::string_view line : split(hosts, '\n'))
-    if (!name.empty() && std::ranges::count(split(line.substr(0, line.find('#')), ' '), name) > 0)
-      return std::string(name);
-  return "localhost";
+  const std::string name = own_host_name();
+  return hosts_file_has({{name, ""}}) ? name : "localhost";
 }
 
 }  // namespace
@@ -50,7 +44,26 @@ std::optional<BatchContext> BatchContext::inherited() {
   return context;
 }
 
-bool is_inside_batch_script() { return BatchContext::inherited().has_value(); }
+Result<posix::Command> BatchContext::initial_environment() const {
+  auto variables = posix::process_environment(static_cast<pid_t>(runner));
+  if (variables.ok()) return posix::Command{{}, std::move(variables).value(), ""};
+  const auto saved = posix::read_file_at(AT_FDCWD, folder + "/environment", 8U << 20U);
+  if (!saved.ok()) return variables.error();
+  const std::vector<std::string_view> entries = split(saved.value(), '\0');
+  return posix::Command{{}, {entries.begin(), entries.end()}, ""};
+}
+
+bool is_inside_batch_script() { return std::getenv(BatchContext::variable) != nullptr; }
+
+bool is_in_place(const posix::Command& command) {
+  return !variable_of(command, slurm::in_place_variable).empty();
+}
+
+std::vector<std::uint32_t> spread_tasks(std::uint32_t tasks, std::size_t nodes) {
+  std::vector<std::uint32_t> counts(nodes, static_cast<std::uint32_t>(tasks / nodes));
+  for (std::size_t node = 0; node < tasks % nodes; ++node) ++counts[node];
+  return counts;
+}
 
 std::string variable_of(const posix::Command& command, std::string_view name) {
   return std::string(posix::value_in(command.environment, name).value_or(""));
@@ -64,7 +77,8 @@ void put_variable(posix::Command& command, const std::string& name, const std::s
 }
 
 std::vector<std::string> batch_nodes(const posix::Command& command) {
-  const std::string list = variable_of(command, "GPL_NODES");
+  std::string list = variable_of(command, node_names_variable);
+  if (list.empty()) list = variable_of(command, "GPL_NODES");
   if (list.empty()) return {local_node_name()};
   const std::vector<std::string_view> nodes = split(list, ',');
   return {nodes.begin(), nodes.end()};

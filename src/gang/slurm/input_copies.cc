@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/select.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -114,6 +115,32 @@ Result<std::vector<posix::Fd>> copy_standard_input(std::size_t count) {
     return posix::io_error("cannot copy standard input", error.code().value());
   }
   return copies;
+}
+
+std::optional<std::string> short_standard_input() {
+  constexpr off_t max_bytes = 16384;  // Any pipe holds this much.
+  constexpr int writer_timeout_ms = 1000;
+  struct stat status = {};
+  if (::fstat(STDIN_FILENO, &status) != 0 || S_ISCHR(status.st_mode)) return "";
+  const bool is_file = S_ISREG(status.st_mode);
+  const off_t offset = ::lseek(STDIN_FILENO, 0, SEEK_CUR);
+  int buffered = 0;
+  if (pollfd hangup{STDIN_FILENO, POLLHUP, 0};
+      !is_file && (::poll(&hangup, 1, writer_timeout_ms) != 1 ||
+                   ::ioctl(STDIN_FILENO, FIONREAD, &buffered) != 0))
+    return std::nullopt;
+  const off_t size = is_file ? status.st_size - offset : buffered;
+  const Result<posix::Pipe> copy = posix::make_pipe();
+  if (size > max_bytes || !copy.ok()) return std::nullopt;
+  std::optional<std::string> text = posix::read_bytes(STDIN_FILENO, max_bytes);
+  if (is_file) {
+    ::lseek(STDIN_FILENO, offset, SEEK_SET);
+  } else if (text) {
+    ::fcntl(copy.value().read.get(), F_SETFL, 0);
+    if (posix::write_all(copy.value().write.get(), *text).ok())
+      ::dup2(copy.value().read.get(), STDIN_FILENO);
+  }
+  return text && text->find('\0') == std::string::npos ? text : std::nullopt;
 }
 
 }  // namespace gpl::gang

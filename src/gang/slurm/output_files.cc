@@ -16,22 +16,27 @@
 #include "gang/report_line.h"
 #include "gang/slurm/batch_context.h"
 #include "gang/slurm/exec_command.h"
+#include "gang/slurm/job_variables.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/signals.h"
+#include "gpl/slurm/slurm_variables.h"
 
 namespace gpl::gang {
 namespace {
 
 using SymbolValues = std::map<char, std::string>;
 
-posix::Fd open_output_file(const std::string& path, bool appends) {
+posix::Fd open_output_file(const std::string& path, bool appends, const posix::Command& job) {
   // Empty directories, such as logs/, are missing from a git checkout.
   const std::string parent = std::filesystem::path(path).parent_path();
-  if (!path.starts_with('/') && !parent.empty()) (void)posix::make_folders(parent, 0777);
+  if ((is_in_place(job) || !path.starts_with('/')) && !parent.empty())
+    (void)posix::make_folders(parent, 0777);
+  // A requeued job keeps the output of its earlier runs.
+  appends = appends || (is_in_place(job) && !variable_of(job, "SLURM_RESTART_COUNT").empty());
   return posix::Fd(::open(
       path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (appends ? 0 : O_TRUNC), 0666));
 }
@@ -73,11 +78,16 @@ struct CopiedStream {
   std::string path;
   posix::Fd file;
 
-  void open(bool appends) {
-    // The output is passed on to these anyway.
-    if (path == "/dev/stdout" || path == "/dev/stderr") return;
-    file = open_output_file(path, appends);
+  /// The output is passed on to these anyway.
+  bool is_standard() const { return path == "/dev/stdout" || path == "/dev/stderr"; }
+
+  Status open(bool appends, const posix::Command& job) {
+    if (is_standard()) return success();
+    file = open_output_file(path, appends, job);
+    if (!file.valid() && is_in_place(job))
+      return posix::io_error("cannot write " + printable(path));
     if (!file.valid()) give_up_file();
+    return success();
   }
 
   void give_up_file() {
@@ -106,7 +116,8 @@ struct CopiedStream {
 };
 
 /// Background processes of the script, such as a tee, get a moment to finish after it has exited.
-int copy_until_exit(std::array<CopiedStream, 2>& streams, pid_t script, posix::Signals& signals) {
+int copy_until_exit(std::array<CopiedStream, 2>& streams, pid_t script, posix::Signals& signals,
+                    int fifo, BatchSignals& requests) {
   int status = 0;
   bool is_terminated = false;
   std::optional<Instant> leave_at;
@@ -114,12 +125,16 @@ int copy_until_exit(std::array<CopiedStream, 2>& streams, pid_t script, posix::S
   while (!leave_at || (std::ranges::any_of(streams, is_open) && posix::awake_clock() < *leave_at)) {
     pollfd events[] = {{streams[0].pipe.read.get(), POLLIN, 0},
                        {streams[1].pipe.read.get(), POLLIN, 0},
-                       {signals.descriptor(), POLLIN, 0}};
+                       {signals.descriptor(), POLLIN, 0},
+                       {leave_at ? -1 : fifo, POLLIN, 0}};
     ::poll(events, std::size(events), leave_at ? 50 : -1);
     for (CopiedStream& stream : streams) stream.copy_some();
     if (std::ranges::count(signals.take(), SIGTERM) > 0 && !std::exchange(is_terminated, true))
       streams[1].append_to_file(
           "gpl: the job received SIGTERM, for example at its time limit or from 'gpl cancel'\n");
+    if (events[3].revents != 0)
+      for (const auto& request : read_signal_requests(fifo)) requests.deliver(request, script);
+    requests.reap();
     if (leave_at || ::waitpid(script, &status, WNOHANG) != script) continue;
     constexpr int reads_of_largest_pipe = 16;
     for (CopiedStream& stream : streams)
@@ -153,13 +168,8 @@ std::string expand_file_pattern(std::string_view pattern, const posix::Command& 
   return path;
 }
 
-}  // namespace
-
-Result<std::array<posix::Fd, 2>> open_task_files(const Step& step, std::uint32_t rank,
-                                                 const TaskPlace& place) {
-  std::array<posix::Fd, 2> files;
-  if (step.output.empty() && step.error.empty()) return files;
-  const posix::Command here = posix::command_here({});
+SymbolValues symbols_of_task(const Step& step, std::uint32_t rank, const TaskPlace& place,
+                             const posix::Command& here) {
   const std::string number = std::to_string(step.number);
   SymbolValues values = {{'t', std::to_string(rank)},
                          {'n', std::to_string(place.node_in_step)},
@@ -167,11 +177,37 @@ Result<std::array<posix::Fd, 2>> open_task_files(const Step& step, std::uint32_t
                          {'J', batch_job_id(here) + "." + number}};
   if (const auto nodes = batch_nodes(here); place.node > 0 && place.node < nodes.size())
     values['N'] = nodes[place.node];
+  return values;
+}
+
+}  // namespace
+
+std::string task_input_path(const Step& step, std::uint32_t rank, const TaskPlace& place) {
+  if (step.input.empty()) return "";
+  if (const auto reader = number_in<std::uint32_t>(step.input); reader && *reader < step.tasks)
+    return *reader == rank ? "" : "/dev/null";
+  const posix::Command here = posix::command_here({});
+  return expand_file_pattern(step.input, here, symbols_of_task(step, rank, place, here));
+}
+
+Result<posix::Fd> open_input_file(const std::string& path) {
+  if (path.empty()) return posix::Fd();
+  posix::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid()) return posix::io_error("--input: cannot read " + printable(path));
+  return file;
+}
+
+Result<std::array<posix::Fd, 2>> open_task_files(const Step& step, std::uint32_t rank,
+                                                 const TaskPlace& place) {
+  std::array<posix::Fd, 2> files;
+  if (step.output.empty() && step.error.empty()) return files;
+  const posix::Command here = posix::command_here({});
+  const SymbolValues values = symbols_of_task(step, rank, place, here);
   for (std::size_t i = 0; i < files.size(); ++i) {
     const std::string path =
         expand_file_pattern(i == 0 || step.error.empty() ? step.output : step.error, here, values);
     if (path.empty()) continue;
-    files[i] = open_output_file(path, step.appends);
+    files[i] = open_output_file(path, step.appends, here);
     if (!files[i].valid()) return posix::io_error("cannot write " + printable(path));
   }
   return files;
@@ -180,13 +216,16 @@ Result<std::array<posix::Fd, 2>> open_task_files(const Step& step, std::uint32_t
 Status redirect_to_task_files(const Step& step, const TaskPlace& place) {
   const Result<std::array<posix::Fd, 2>> files = open_task_files(step, 0, place);
   if (!files.ok()) return files.error();
+  const Result<posix::Fd> input = open_input_file(task_input_path(step, 0, place));
+  if (!input.ok()) return input.error();
+  if (input.value().valid()) ::dup2(input.value().get(), STDIN_FILENO);
   if (files.value()[0].valid()) ::dup2(files.value()[0].get(), STDOUT_FILENO);
   if (files.value()[1].valid()) ::dup2(files.value()[1].get(), STDERR_FILENO);
   return success();
 }
 
 Result<int> run_with_output_files(const posix::Command& command, const BatchScript& batch,
-                                  const std::string& warning) {
+                                  const std::string& warning, BatchSignals& requests) {
   std::array<CopiedStream, 2> streams;
   for (std::size_t i = 0; i < streams.size(); ++i) {
     Result<posix::Pipe> pipe = posix::make_pipe();
@@ -197,8 +236,19 @@ Result<int> run_with_output_files(const posix::Command& command, const BatchScri
     stream.passed_to = i == 0 ? STDOUT_FILENO : STDERR_FILENO;
     stream.path =
         expand_file_pattern(i == 0 || batch.error.empty() ? batch.output : batch.error, command);
-    stream.open(batch.appends);
+    if (Status opened = stream.open(batch.appends, command); !opened.ok()) {
+      report_line(opened.error().message);
+      return W_EXITCODE(1, 0);
+    }
   }
+  const Result<posix::Fd> input =
+      open_input_file(expand_file_pattern(variable_of(command, slurm::input_variable), command));
+  if (!input.ok()) {
+    streams[1].append_to_file("gpl: " + input.error().message + "\n");
+    return input.error();
+  }
+  const Result<posix::Fd> fifo = open_signal_fifo(command);
+  if (!fifo.ok()) report_line("warning: --signal will not work: " + fifo.error().message);
   if (!warning.empty()) {
     report_line(warning);
     streams[1].append_to_file("gpl: " + warning + "\n");
@@ -214,12 +264,19 @@ Result<int> run_with_output_files(const posix::Command& command, const BatchScri
     sigset_t none;
     sigemptyset(&none);
     ::sigprocmask(SIG_SETMASK, &none, nullptr);
-    ::dup2(streams[0].pipe.write.get(), STDOUT_FILENO);
-    ::dup2(streams[shares_file ? 0 : 1].pipe.write.get(), STDERR_FILENO);
-    ::_exit(exec_command(command));
+    if (input.value().valid()) ::dup2(input.value().get(), STDIN_FILENO);
+    // A terminal must reach the script directly.
+    if (shares_file || !streams[0].is_standard() || !streams[1].is_standard()) {
+      ::dup2(streams[0].pipe.write.get(), STDOUT_FILENO);
+      ::dup2(streams[shares_file ? 0 : 1].pipe.write.get(), STDERR_FILENO);
+    }
+    posix::Command own = command;
+    if (is_in_place(own)) export_process_variables(own, "SLURM_JOB_GPUS");
+    ::_exit(exec_command(own));
   }
   for (CopiedStream& stream : streams) stream.pipe.write.reset();
-  return copy_until_exit(streams, script, signals.value());
+  return copy_until_exit(streams, script, signals.value(), fifo.ok() ? fifo.value().get() : -1,
+                         requests);
 }
 
 }  // namespace gpl::gang

@@ -1,76 +1,71 @@
-#include <fcntl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 
-#include "gang/program_scan.h"
+#include "gang/own_host_name.h"
 #include "gang/slurm/batch_context.h"
-#include "gang/slurm/exec_command.h"
-#include "gang/slurm/output_files.h"
+#include "gang/slurm/job_variables.h"
+#include "gang/slurm/mpi_step.h"
 #include "gang/slurm/shell_variables.h"
 #include "gang/slurm/step.h"
 #include "gang/slurm/step_runner.h"
 #include "gang/slurm/step_task.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/batch_script.h"
-#include "gpl/posix/file.h"
-#include "gpl/posix/process_info.h"
+#include "gpl/posix/error.h"
 
 namespace gpl::gang {
 namespace {
-
-/// The script may have changed any variable since.
-Result<posix::Command> initial_environment(const BatchContext& context) {
-  auto variables = posix::process_environment(static_cast<pid_t>(context.runner));
-  if (variables.ok()) return posix::Command{{}, std::move(variables).value(), ""};
-  const auto saved = posix::read_file_at(AT_FDCWD, context.folder + "/environment", 8U << 20U);
-  if (!saved.ok()) return variables.error();
-  const std::vector<std::string_view> entries = split(saved.value(), '\0');
-  return posix::Command{{}, {entries.begin(), entries.end()}, ""};
-}
 
 JobResources resources_in(const posix::Command& job) {
   const auto number = [&](const char* name, std::uint32_t otherwise) {
     return number_in<std::uint32_t>(variable_of(job, name)).value_or(otherwise);
   };
-  return {static_cast<std::uint32_t>(batch_nodes(job).size()), number("SLURM_CPUS_ON_NODE", 1),
-          number("SLURM_GPUS_ON_NODE", 0)};
+  JobResources resources{static_cast<std::uint32_t>(batch_nodes(job).size()),
+                         number("SLURM_CPUS_ON_NODE", 1), number("SLURM_GPUS_ON_NODE", 0)};
+  const std::string host = own_host_name();
+  for (const std::string& list :
+       {variable_of(job, "GPL_NODES"), variable_of(job, node_aliases_variable),
+        variable_of(job, "GPL_PEER"), host, host.substr(0, host.find('.')),
+        std::string("localhost")}) {
+    std::uint32_t position = 0;
+    for (const std::string_view name : split(list, ','))
+      resources.node_numbers.emplace(name, position++ % resources.nodes);
+  }
+  return resources;
 }
 
-/// Without Slurm's PMI server, each copy of such a program would run as rank 0 of 1.
-bool is_mpi_program(const posix::Command& command) {
-  if (ProgramScan(command).imports("mpi4py")) return true;
-  const posix::Program program = posix::find_program(command);
-  if (program.failure.errno_value != 0) return false;
-  posix::ToolRun ldd({{"ldd", program.path}, command.environment, command.working_folder});
-  return ldd.failure() == 0 && ldd.wait_for_status() == 0 &&
-         ldd.out().find("libmpi") != std::string::npos;
-}
-
-Result<int> run_under_mpirun(const Step& step, posix::Command command) {
-  command.argv.insert(command.argv.begin(), {"mpirun", "-n", std::to_string(step.tasks)});
-  if (posix::find_program(command).failure.errno_value != 0)
-    return Error{Code::not_found, "gpl starts MPI programs with mpirun, which is not on the PATH"};
-  if (Status redirected = redirect_to_task_files(step, TaskPlace()); !redirected.ok())
-    return redirected.error();
-  // Open MPI and MPICH both read this variable.
-  if (step.time_limit != Duration{})
-    put_variable(command, "MPIEXEC_TIMEOUT", std::to_string(step.time_limit.count_ms / 1000));
-  return W_EXITCODE(exec_command(command), 0);
+/// Applies --export. The variables that describe the job and its machine always stay.
+void keep_exported(const std::set<std::string>& names, posix::Command& task) {
+  const std::vector<std::string_view> prefixes = split(
+      "SLURM GPL_ PATH= TMPDIR= BASH_ENV= ZE_AFFINITY_MASK= CUDA_DEVICE_ORDER= OMPI_ PRTE_ HYDRA_ "
+      "I_MPI_HYDRA_ MASTER_",
+      ' ');
+  std::erase_if(task.environment, [&](const std::string& entry) {
+    const std::string name = entry.substr(0, entry.find('='));
+    return !names.contains(name) && !name.ends_with("_VISIBLE_DEVICES") &&
+           !name.ends_with("_SOCKET_IFNAME") &&
+           std::ranges::none_of(prefixes, [&](auto prefix) { return entry.starts_with(prefix); });
+  });
 }
 
 }  // namespace
 
 Result<int> be_srun(const std::vector<std::string>& arguments) {
-  const BatchContext context = BatchContext::inherited().value_or(BatchContext());
-  const Result<posix::Command> job = initial_environment(context);
+  const std::optional<BatchContext> inherited = BatchContext::inherited();
+  if (!inherited) return Error{Code::invalid, "steps can be started only on the job's first node"};
+  const BatchContext& context = *inherited;
+  const Result<posix::Command> job = context.initial_environment();
   if (!job.ok()) return job.error();
   const JobResources resources = resources_in(job.value());
-  Result<Step> parsed = parse_step(arguments, context, resources);
+  Result<Step> parsed = parse_step(arguments, context, resources, posix::command_here({}));
   if (!parsed.ok()) return parsed.error();
   Step& step = parsed.value();
+  if (!step.directory.empty() && ::chdir(step.directory.c_str()) != 0)
+    return posix::io_error("--chdir: cannot enter " + printable(step.directory));
   posix::Command caller = posix::command_here(step.command);
+  if (!step.directory.empty()) put_variable(caller, "PWD", caller.working_folder);
+  if (step.exported) keep_exported(*step.exported, caller);
   for (const auto& [name, value] : step.variables) put_variable(caller, name, value);
   // The enclosing step holds the resources.
   step.overlaps = step.overlaps || !variable_of(caller, "GPL_STEP_TASKS").empty();
@@ -91,10 +86,17 @@ Result<int> be_srun(const std::vector<std::string>& arguments) {
   const Result<std::uint32_t> number = next_step_number(context);
   if (!number.ok()) return number.error();
   step.number = number.value();
-  if (step.tasks > 1 && (step.uses_mpi || is_mpi_program(caller)))
-    return run_under_mpirun(step, std::move(caller));
+  // The name of a single node is chosen after the job has started.
+  const std::vector<std::string> nodes = batch_nodes(resources.nodes > 1 ? job.value() : caller);
+  if (is_in_place(caller)) export_step_variables(caller, step, places.value(), nodes);
+  if (step.tasks > 1 && (step.uses_mpi || is_mpi_program(caller))) {
+    if (!step.programs.empty())
+      return Error{Code::invalid, "--multi-prog is not supported for MPI. Use 'mpirun A : B'"};
+    return run_under_mpirun(step, context, places.value(), std::move(caller));
+  }
   load_prelude_in_task(interpreter, caller);
-  return run_step(step, StepTasks(step, context, caller, job.value()), places.value());
+  return run_step(step, StepTasks(step, places.value(), context, caller, job.value()),
+                  places.value());
 }
 
 }  // namespace gpl::gang

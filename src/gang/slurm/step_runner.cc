@@ -11,6 +11,7 @@
 
 #include "gang/child.h"
 #include "gang/report_line.h"
+#include "gang/slurm/batch_signals.h"
 #include "gang/slurm/exec_command.h"
 #include "gang/slurm/input_copies.h"
 #include "gang/slurm/output_files.h"
@@ -60,7 +61,7 @@ class RunningStep {
       deadline_ = loop.after(step.time_limit, [this] { end_at_limit(); });
   }
 
-  void start(const posix::Command& command, int input, std::array<posix::Fd, 2> files) {
+  pid_t start(const posix::Command& command, int input, std::array<posix::Fd, 2> files) {
     const std::size_t rank = tasks_.size();
     unfinished_.emplace_back();
     files_.push_back(std::move(files));
@@ -72,7 +73,7 @@ class RunningStep {
         end_task(rank, std::get<wire::in_gang::Over>(word).wait_status);
       }
     };
-    tasks_.emplace_back(loop_, command, on_event, input);
+    return tasks_.emplace_back(loop_, command, on_event, input).pid();
   }
 
   void catch_signal(int number) {
@@ -96,14 +97,22 @@ class RunningStep {
 
   void reap_tasks() {
     for (Child& task : tasks_)
-      if (int status = 0; task.pid() > 0 && ::waitpid(task.pid(), &status, WNOHANG) > 0)
+      if (int status = 0; task.pid() > 0 && ::waitpid(task.pid(), &status, WNOHANG) > 0) {
+        mark_as_task(task.pid(), false);
         task.reaped(task.pid(), status);
+      }
   }
 
   void end_at_limit() {
     report_line("srun: the step has reached its time limit");
     signal_tasks(SIGTERM);
     deadline_ = loop_.after(seconds(10), [this] { signal_tasks(SIGKILL); });
+  }
+
+  void end_stragglers() {
+    report_line("srun: ending the step, because its first task exited " +
+                format_duration(step_.wait) + " ago (--wait)");
+    signal_tasks(SIGKILL);
   }
 
   void pass_on(std::size_t rank, bool to_stderr, std::string_view bytes) {
@@ -143,6 +152,8 @@ class RunningStep {
       is_killing_ = step_.kills_on_failure;
       if (is_killing_) signal_tasks(SIGKILL);
     }
+    if (ended_ == 0 && step_.wait != Duration{})
+      stragglers_ = loop_.after(step_.wait, [this] { end_stragglers(); });
     if (++ended_ == step_.tasks) loop_.stop();
   }
 
@@ -158,19 +169,30 @@ class RunningStep {
   TerminationWitness witness_;
   posix::Timer forwarding_;
   posix::Timer deadline_;
+  posix::Timer stragglers_;
 };
 
 Status start_tasks(RunningStep& running, const Step& step, const StepTasks& tasks,
                    const std::vector<TaskPlace>& places) {
-  // The tasks on this node come first. The others are a gpl rsh, which does not read its input.
-  const auto local = static_cast<std::size_t>(std::ranges::count(places, 0U, &TaskPlace::node));
+  // A task on another node is a gpl rsh, which does not read its input.
+  const std::size_t local =
+      places.front().node == 0 && step.input.empty() ? places.front().local_tasks : 0;
   const Result<std::vector<posix::Fd>> inputs = copy_standard_input(local > 1 ? local : 0);
   if (!inputs.ok()) return inputs.error();
   for (std::uint32_t rank = 0; rank < places.size(); ++rank) {
     Result<std::array<posix::Fd, 2>> files = open_task_files(step, rank, places[rank]);
     if (!files.ok()) return files.error();
-    const int input = rank < inputs.value().size() ? inputs.value()[rank].get() : STDIN_FILENO;
-    running.start(tasks.command_of(rank, places[rank]), input, std::move(files).value());
+    const TaskPlace& place = places[rank];
+    const bool is_local = place.node == 0;
+    const Result<posix::Fd> file =
+        open_input_file(is_local ? task_input_path(step, rank, place) : "/dev/null");
+    if (!file.ok()) return file.error();
+    const int input = file.value().valid()     ? file.value().get()
+                      : inputs.value().empty() ? STDIN_FILENO
+                                               : inputs.value()[place.local_rank].get();
+    const pid_t task =
+        running.start(tasks.command_of(rank, place), input, std::move(files).value());
+    if (is_local) mark_as_task(task);
   }
   return success();
 }
@@ -179,9 +201,11 @@ Status start_tasks(RunningStep& running, const Step& step, const StepTasks& task
 
 Result<int> run_step(const Step& step, const StepTasks& tasks,
                      const std::vector<TaskPlace>& places) {
-  if (step.tasks == 1 && !step.labels && step.time_limit == Duration{}) {
+  if (step.tasks == 1 && places.front().node == 0 && !step.labels &&
+      step.time_limit == Duration{}) {
     if (Status redirected = redirect_to_task_files(step, places.front()); !redirected.ok())
       return redirected.error();
+    mark_as_task(::getpid());
     return W_EXITCODE(exec_command(tasks.command_of(0, places.front())), 0);
   }
   const auto loop = posix::Loop::create();

@@ -3,52 +3,76 @@
 #include <algorithm>
 
 #include "gang/program_scan.h"
+#include "gang/report_line.h"
+#include "gang/slurm/batch_node.h"
+#include "gang/slurm/batch_signals.h"
+#include "gang/slurm/input_copies.h"
+#include "gang/slurm/output_files.h"
+#include "gang/slurm/remote_line.h"
 #include "gang/slurm/shell_variables.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/this_process.h"
 
 namespace gpl::gang {
-namespace {
 
-constexpr const char* gpu_list_variables[] = {"CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES",
-                                              "ZE_AFFINITY_MASK"};
-
-/// Quotes `text` for a shell, but refers to variables where it contains their local values. The
-/// other node has its own values for them.
-std::string quoted_with_references(std::string_view text,
-                                   const std::vector<EnvironmentVariable>& references) {
-  for (const auto& [name, value] : references) {
-    const std::size_t at = value.starts_with('/') ? text.find(value) : text.npos;
-    if (at == text.npos) continue;
-    return joined({quoted_with_references(text.substr(0, at), references), "\"$", name, "\"",
-                   quoted_with_references(text.substr(at + value.size()), references)},
-                  "");
-  }
-  return shell_words({std::string(text)});
-}
-
-}  // namespace
-
-StepTasks::StepTasks(const Step& step, const BatchContext& context, const posix::Command& caller,
+StepTasks::StepTasks(const Step& step, const std::vector<TaskPlace>& places,
+                     const BatchContext& context, const posix::Command& caller,
                      const posix::Command& job)
     : step_(step),
+      places_(places),
       context_(context),
       caller_(caller),
       job_(job),
-      uses_jax_(step.tasks > 1 && ProgramScan(caller).imports("jax")) {}
+      uses_jax_(step.tasks > 1 && !is_in_place(job) && ProgramScan(caller).imports("jax")) {
+  for (std::uint32_t rank = 0; rank < places.size() && is_in_place(job); ++rank) {
+    if (places[rank].node == 0 || !task_input_path(step, rank, places[rank]).empty()) continue;
+    const std::optional<std::string> text = short_standard_input();
+    if (!text)
+      report_line(
+          "srun: warning: tasks on other nodes get no standard input, because it is not a complete "
+          "text of at most 16 KiB. Use --input=FILE");
+    remote_input_ = text.value_or("");
+    break;
+  }
+}
+
+void StepTasks::add_node_variables(posix::Command& task, const TaskPlace& place) const {
+  std::vector<std::string> ranks;
+  for (std::size_t rank = 0; rank < places_.size(); ++rank)
+    if (places_[rank].node == place.node) ranks.push_back(std::to_string(rank));
+  put_variable(task, "SLURM_GTIDS", joined(ranks, ","));
+  if (place.node == 0) return;
+  for (const char* name : {"SLURMD_NODENAME", "SLURM_TOPOLOGY_ADDR"})
+    put_variable(task, name, batch_nodes(job_)[place.node]);
+}
 
 posix::Command StepTasks::with_rank(std::uint32_t rank, const TaskPlace& place) const {
   posix::Command task = caller_;
   const auto put = [&](const char* name, std::uint32_t number) {
     put_variable(task, name, std::to_string(number));
   };
+  if (!step_.programs.empty() && rank > 0) task.argv = step_.programs[rank];
   put("GPL_STEP_TASKS", step_.tasks);
   put("SLURM_PROCID", rank);
   put("SLURM_LOCALID", place.local_rank);
   put("SLURM_NODEID", place.node_in_step);
   put("SLURM_CPUS_PER_TASK", step_.cpus_per_task);
+  // The gang's addresses are those of the job's first node, where this step has no rank 0.
+  if (const std::uint32_t first = places_.front().node;
+      first > 0 && step_.tasks > 1 &&
+      variable_of(task, "MASTER_ADDR") == variable_of(job_, "MASTER_ADDR"))
+    put_variable(task, "MASTER_ADDR", batch_nodes(job_)[first]);
+  if (is_in_place(job_)) {
+    // JAX finds its coordinator in Slurm's variables.
+    if (places_.front().node > 0)
+      std::erase(task.environment,
+                 "JAX_COORDINATOR_ADDRESS=" + variable_of(job_, "JAX_COORDINATOR_ADDRESS"));
+    add_node_variables(task, place);
+    return task;
+  }
   // The script has exported it on purpose.
-  if (posix::value_in(task.environment, "SLURM_NTASKS")) put("SLURM_NTASKS", step_.tasks);
+  if (!step_.preserves_counts && posix::value_in(task.environment, "SLURM_NTASKS"))
+    put("SLURM_NTASKS", step_.tasks);
   if (step_.tasks == 1) return task;
   // Frameworks do not detect Slurm here, so they get the variables of torchrun.
   put("RANK", rank);
@@ -68,24 +92,22 @@ posix::Command StepTasks::with_rank(std::uint32_t rank, const TaskPlace& place) 
   return task;
 }
 
-std::string StepTasks::remote_line(const posix::Command& task, const TaskPlace& place) const {
-  std::vector<EnvironmentVariable> references;
-  for (const char* name : {"PATH", "SLURM_SUBMIT_DIR", "SLURM_TMPDIR", "GPL_CACHE_DIR"})
-    references.push_back({name, variable_of(job_, name)});
-  const auto quoted = [&](std::string_view text) {
-    return quoted_with_references(text, references);
-  };
-  const std::string prelude = "\"$SLURM_TMPDIR/.prelude$$\"";
-  const std::string folder = quoted(task.working_folder);
+std::string StepTasks::remote_line(const posix::Command& task, std::uint32_t rank) const {
+  const TaskPlace& place = places_[rank];
+  const RemoteLine remote(job_);
+  const std::string input = task_input_path(step_, rank, place);
+  // The marker also holds the task's input if the job runs in place, and otherwise its prelude.
+  const std::string marker = joined({"\"$SLURM_TMPDIR", remote_task_marker, "$$\""}, "");
   std::vector<std::string> line = {
-      "printf %s",       shell_words({shell_prelude(job_, context_.tasks)}),
-      ">" + prelude,     "&& mkdir -p " + folder,
-      "&& cd " + folder, "&& exec env"};
-  for (const std::string& entry : task.environment)
-    if (std::ranges::count(job_.environment, entry) == 0) line.push_back(quoted(entry));
-  for (const char* name : {"BASH_ENV", prelude_variable})
-    line.push_back(joined({name, prelude}, "="));
-  line.push_back(std::string(BatchContext::variable) + "=");
+      remote_task_prefix,
+      "printf %s",
+      shell_words({is_in_place(job_) ? remote_input_ : shell_prelude(job_, context_.tasks)}),
+      ">" + marker,
+      "&&",
+      remote.enter(task)};
+  if (!is_in_place(job_))
+    for (const char* name : {"BASH_ENV", prelude_variable})
+      line.push_back(joined({name, marker}, "="));
   std::vector<std::string> fields;
   fields.reserve(place.gpus.size());
   for (const std::uint32_t gpu : place.gpus) fields.push_back(std::to_string(gpu + 1));
@@ -93,14 +115,17 @@ std::string StepTasks::remote_line(const posix::Command& task, const TaskPlace& 
     if (!fields.empty() && !variable_of(task, name).empty())
       line.push_back(
           joined({name, "=\"$(echo \"$", name, "\" | cut -d, -f", joined(fields, ","), ")\""}, ""));
-  for (const std::string& word : task.argv) line.push_back(quoted(word));
+  if (is_in_place(job_)) line.insert(line.end(), {remote_task_helper, "exec"});
+  for (const std::string& word : task.argv) line.push_back(remote.quoted(word));
+  if (!input.empty() || !remote_input_.empty())
+    line.push_back("<" + (input.empty() ? marker : remote.quoted(input)));
   return joined(line, " ");
 }
 
 posix::Command StepTasks::command_of(std::uint32_t rank, const TaskPlace& place) const {
   posix::Command task = with_rank(rank, place);
   if (place.node > 0) {
-    task.argv = {posix::own_program(), "rsh", std::to_string(place.node), remote_line(task, place)};
+    task.argv = {posix::own_program(), "rsh", std::to_string(place.node), remote_line(task, rank)};
     return task;
   }
   for (const char* name : gpu_list_variables) {
@@ -111,6 +136,8 @@ posix::Command StepTasks::command_of(std::uint32_t rank, const TaskPlace& place)
       if (gpu < all.size()) own.emplace_back(all[gpu]);
     if (!list.empty() && !own.empty()) put_variable(task, name, joined(own, ","));
   }
+  if (is_in_place(job_))
+    task.argv.insert(task.argv.begin(), {context_.folder + "/gpl-task", "exec"});
   return task;
 }
 

@@ -13,8 +13,8 @@ class StepTasks {
  public:
   /// `caller` is the step's command with srun's environment. `job` has the environment that the
   /// script started with. All arguments must outlive this object.
-  StepTasks(const Step& step, const BatchContext& context, const posix::Command& caller,
-            const posix::Command& job);
+  StepTasks(const Step& step, const std::vector<TaskPlace>& places, const BatchContext& context,
+            const posix::Command& caller, const posix::Command& job);
 
   /// On another node the command is a `gpl rsh`, which repeats the script's changes to the
   /// environment there.
@@ -22,13 +22,16 @@ class StepTasks {
 
  private:
   posix::Command with_rank(std::uint32_t rank, const TaskPlace& place) const;
-  std::string remote_line(const posix::Command& task, const TaskPlace& place) const;
+  std::string remote_line(const posix::Command& task, std::uint32_t rank) const;
+  void add_node_variables(posix::Command& task, const TaskPlace& place) const;
 
   const Step& step_;
+  const std::vector<TaskPlace>& places_;
   const BatchContext& context_;
   const posix::Command& caller_;
   const posix::Command& job_;
   bool uses_jax_;
+  std::string remote_input_;  ///< the copy of srun's input for tasks on other nodes
 };
 
 }  // namespace gpl::gang

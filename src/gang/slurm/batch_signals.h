@@ -1,0 +1,49 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <list>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/posix/spawn.h"
+#include "gpl/slurm/signal_request.h"
+
+/// Delivery of --signal and `scancel --signal`: docs/internals/batch-scripts.md.
+namespace gpl::gang {
+
+/// Creates the FIFO to which this node's guard writes. Reading it does not block.
+Result<posix::Fd> open_signal_fifo(const posix::Command& job);
+std::vector<slurm::SignalRequest> read_signal_requests(int fifo);
+
+/// Records on the first node whether a process is a task. The record survives exec, and ends with
+/// the calling process at the latest.
+void mark_as_task(pid_t pid, bool is_task = true);
+/// On the other nodes, a task has this file in SLURM_TMPDIR, with its process ID appended.
+inline constexpr const char* remote_task_marker = "/.task";
+/// Signals those tasks. The caller must be a child of the node, as they are.
+void signal_remote_tasks(const posix::Command& job, int local_number);
+
+/// Delivers requests in the process that runs the script.
+class BatchSignals {
+ public:
+  /// `script` has the script's variables, and must outlive this object.
+  BatchSignals(const posix::Command& script, std::string folder)
+      : script_(script), folder_(std::move(folder)) {}
+
+  void deliver(const slurm::SignalRequest& request, pid_t shell);
+  /// Reports the nodes that could not be signalled. Call it after SIGCHLD.
+  void reap();
+
+ private:
+  bool is_duplicate(const slurm::SignalRequest& request);
+
+  const posix::Command& script_;
+  std::string folder_;
+  std::list<posix::ToolRun> remote_calls_;
+  slurm::SignalRequest last_;
+  Instant last_at_;
+};
+
+}  // namespace gpl::gang

@@ -1,0 +1,87 @@
+#include "gang/slurm/mpi_step.h"
+
+#include <fcntl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "gang/program_scan.h"
+#include "gang/slurm/batch_signals.h"
+#include "gang/slurm/exec_command.h"
+#include "gang/slurm/output_files.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::gang {
+namespace {
+
+/// Shell code that derives a task's Slurm variables from its MPI rank, and runs its arguments.
+std::string mpi_rank_wrapper(const std::vector<TaskPlace>& places) {
+  std::string code =
+      "export SLURM_TASK_PID=$$ SLURM_PROCID=${OMPI_COMM_WORLD_RANK-$PMI_RANK} "
+      "SLURM_LOCALID=${OMPI_COMM_WORLD_LOCAL_RANK-$MPI_LOCALRANKID}; case ${GPL_NODE_RANK-0} in ";
+  for (const TaskPlace& place : places)
+    if (place.local_rank == 0)
+      code += joined({std::to_string(place.node),
+                      ") export SLURM_NODEID=", std::to_string(place.node_in_step), " ;; "},
+                     "");
+  return code + "esac; exec \"$@\"";
+}
+
+}  // namespace
+
+bool is_mpi_program(const posix::Command& command) {
+  if (ProgramScan(command).imports("mpi4py")) return true;
+  const posix::Program program = posix::find_program(command);
+  if (program.failure.errno_value != 0) return false;
+  posix::ToolRun ldd({{"ldd", program.path}, command.environment, command.working_folder});
+  return ldd.failure() == 0 && ldd.wait_for_status() == 0 &&
+         ldd.out().find("libmpi") != std::string::npos;
+}
+
+Result<std::vector<EnvironmentVariable>> write_mpi_hosts(const std::string& prefix,
+                                                         const std::vector<std::uint32_t>& slots,
+                                                         const posix::Command& job) {
+  const std::string list = variable_of(job, "GPL_NODES");
+  const auto hosts = split(list.empty() ? std::string_view("localhost") : list, ',');
+  for (const auto& [name, between] :
+       {std::pair("hostfile", " slots="), std::pair("machinefile", ":")}) {
+    std::string text;
+    for (std::size_t node = 0; node < slots.size() && node < hosts.size(); ++node)
+      if (slots[node] > 0)
+        text.append(hosts[node]).append(between).append(std::to_string(slots[node])).append("\n");
+    if (Status written = posix::replace_file_at(AT_FDCWD, prefix + name, text); !written.ok())
+      return written.error();
+  }
+  return std::vector<EnvironmentVariable>{{"OMPI_MCA_orte_default_hostfile", prefix + "hostfile"},
+                                          {"PRTE_MCA_prte_default_hostfile", prefix + "hostfile"},
+                                          {"HYDRA_HOST_FILE", prefix + "machinefile"},
+                                          {"I_MPI_HYDRA_HOST_FILE", prefix + "machinefile"}};
+}
+
+Result<int> run_under_mpirun(const Step& step, const BatchContext& context,
+                             const std::vector<TaskPlace>& places, posix::Command command) {
+  std::vector<std::string>& words = command.argv;
+  if (is_in_place(command))
+    words.insert(words.begin(), {"/bin/sh", "-c", mpi_rank_wrapper(places), "srun"});
+  words.insert(words.begin(), {"mpirun", "-n", std::to_string(step.tasks)});
+  if (posix::find_program(command).failure.errno_value != 0)
+    return Error{Code::not_found, "gpl starts MPI programs with mpirun, which is not on the PATH"};
+  std::vector<std::uint32_t> slots;
+  for (const TaskPlace& place : places) {
+    if (slots.size() <= place.node) slots.resize(place.node + 1);
+    ++slots[place.node];
+  }
+  const auto settings =
+      write_mpi_hosts(context.folder + "/" + std::to_string(step.number), slots, command);
+  if (!settings.ok()) return settings.error();
+  for (const auto& [name, value] : settings.value()) put_variable(command, name, value);
+  if (Status redirected = redirect_to_task_files(step, TaskPlace()); !redirected.ok())
+    return redirected.error();
+  // Open MPI and MPICH both read this variable.
+  if (step.time_limit != Duration{})
+    put_variable(command, "MPIEXEC_TIMEOUT", std::to_string(step.time_limit.count_ms / 1000));
+  mark_as_task(::getpid());
+  return W_EXITCODE(exec_command(command), 0);
+}
+
+}  // namespace gpl::gang

@@ -1,0 +1,25 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "gang/slurm/step.h"
+#include "gpl/posix/spawn.h"
+
+namespace gpl::gang {
+
+/// Without Slurm's PMI server, each copy of such a program would run as rank 0 of 1.
+bool is_mpi_program(const posix::Command& command);
+
+/// Writes the host files of Open MPI and MPICH, whose paths start with `prefix`, and returns the
+/// variables that select them. `slots` has a count for each node of the job.
+Result<std::vector<EnvironmentVariable>> write_mpi_hosts(const std::string& prefix,
+                                                         const std::vector<std::uint32_t>& slots,
+                                                         const posix::Command& job);
+
+/// Replaces this process with an mpirun that starts the step's tasks.
+Result<int> run_under_mpirun(const Step& step, const BatchContext& context,
+                             const std::vector<TaskPlace>& places, posix::Command command);
+
+}  // namespace gpl::gang
