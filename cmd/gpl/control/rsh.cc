@@ -48,8 +48,7 @@ int end_alike(const char* who, const Result<int>& status, int of_error) {
   return 128 + WTERMSIG(wait_status);
 }
 
-int remote_shell(Call& call) {
-  const std::vector<std::string>& words = call.options.rest;
+int run_remote_shell(const std::vector<std::string>& words, bool is_for_launcher) {
   auto host = words.begin();
   // Launchers give it the options of ssh.
   for (; host != words.end() && host->starts_with('-'); ++host)
@@ -58,8 +57,13 @@ int remote_shell(Call& call) {
       ++host;
   if (words.end() - host < 2)
     return usage_error("rsh", "missing node or command. Usage: gpl rsh NODE COMMAND...");
-  return end_alike("rsh", gang::be_rsh(*host, joined({host + 1, words.end()}, " ")), 255);
+  const std::string line = joined({host + 1, words.end()}, " ");
+  return end_alike(
+      "rsh", gang::be_rsh(*host, is_for_launcher ? gang::with_script_environment(line) : line),
+      255);
 }
+
+int remote_shell(Call& call) { return run_remote_shell(call.options.rest, false); }
 
 /// ROWS COLUMNS COMMAND...
 int play_terminal(Call& call) {
@@ -114,10 +118,8 @@ int play_container_init(Call& call) {
 
 std::optional<int> run_for_launcher(std::string_view called, std::vector<std::string> words) {
   called.remove_prefix(called.rfind('/') + 1);
-  if (called == "gpl-rsh") {
-    Call call{{{}, std::move(words)}, 0, client::Voice(false), nullptr, {}};
-    return remote_shell(call);
-  }
+  if (called == "gpl-rsh") return run_remote_shell(words, true);
+  if (called == "gpl-task") return end_alike("srun", gang::be_task_helper(words), exit_failed);
   if ((called == "accelerate" || called == "deepspeed") && gang::is_inside_gang()) {
     const auto be = called == "accelerate" ? gang::be_accelerate : gang::be_deepspeed;
     const Error error = be(std::move(words));

@@ -31,7 +31,5 @@ Result<int> be_task_helper(const std::vector<std::string>& arguments);
 
 /// Starts the tasks of one job step on the job's nodes, and waits for them.
 Result<int> be_srun(const std::vector<std::string>& arguments);
-/// Implements `scontrol show hostnames`, and explains that nothing else is available.
-Result<int> be_scontrol(const std::vector<std::string>& arguments);
 
 }  // namespace gpl::gang

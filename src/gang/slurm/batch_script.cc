@@ -1,13 +1,11 @@
 #include "gpl/gang/batch_script.h"
 
 #include <fcntl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
 
-#include "gang/report_line.h"
 #include "gang/slurm/batch_context.h"
 #include "gang/slurm/batch_node.h"
 #include "gang/slurm/job_variables.h"
@@ -133,21 +131,6 @@ Result<int> be_batch_script(const BatchScript& batch, std::vector<std::string> w
     return added.error();
   BatchSignals signals(command, context.folder);
   return run_with_output_files(command, batch, warning, signals);
-}
-
-Result<int> be_scontrol(const std::vector<std::string>& arguments) {
-  const bool shows = !arguments.empty() && arguments.front() == "show";
-  if (shows && arguments.size() > 1 && arguments[1].starts_with("hostname")) {
-    std::string list =
-        arguments.size() > 2 ? arguments[2] : joined(batch_nodes(posix::command_here({})), ",");
-    std::ranges::replace(list, ',', '\n');
-    if (Status written = posix::write_all(STDOUT_FILENO, list + "\n"); !written.ok())
-      return written.error();
-    return 0;
-  }
-  report_line("scontrol: only 'show hostnames' works under gpl. See 'gpl status' and 'gpl modify'");
-  // Many scripts end with 'scontrol show job', which must not fail the job.
-  return W_EXITCODE(shows ? 0 : 1, 0);
 }
 
 }  // namespace gpl::gang

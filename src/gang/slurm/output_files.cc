@@ -23,6 +23,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/leftover_processes.h"
 #include "gpl/posix/signals.h"
+#include "gpl/slurm/file_pattern.h"
 #include "gpl/slurm/slurm_variables.h"
 
 namespace gpl::gang {
@@ -147,25 +148,8 @@ int copy_until_exit(std::array<CopiedStream, 2>& streams, pid_t script, posix::S
 /// Replaces the symbols of sbatch(1), "filename pattern".
 std::string expand_file_pattern(std::string_view pattern, const posix::Command& command,
                                 const SymbolValues& of_step = {}) {
-  constexpr std::size_t max_width = 10;
-  std::string path;
-  for (TextCursor in(pattern); !in.at_end();) {
-    path += in.take_while([](char c) { return c != '%'; });
-    if (!in.take('%')) break;
-    const std::string_view width = in.take_while(is_digit);
-    const std::optional<std::string> value =
-        in.at_end() ? std::nullopt : value_of_symbol(in.rest().front(), command, of_step);
-    if (!value) {
-      path.append("%").append(width);
-      continue;
-    }
-    in.take(in.rest().front());
-    const std::size_t padded = std::min(number_in<std::size_t>(width).value_or(0), max_width);
-    if (std::ranges::all_of(*value, is_digit) && padded > value->size())
-      path.append(padded - value->size(), '0');
-    path += *value;
-  }
-  return path;
+  return slurm::expand_file_pattern(
+      pattern, [&](char symbol) { return value_of_symbol(symbol, command, of_step); });
 }
 
 SymbolValues symbols_of_task(const Step& step, std::uint32_t rank, const TaskPlace& place,

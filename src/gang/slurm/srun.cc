@@ -1,6 +1,8 @@
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdio>
 
 #include "gang/own_host_name.h"
 #include "gang/slurm/batch_context.h"
@@ -49,9 +51,7 @@ void keep_exported(const std::set<std::string>& names, posix::Command& task) {
   });
 }
 
-}  // namespace
-
-Result<int> be_srun(const std::vector<std::string>& arguments) {
+Result<int> run_srun_step(const std::vector<std::string>& arguments) {
   const std::optional<BatchContext> inherited = BatchContext::inherited();
   if (!inherited) return Error{Code::invalid, "steps can be started only on the job's first node"};
   const BatchContext& context = *inherited;
@@ -97,6 +97,15 @@ Result<int> be_srun(const std::vector<std::string>& arguments) {
   load_prelude_in_task(interpreter, caller);
   return run_step(step, StepTasks(step, places.value(), context, caller, job.value()),
                   places.value());
+}
+
+}  // namespace
+
+Result<int> be_srun(const std::vector<std::string>& arguments) {
+  Result<int> status = run_srun_step(arguments);
+  if (status.ok() || !is_in_place(posix::command_here({}))) return status;
+  std::fprintf(stderr, "srun: error: %s\n", printable(status.error().message).c_str());
+  return W_EXITCODE(1, 0);
 }
 
 }  // namespace gpl::gang

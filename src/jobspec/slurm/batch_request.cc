@@ -27,6 +27,12 @@ bool reads_arguments(std::string_view script) {
       [&](std::string_view sign) { return script.find(sign) != script.npos; });
 }
 
+void apply_signal(StopOptions stop, JobSpec& spec) {
+  if (stop.signal == 0) return;
+  if (*spec.stop) stop.grace = (*spec.stop)->grace;
+  spec.stop = Boxed<StopOptions>(stop);
+}
+
 }  // namespace
 
 bool is_batch_script(const std::string& path) {
@@ -68,7 +74,7 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   if (!here.ok()) return here.error();
   Result<BatchOptions> translated = translate_batch_script(text.value(), file, flags, here.value());
   if (!translated.ok()) return translated.error();
-  auto& [options, batch, notes, hosts, is_exclusive] = translated.value();
+  auto& [options, batch, notes, hosts, is_exclusive, stop] = translated.value();
   if (has_more_flags && reads_arguments(text.value()))
     notes.push_back(given.rest[1] + " is read as an option of gpl. " + advice);
   options.rest = {file};
@@ -81,6 +87,7 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   if (!asked.ok()) return Error{Code::invalid, file + ": " + asked.error().message};
   if (Status applied = apply_scheduling(translated.value(), asked.value().job); !applied.ok())
     return applied.error();
+  if (!flags.has("signal")) apply_signal(stop, asked.value().job.spec);
   record_origins(asked.value(), options, flags, file);
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
   if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
@@ -100,6 +107,7 @@ Result<JobRequest> read_in_place_request(const InPlaceJob& job, std::string& fau
   if (Status applied = apply_scheduling(script, asked.value().job); !applied.ok())
     return applied.error();
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(script.batch));
+  apply_signal(script.stop, asked.value().job.spec);
   asked.value().attachments[std::string(attempt::script_path)] = job.script;
   asked.value().warnings = std::move(script.notes);
   return asked;

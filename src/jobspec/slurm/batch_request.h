@@ -23,6 +23,7 @@ struct BatchOptions {
   std::vector<std::string> notes;  ///< for the user
   HostSelection hosts = {};
   bool is_exclusive = false;
+  StopOptions stop = {};  ///< from --signal
 };
 
 /// Translates the #SBATCH lines of a decoded script into gpl's options. `flags` override them.

@@ -10,6 +10,7 @@
 #include "gpl/probe/machine.h"
 #include "gpl/slurm/batch_directives.h"
 #include "gpl/slurm/batch_values.h"
+#include "gpl/slurm/slurm_variables.h"
 #include "jobspec/slurm/batch_export.h"
 #include "jobspec/slurm/batch_request.h"
 #include "jobspec/slurm/scheduling_directives.h"
@@ -22,9 +23,6 @@ namespace {
 std::string advice_on(const std::string& name) {
   if (name == "hold") return "Remove it, and use 'gpl hold'";
   if (name == "wait") return "Remove it, and use 'gpl run', which waits";
-  if (name == "input") return "Use 'exec < FILE' in the script instead";
-  if (name == "signal")
-    return "Remove it, and pass gpl's own option --signal SIG@DUR before the script's name";
   return "Remove the line, or disable it by writing ##SBATCH";
 }
 
@@ -36,6 +34,7 @@ constexpr std::pair<std::string_view, const char*> repeated_options[] = {
     {"gpus", "SLURM_GPUS"},
     {"gpus-per-node", "SLURM_GPUS_PER_NODE"},
     {"gpus-per-task", "SLURM_GPUS_PER_TASK"},
+    {"ntasks-per-gpu", "SLURM_NTASKS_PER_GPU"},
     {"cpus-per-gpu", "SLURM_CPUS_PER_GPU"}};
 
 /// squeue and sacct show the values of these options.
@@ -97,16 +96,21 @@ class BatchTranslation {
       if (name == listed) (*result_.batch.labels).*label = value.substr(0, BatchLabels::max_bytes);
     if (name == "job-name") return set("name", value);
     if (name == "array") return read_array(value);
+    if (name == "signal") return read_signal(option);
+    if (name == "overcommit") {
+      variables_["SLURM_OVERCOMMIT"] = "1";
+      return success();
+    }
     if (name == "time") return read_time(option);
     if (std::optional<Status> read = read_scheduling_directive(option, result_)) return *read;
     if (name == "mem" || name == "mem-per-cpu" || name == "mem-per-gpu") return read_memory(option);
     if (name == "gres" || name == "gpus" || name == "gpus-per-node" || name == "gpus-per-task")
       return read_gpus(option);
     if (name == "nodes" || name == "ntasks" || name == "ntasks-per-node" ||
-        name == "cpus-per-task" || name == "cpus-per-gpu")
+        name == "cpus-per-task" || name == "cpus-per-gpu" || name == "ntasks-per-gpu")
       return read_count(option);
-    if (name == "output" || name == "error" || name == "chdir" || name == "export" ||
-        (name == "open-mode" && (value == "append" || value == "truncate"))) {
+    if (name == "output" || name == "error" || name == "input" || name == "chdir" ||
+        name == "export" || (name == "open-mode" && (value == "append" || value == "truncate"))) {
       if (value.empty()) return Error{Code::invalid, "--" + name + " needs a value"};
       texts_[name] = value;
       return success();
@@ -121,6 +125,7 @@ class BatchTranslation {
     const std::string script = with_included_scripts(text);
     settle_variables();
     settle_resources();
+    if (*result_.batch.is_in_place) export_task_counts();
     settle_files();
     cli::ParsedOptions& options = result_.options;
     if (!*result_.batch.is_in_place)
@@ -131,7 +136,10 @@ class BatchTranslation {
     settle_scheduling(script, result_);
     if (options.last("nodes") == "1")
       for (const char* name : {"nodes", "ranks-per-node", "launcher"}) options.values.erase(name);
-    if (const auto unset = unset_slurm_variables(script, options.all("env")); !unset.empty())
+    std::vector<std::string> unset = unset_slurm_variables(script, options.all("env"));
+    std::erase(unset, "SLURM_RESTART_COUNT");
+    if (*result_.batch.is_in_place) std::erase_if(unset, slurm::is_set_only_in_place);
+    if (!unset.empty())
       result_.notes.push_back("warning: gpl does not set " + in_words(unset) +
                               " for this script. To supply a value, pass --env NAME=VALUE");
     const bool exports_all = to_lower(text_of("export").value_or("all")).starts_with("all");
@@ -193,6 +201,13 @@ class BatchTranslation {
     return limit.value() == 0 ? success() : set("time-limit", std::to_string(limit.value()) + "m");
   }
 
+  Status read_signal(const slurm::Option& option) {
+    const Result<StopOptions> stop = slurm::parse_signal_option(option);
+    if (!stop.ok()) return stop.error();
+    result_.stop = stop.value();
+    return success();
+  }
+
   Status read_memory(const slurm::Option& option) {
     constexpr std::uint64_t max_bytes = std::uint64_t{1} << 46U;
     const std::optional<std::uint64_t> bytes = slurm::parse_slurm_memory(option.value);
@@ -220,6 +235,7 @@ class BatchTranslation {
 
   /// Leaves out the values that a flag has overridden.
   void settle_variables() {
+    if (*result_.batch.is_in_place) variables_.try_emplace("SLURM_JOB_PARTITION", "main");
     variables_["SLURM_SUBMIT_HOST"] = probe::host_name();
     variables_["SLURM_JOB_USER"] = probe::current_user().name;
     if (memory_.first.starts_with("mem-per-") && !flags_.has("memory"))
@@ -230,9 +246,34 @@ class BatchTranslation {
         result_.options.values["env"].push_back(joined({name, value}, "="));
   }
 
+  /// Derives the counts that other counts imply.
+  void complete_counts() {
+    const auto tasks = count_of("ntasks");
+    if (*result_.batch.is_in_place && tasks && counts_.contains("ntasks-per-node"))
+      counts_.try_emplace("nodes", divided_up(*tasks, counts_.at("ntasks-per-node")));
+    const auto per_gpu = count_of("ntasks-per-gpu");
+    if (!per_gpu) return;
+    const std::uint64_t gpus = count_of("gpus").value_or(count_of("gpus-per-node").value_or(0) *
+                                                         count_of("nodes", "nodes").value_or(1));
+    if (gpus == 0) counts_["gpus"] = divided_up(tasks.value_or(1), *per_gpu);
+    counts_.try_emplace("ntasks", std::max<std::uint64_t>(gpus, 1) * *per_gpu);
+  }
+
+  /// As in Slurm, a script has these only if it has asked for tasks. Without them, Lightning starts
+  /// its own process for each GPU.
+  void export_task_counts() {
+    std::vector<std::string>& env = result_.options.values["env"];
+    const auto per_node = count_of("ntasks-per-node");
+    if (per_node) env.push_back("SLURM_NTASKS_PER_NODE=" + std::to_string(*per_node));
+    if (!per_node && !counts_.contains("ntasks")) return;
+    for (const char* name : {"SLURM_NTASKS=", "SLURM_NPROCS="})
+      env.push_back(name + std::to_string(result_.batch.tasks));
+  }
+
   void settle_resources() {
     if (const std::uint64_t listed = result_.hosts.allowed.size(); listed > 0)
       counts_.try_emplace("nodes", std::min(listed, count_of("ntasks").value_or(listed)));
+    complete_counts();
     const std::uint64_t nodes = std::max<std::uint64_t>(count_of("nodes", "nodes").value_or(1), 1);
     const auto per_node = count_of("ntasks-per-node", "ranks-per-node");
     const std::uint64_t tasks =
@@ -245,15 +286,16 @@ class BatchTranslation {
         count_of("gpus-per-node", "gpus")
             .value_or(std::max(divided_up(count_of("gpus").value_or(0), nodes),
                                gpus_per_task * local_tasks));
+    const std::uint64_t cpu_sets = variables_.contains("SLURM_OVERCOMMIT") ? 1 : local_tasks;
     const std::uint64_t cpus =
         count_of("", "cpus")
-            .value_or(std::max(local_tasks * count_of("cpus-per-task").value_or(1),
+            .value_or(std::max(cpu_sets * count_of("cpus-per-task").value_or(1),
                                gpus * count_of("cpus-per-gpu").value_or(0)));
     const auto narrow = [](std::uint64_t count) {
       return static_cast<std::uint32_t>(std::min<std::uint64_t>(count, BatchScript::max_tasks + 1));
     };
     result_.batch.tasks = narrow(tasks);
-    result_.batch.cpus_per_task = narrow(std::max<std::uint64_t>(cpus / local_tasks, 1));
+    result_.batch.cpus_per_task = narrow(std::max<std::uint64_t>(cpus / cpu_sets, 1));
     result_.batch.gpus_per_task = narrow(std::min(gpus_per_task, gpus / local_tasks));
     auto& values = result_.options.values;
     values["cpus"] = {std::to_string(cpus)};
@@ -305,6 +347,8 @@ class BatchTranslation {
     batch.output = path_in_job(
         expand_home(text_of("output").value_or(is_array ? "slurm-%A_%a.out" : "slurm-%j.out")),
         base);
+    if (const auto input = text_of("input"))
+      batch.input = *input == "none" ? "" : path_in_job(expand_home(*input), base);
     if (const auto error = text_of("error")) batch.error = path_in_job(expand_home(*error), base);
     if (is_array && !flags_.has("no-stage")) {
       if (batch.error == batch.output) batch.error.clear();
