@@ -474,7 +474,7 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	below these paths. _Packages_ is as in submit job.
 	Response: submitted.
 
-*16 signal task* (job, task, signal)
+*16 signal task* (job, task, signal, target@4)
 	Signals the process group of the running attempt. Here and in outcomes, signals have
 	the numbers of Linux. Response: done, or refused if no
 	attempt is running.
@@ -1042,7 +1042,7 @@ may journal output@4)
 	Without _on_, no client follows it any more, and the keeper keeps the head and
 	tail of the output.
 
-*8 signal* (attempt, number)
+*8 signal* (attempt, number, target@4)
 	Signals the process group of the attempt's first process.
 
 *9 input* (attempt, offset, data, end, exec?)
@@ -1630,7 +1630,7 @@ _include/gpl/wire/gang_message.h_.
 
 . Each node sends *here*.
 . Node 0 announces the job's port with *try port*, and each node responds with *reached*.
-. Node 0 sends *go*.
+. Node 0 sends *go*, with each node's address, interface, subnet and host name@4.
 . Nodes report their ranks with *began* and *over*, and then send *idle*.
 . Node 0 sends *stop* after a failure, and exits when all nodes are idle.
 
@@ -1787,8 +1787,9 @@ is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared di
 	With _resumes_, the job inherits the newest checkpoints along the chain of _rerun of_.
 	_Is given_ means that an input from another job fills the directory.
 
-*stop options* (grace?, signal, lead)
-	_Signal_, unless it is 0, is sent _lead_ before SIGTERM.
+*stop options* (grace?, signal, lead, target)
+	_Signal_, unless it is 0, is sent _lead_ before SIGTERM. _Target_ is usual, or in a batch
+	script one of batch shell, steps and full.
 
 *terminal size* (rows, columns)
 

@@ -44,6 +44,13 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	The number of tasks that *srun* starts, and the CPUs to reserve for them. All tasks run
 	on one machine unless *--nodes* is given.
 
+*--overcommit*
+	Reserves the CPUs of one task on each node. All tasks and steps share them.
+
+*--ntasks-per-gpu*
+	The number of tasks that share a GPU. It determines the tasks from the GPUs, or the
+	GPUs from *--ntasks*.
+
 *--nodes*
 	The number of machines. For a range, the minimum is used. The script runs on the first
 	machine. Each machine has its own copy of the directory, so the others do not see files
@@ -97,6 +104,15 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	If a name has no %a or %j, \_%a is added before its extension. Local runs and cluster
 	jobs are numbered separately, so one can replace the other's _slurm-1.out_.
 
+	Under *gpl-slurm*(1), names are never changed, and absolute directories are created
+	too. A job that cannot open a file fails with exit code 1. A requeued job appends.
+
+*--input*
+	The file that the script reads as standard input, with the same symbols.
+
+*--signal*=[*B:*]_SIGNAL_[@_SECONDS_]
+	Sends a signal before the time limit. See SIGNALS.
+
 *--chdir*
 	The directory in which the script starts. A missing one is created in the job's copy.
 	A path inside the current directory refers to
@@ -148,8 +164,8 @@ SLURM_JOB_ACCOUNT, SLURM_JOB_QOS, SLURM_MEM_PER_CPU, SLURM_MEM_PER_GPU, SLURM_GP
 SLURM_GPUS_PER_NODE, SLURM_GPUS_PER_TASK and SLURM_CPUS_PER_GPU. *gpl* warns if the script
 uses a Slurm variable that is not on this page.
 
-Lightning, JAX, Open MPI and MPICH detect Slurm by the following variables. They are
-therefore shell variables that are not exported. A shell script, its bash processes and
+Lightning, JAX, Open MPI and MPICH detect Slurm by the following variables. Under
+*gpl run* and *gpl submit*, they are therefore shell variables that are not exported. A shell script, its bash processes and
 the shells that *srun* starts can use them. Other programs and arrays of commands do not
 see them. If a program needs one, pass it as an argument, or export it in the script. The
 job prints a warning if its own Python code reads one that is not exported.
@@ -159,6 +175,50 @@ SLURM_JOB_ID, SLURM_JOBID
 
 SLURM_NTASKS, SLURM_NPROCS, SLURM_TASKS_PER_NODE, SLURM_NODELIST
 	As in Slurm.
+
+## Under gpl-slurm(1)
+
+All these variables are exported, and lists have Slurm's short forms, such as _lab[1-3]_
+and _2,1(x2)_. As in Slurm, the script itself has SLURM_NTASKS and SLURM_NPROCS only with an
+option that sets the tasks, and SLURM_NTASKS_PER_NODE only with its own option.
+
+The script also gets ENVIRONMENT, HOSTNAME, SLURM_CLUSTER_NAME, SLURM_GTIDS, SLURM_JOB_UID,
+SLURM_JOB_GID, SLURM_JOB_GPUS, SLURM_JOB_START_TIME, SLURM_NODE_ALIASES, SLURM_PRIO_PROCESS,
+SLURM_TASK_PID, SLURM_TOPOLOGY_ADDR and SLURM_TOPOLOGY_ADDR_PATTERN.
+
+Tasks also get SLURM_STEP_ID, SLURM_STEPID, SLURM_STEP_NODELIST, SLURM_STEP_NUM_NODES,
+SLURM_STEP_NUM_TASKS, SLURM_STEP_TASKS_PER_NODE, SLURM_STEP_GPUS, SLURM_DISTRIBUTION,
+SLURM_LAUNCH_NODE_IPADDR, SLURM_SRUN_COMM_HOST and SLURM_UMASK. The two lists of GPUs repeat
+CUDA_VISIBLE_DEVICES or its equivalent, so they can hold UUIDs.
+
+# NODE NAMES
+
+Every entry of the node list works as an address on all nodes of the job. Under *gpl run*
+and *gpl submit*, several nodes are listed by address. Under *gpl-slurm*(1), nodes have their
+workers' names, as in *sinfo*.
+
+If those names do not resolve to the nodes' addresses, the job gets a private _/etc/hosts_.
+Unless the job runs as root, that needs a user namespace, in which setuid programs do not
+work and other users' files belong to _nobody_. The job uses addresses instead if a node
+cannot create the namespace, or with *--export=ALL,GPL_SLURM_ADDRESSES=1*.
+
+In a job, *hostname --ip-address* prints the node's address if the real command fails, or
+prints a loopback address in a job with several nodes.
+
+# SIGNALS
+
+*--signal* sends its signal _SECONDS_ before the SIGTERM of the time limit, of preemption,
+and of a pool worker's withdrawal. _SECONDS_ is 60 by default, and at most 65535. If the time
+limit is not longer than that, the signal comes 30 seconds after the start, or after half
+of a limit below a minute. KILL and STOP are refused. The prefix *R:* has no effect.
+
+With *B:*, or *scancel --signal --batch*, only the batch shell gets the signal. Without,
+only the tasks of *srun* get it, on all nodes. *scancel --full* signals the tasks, the shell
+and the shell's other descendants.
+
+Within a task, the signal goes to the outermost processes that handle it, so a wrapper
+script survives. If none does, and always on macOS, it goes to all processes of the task.
+In an MPI step it goes to *mpirun*, which passes USR1 and USR2 on.
 
 # MODULES AND PYTHON ENVIRONMENTS
 
@@ -178,7 +238,8 @@ Inside a script, *srun* starts a command once for each task, on the job's machin
 returns the highest exit code. It passes on the variables that the script has exported.
 Each task also gets SLURM_PROCID, SLURM_LOCALID and SLURM_NODEID. If there are several
 tasks, they get RANK, WORLD_SIZE, LOCAL_RANK, LOCAL_WORLD_SIZE, NODE_RANK, MASTER_ADDR and
-MASTER_PORT too, as under torchrun.
+MASTER_PORT too, as under torchrun. A job from *gpl-slurm*(1) gets Slurm's variables instead.
+Steps can be started only on the first node.
 
 A step waits until the script's other steps leave enough CPUs and GPUs free, unless it has
 *--overlap*. A task that requests fewer GPUs than its machine has reserved sees only its
@@ -187,20 +248,45 @@ own.
 Several tasks of an MPI program are started with *mpirun*. *gpl* recognizes a program that
 is linked with MPI or imports mpi4py. For a wrapper script, pass *--mpi=pmix*. You can also
 call *mpirun* directly; it starts one rank for each task. On other machines, MPI ranks do
-not get the script's exported variables.
+not get the script's exported variables, except under *gpl-slurm*(1).
 
-*srun* honours *--ntasks*, *--nodes*, *--ntasks-per-node*, *--cpus-per-task*, the GPU
-options, *--time*, *--output*, *--error*, *--open-mode*, *--label*, *--kill-on-bad-exit*
-and *--export*. All MPI ranks write to the files of task 0. *srun* ignores site, memory
-and binding options. Any other option, and also *--nodelist*, *--exclude* and
-*--export=NONE*, ends it with a message and exit code 2.
+*srun* honours *--ntasks* (at most 65,536), *--nodes*, *--ntasks-per-node*,
+*--ntasks-per-gpu*, *--cpus-per-task*, the GPU options, *--overcommit*, *--time*, *--chdir*,
+*--output*, *--error*, *--open-mode*, *--label*, *--kill-on-bad-exit*, *--preserve-env* and
+these options:
 
-Each task on the first machine gets a copy of standard input. On other machines it is
-empty, and under *mpirun* only rank 0 gets it. If the input is a pipe, a task waits when
-it is 256 MiB ahead of another.
+*--nodelist*, *--exclude*, *--relative*
+	The nodes that the step must include or avoid, by name or address, or the number of its
+	first node. To use a single node, add *-N1 -n1*. A file of names is refused.
 
-*scontrol show hostnames* lists the job's machines. *gpl* provides no other Slurm commands,
-and no *module* command.
+*--wait*=_SECONDS_
+	Kills the remaining tasks this long after the first one exits. 0 means never.
+
+*--export*
+	With *NONE*, tasks keep only PATH, TMPDIR and the variables that describe the job. Under
+	*gpl-slurm*(1), a list without *ALL* adds to those.
+
+*--input*
+	*all*, *none*, the rank that gets standard input, or a file for each task to read.
+
+*--multi-prog*
+	The command is a file of at most 1 MiB, with ranks and their command on each line. %t
+	is the rank, and %o its position in the line's ranks. MPI programs are refused.
+
+*--distribution=cyclic*, *--jobid*
+	Under *gpl-slurm*(1), ranks alternate between the nodes, and another job's ID is refused.
+
+All MPI ranks write to the files of task 0, and *--wait* and *--distribution* do not apply to
+them. *srun* ignores site, memory and binding options, *--exact* and *--exclusive*. Any other
+option ends it with a message and exit code 2, or 1 under *gpl-slurm*(1).
+
+Each task on the first machine gets a copy of standard input. If the input is a pipe, a
+task waits when it is 256 MiB ahead of another. Under *mpirun* only rank 0 gets it. On other
+machines it is empty. Under *gpl-slurm*(1), they get a text of up to 16 KiB that is complete
+within a second, and *srun* warns of any other input.
+
+*scontrol show hostnames* lists the job's machines. A job from *gpl-slurm*(1) has all its
+commands on the PATH of every node. Other jobs have *srun* and *scontrol*.
 
 # REQUEUE
 

@@ -81,6 +81,7 @@ nav:
       - docs/internals/python.md
       - docs/internals/grids.md
       - docs/internals/gangs.md
+      - docs/internals/batch-scripts.md
       - docs/internals/services.md
       - docs/internals/sessions.md
       - docs/internals/pools.md

@@ -90,9 +90,9 @@ def test_a_script_after_the_dashes_is_a_command_with_a_warning(run):
 
 
 def test_an_unsupported_option_is_refused_with_its_line(run):
-    script(run, ["-n 1", "--signal=USR1@60"], "true")
+    script(run, ["-n 1", "--deadline=noon"], "true")
     done = run("run", "job.sbatch")
-    assert done.returncode == 2 and b"job.sbatch:3: #SBATCH: gpl does not support --signal" in done.stderr
+    assert done.returncode == 2 and b"job.sbatch:3: #SBATCH: gpl does not support --deadline" in done.stderr
 
 
 def test_an_array_of_commands_can_return_to_its_submit_directory(peer, run):
@@ -111,10 +111,10 @@ def test_srun_starts_the_tasks_and_returns_the_highest_code(run):
 
 def test_steps_wait_for_a_free_cpu_and_explain_what_they_cannot_do(run):
     script(run, ["-n 1"], "for i in 1 2 3; do srun sh -c 'mkdir held && sleep 0.1 && rmdir held' & done; wait\n"
-                          "srun -n 2 true; srun --multi-prog x")
+                          "srun -n 2 true; srun --pty x")
     done = run("run", "job.sbatch")
     too_many, unsupported = lines(done.stdout)
-    assert done.returncode == 2 and "needs 2 CPUs" in too_many and "--multi-prog is not supported" in unsupported
+    assert done.returncode == 2 and "needs 2 CPUs" in too_many and "--pty is not supported" in unsupported
 
 
 @two_cpus

@@ -80,7 +80,7 @@ TEST_CASE("paths inside the current directory refer to the job's copy") {
 
 TEST_CASE("an option that would change the meaning is refused with its line") {
   for (const std::string directive :
-       {"--exclusive=all", "--signal=USR1@60", "--begin=soon", "-d singleton:3", "-d after:3+5",
+       {"--exclusive=all", "--signal=USR3@60", "--begin=soon", "-d singleton:3", "-d after:3+5",
         "-d afterok:1?afterok:2", "--gres=mps:50", "--time=1h", "--mem=lots", "-n 0", "--nonsense",
         "--mem = 4G", "-J my job", "-J 'open", "\xe2\x80\x93mem=4G", "hetjob", "--time"}) {
     CAPTURE(directive);
