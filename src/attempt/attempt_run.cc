@@ -662,6 +662,7 @@ void AttemptRun::requeue(Moment now, RequeueRequest request) {
   // The script can log that scontrol has returned, or exit by itself.
   constexpr Duration terminate_after = milliseconds(200);
   if (decided_ && std::holds_alternative<Lost>(*decided_)) return;
+  requeued_at_ = now;
   RequeueDecision decision = decide_requeue(order_, request);
   warnings_.push_back(std::move(decision.notice));
   decided_ = Cancelled{0, decision.request};
@@ -725,6 +726,7 @@ void AttemptRun::none_is_left(int survivors, const char* why) {
   else if ((kill_at_ && now + clock_slack >= *kill_at_) ||
            (stopping_since_ && !kill_notice_.empty()))
     interruption_ = {Interruption::Kind::grace_expired, now, stopping_since_};
+  if (interruption_) interruption_->requeued_at = requeued_at_;
   if (!outcome_) outcome_ = decided_.value_or(Lost{why});
   if (survivors == 0) confirm_loss();
   if (survivors > 0)

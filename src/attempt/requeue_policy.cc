@@ -39,7 +39,10 @@ RequeueDecision decide_requeue(const AttemptOrder& order, RequeueRequest request
   constexpr std::uint32_t max_runs_without_files = 4;
   const JobDescription& job = order.description;
   const std::string notice = "the job has requeued itself";
-  if (job.spec.staging == StagingMode::none || job.checkpoint) return {request, notice};
+  if (job.spec.staging == StagingMode::none) return {request, notice};
+  if (job.checkpoint)
+    return {request,
+            notice + ". Only the files in " + job.checkpoint->folder + " are carried over"};
   const std::string advice =
       "Each run starts in a new copy of the directory, without the files that earlier runs wrote "
       "there. "

@@ -63,7 +63,7 @@ def test_a_followed_job_requeues_itself_with_its_checkpoint_and_secrets(home):
 
 
 def test_a_staged_job_that_loses_its_files_does_not_requeue_forever(home):
-    script(home, [], "[ $GPL_ATTEMPT -lt 3 ] && exit 1; test -e step || { touch step; scontrol requeue $SLURM_JOB_ID; }")
+    script(home, [], "[ $GPL_ATTEMPT -lt 3 ] && exit 1; [ -e step ] || { touch step; scontrol requeue $SLURM_JOB_ID; }")
     done = home("run", "--retries", "2", "job.sbatch")
     assert done.returncode == 130
     assert b"warning: the job has requeued itself" in done.stderr and b"cancelled instead of requeued" in done.stderr
@@ -78,7 +78,7 @@ def test_one_task_is_requeued_from_outside_and_held(home):
     ok(home, "release", job)
     ok(home, "wait", job)
     assert sorted(log(home)) == ["0:", "1:", "1:1"]
-    assert "has ended" in slurm(home, "scontrol", "requeue", job, code=1)
+    assert "already finished" in slurm(home, "scontrol", "requeue", job, code=1)
 
 
 def test_a_gang_finds_its_directory_and_is_requeued_by_its_second_node(home):

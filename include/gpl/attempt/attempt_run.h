@@ -66,7 +66,8 @@ struct Interruption {
   };
   Kind kind = Kind::killed;
   Moment at;
-  std::optional<Moment> stopping_since;  ///< when gpl first signalled it to stop
+  std::optional<Moment> stopping_since;    ///< when gpl first signalled it to stop
+  std::optional<Moment> requeued_at = {};  ///< by the job itself, which has saved before that
 };
 
 /// What all attempts of a process have in common; outlives them.
@@ -305,6 +306,7 @@ class AttemptRun {
   std::optional<Pipes> ready_;
   bool has_command_ = false;
   bool has_lease_expired_ = false;
+  std::optional<Moment> requeued_at_;
   bool was_followed_ = false;        ///< another one was to begin after it: once is all
   bool has_followed_ = false;        ///< it began without this process, if it has
   Duration grace_;                   ///< for one that is to be ended when it begins

@@ -12,6 +12,8 @@ namespace {
 constexpr Duration max_pause_when_stopping = seconds(30);
 /// A process that holds a GPU takes seconds from its death to being reported.
 constexpr Duration max_teardown = seconds(10);
+/// The keeper may learn of a request before it learns of the writes that preceded it.
+constexpr Duration max_event_delay = milliseconds(150);
 
 std::string directory_of(const std::string& path) { return path.substr(0, path.rfind('/') + 1); }
 
@@ -58,6 +60,8 @@ std::vector<std::string> SaveHistory::unfinished_files(const Interruption& inter
   const std::optional<Moment>& asked_at = interruption.stopping_since;
   const auto was_hit = [&](const File& file) {
     const Moment closed_at = *file.closed_at;
+    if (interruption.requeued_at && closed_at <= *interruption.requeued_at + max_event_delay)
+      return false;
     if (interruption.kind == Kind::terminated)
       return file.began_at < asked_at && closed_at >= asked_at &&
              closed_at < interruption.at + milliseconds(500);
