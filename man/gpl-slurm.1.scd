@@ -172,7 +172,8 @@ SystemComment explains why a job could not start or was lost. AveCPU, AveRSS, Ma
 MaxVMSize are fields of steps, and are empty.
 
 The times of an array's ended tasks come from their workers. They are Unknown or INVALID for
-another user's tasks, and once the worker has no record. *-S* and *-E* treat consecutive
+another user's tasks, for tasks that printed nothing, and if the worker is unreachable or has
+deleted the task's output. *-S* and *-E* treat consecutive
 tasks with the same outcome as if all had ended with the last one.
 
 # SINFO
@@ -200,7 +201,8 @@ Fields of *-O*, with their letters for *-o* and *-S*
 sessions. An ID that is unknown or has ended is not an error; *-v* reports it.
 
 *-s* _SIGNAL_ signals the steps of a running job instead. With *-b* it signals the batch
-shell, and with *-f* both. KILL cancels the job. Signalling a pending job is an error.
+shell, and with *-f* both. KILL cancels the job.
+Signalling a job whose process has not started is an error.
 
 # SCONTROL
 

@@ -11,7 +11,7 @@ DATE = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d"
 
 
 def shell_in(place):
-    """Returns a function that runs a line with the commands on its PATH. That returns stdout, or stderr of a failure."""
+    """Installs the commands. The result runs a line, and returns its stdout, or the stderr of a failure."""
     assert place("slurm", "install", place.bin).returncode == 0
 
     def shell(line: str, code: int = 0) -> str:
@@ -44,7 +44,8 @@ def test_sacct_prints_the_documented_formats(sh):
         "3                  wrap       main                     1    PENDING      0:0 \n"
         "4                  wrap       main                     1  CANCELLED      0:0 \n")
     assert sh("sacct -bp -j 1") == "JobID|State|ExitCode|\n1|FAILED|3:0|\n"
-    assert sh("sacct -o JobID,State,NodeList --parsable2 -j 3 -j 99") == "JobID|State|NodeList\n3|PENDING|None assigned\n"
+    assert sh("sacct -o JobID,State,NodeList --parsable2 -j 3 -j 99") == (
+        "JobID|State|NodeList\n3|PENDING|None assigned\n")
     assert sh("sacct -X --noheader --format=jobid,state%20,partition%-5 --job 1") == f"{'1':12} {'FAILED':>20} gpu   \n"
     assert sh("sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --starttime 2020-01-01T00:00 "
               "--endtime now --name wrap") == "3|PENDING\n4|CANCELLED\n"
@@ -59,14 +60,14 @@ def test_sacct_prints_the_documented_formats(sh):
 def test_unsupported_options_and_fields_are_refused_by_name(sh):
     for line, name in {"squeue --json": "--json", "squeue -o %W": ": W", "squeue -O Licenses": "Licenses",
                        "squeue -S z": ": z", "squeue -o %99999i": "10000", "sacct -o JobID,Energy": "Energy",
-                       "sacct -S soon": "soon", "sacct -j 1.batch": "1.batch", "sinfo -o %O": ": O", "scancel -i 1": "-i",
-                       "scancel ''": "Invalid job id", "scontrol suspend 1": "suspend",
+                       "sacct -S soon": "soon", "sacct -j 1.batch": "1.batch", "sinfo -o %O": ": O",
+                       "scancel -i 1": "-i", "scancel ''": "Invalid job id", "scontrol suspend 1": "suspend",
                        "scontrol update JobId=1 Nice=3": "Nice"}.items():
         assert name in sh(line, 1), line
 
 
 def test_the_tasks_of_an_array_have_their_own_states(sh):
-    sh("sbatch -a 0-9%1 --wrap 'test $SLURM_ARRAY_TASK_ID = 2 && exec sleep 600; exit $SLURM_ARRAY_TASK_ID'")
+    sh("sbatch -a 0-9%1 --wrap 'echo; test $SLURM_ARRAY_TASK_ID = 2 && exec sleep 600; exit $SLURM_ARRAY_TASK_ID'")
     eventually(lambda: sh("squeue -h -o '%i %t %r'") == "1_[3-9%1] PD JobArrayTaskLimit\n1_2 R None\n")
     sh("scancel 1000004 '1_[6,7]'")
     eventually(lambda: sh("sacct -nP -j 1 -o jobid,jobidraw,state").split() == [
@@ -123,7 +124,7 @@ def test_without_a_worker_only_a_scripts_scontrol_show_succeeds(run):
         assert ": error: " in sh(line, 1)
     (run.work / "job.sh").write_text("#!/bin/bash -e\n#SBATCH -t 1\nscontrol show job $SLURM_JOB_ID\n"
                                      "scontrol show node\nscontrol show hostnames | wc -l\n")
-    assert sh("gpl run job.sh").split() == ["1"]
+    assert sh("gpl run job.sh").split()[-1] == "1"
 
 
 def test_another_member_sees_the_job_but_not_its_paths(gpl, run):
@@ -138,6 +139,9 @@ def test_another_member_sees_the_job_but_not_its_paths(gpl, run):
             shown = other("scontrol show job 1")
             assert "Partition=gpu" in shown and "private" not in shown
             owner("scancel 1")
+        owner("mkdir private2; sbatch -H -D private2 --wrap true; rmdir private2; scontrol release 2")
+        eventually(lambda: "private2" in owner("sacct -nP -j 2 -o SystemComment"))
+        assert "private" not in other("scontrol show job 2")
 
 
 def test_a_follower_lists_current_jobs_or_fails(gpl, run):

@@ -14,7 +14,7 @@ from real_slurm import GPL, both_schedulers, wait_until
 #   fields:  each NAME=VALUE that gpl prints is also in Slurm's output
 SCENARIO = r"""
 squeue
-squeue --version | cut -d' ' -f2
+squeue --version | cut -d' ' -f2  # Debian calls it slurm-wlm
 sacct --version | cut -d' ' -f2
 scontrol show job
 scontrol ping
@@ -31,7 +31,7 @@ fails: sinfo -t bad
 fails: sinfo --bad
 scontrol show config | grep MinJobAge
 scontrol show hostnames 'a[08-10],b,c[1-2]x[3,5]'
-SLURM_JOB_NODELIST='n[1-2]' scontrol show hostname
+SLURM_NODELIST='n[1-2]' scontrol show hostname
 scontrol show hostlist a2,a1,a3,b
 scontrol show hostlistsorted a10,a9,b,a8
 fields: scontrol show partition
@@ -91,7 +91,7 @@ fields: scontrol show node node1
 fields: scontrol show job 3
 fields: scontrol -o show jobid=4
 fields: scontrol show jobid -dd 1
-scontrol show job 4_3 | head -1
+scontrol show job 4_3 | grep -o 'ArrayJobId.*'  # raw IDs of tasks differ
 scontrol show job 99
 scontrol show job x
 scontrol show bad
@@ -150,8 +150,8 @@ trap 'echo signalled' USR1
 echo start ${SLURM_RESTART_COUNT:-0}
 while true; do sleep 0.2; done
 """
-# gpl has its own scale of priorities, and shows a name for the script of --wrap.
-OWN_FIELDS = ("Priority=", "Command=")
+# gpl has its own scale of priorities.
+OWN_FIELDS = ("Priority=",)
 
 
 def masked(text: str) -> str:

@@ -92,8 +92,11 @@ class BatchTranslation {
     const auto& [name, value] = option;
     for (const auto& [repeated, variable] : repeated_options)
       if (name == repeated) variables_[variable] = value;
-    for (const auto& [listed, label] : listed_options)
-      if (name == listed) (*result_.batch.labels).*label = value.substr(0, BatchLabels::max_bytes);
+    for (const auto& [listed, label] : listed_options) {
+      if (name != listed) continue;
+      (*result_.batch.labels).*label = value.substr(0, BatchLabels::max_bytes);
+      if (*result_.batch.is_in_place) return success();
+    }
     if (name == "job-name") return set("name", value);
     if (name == "array") return read_array(value);
     if (name == "signal") return read_signal(option);

@@ -225,10 +225,13 @@ std::string directory(Row row, Dialect) {
   return (base / script(row).directory / "").lexically_normal().parent_path();
 }
 
-/// Scripts find their own file through this field, so its path is absolute.
+/// Scripts find their own file through this field. The path of an uploaded script stays relative,
+/// because the job runs in a copy.
 std::string command(Row row, Dialect dialect) {
   const wire::QueueDetails& job = *row.job->details;
   if (job.command.empty() || !job.batch) return or_null(joined(job.command, " "), dialect);
+  if (!*job.batch->is_in_place) return job.command.front();
+  if (job.command.front() == "wrap") return or_null("", dialect);
   return (std::filesystem::path(job.directory) / job.command.front()).lexically_normal();
 }
 

@@ -135,6 +135,7 @@ Result<int> show_hosts(std::string_view entity, const std::vector<std::string>& 
   std::string list = joined(lists, ",");
   if (expands && lists.empty()) {
     const char* inherited = std::getenv("SLURM_JOB_NODELIST");
+    if (inherited == nullptr) inherited = std::getenv("SLURM_NODELIST");
     list = inherited != nullptr ? inherited : "";
   }
   if (list.empty()) return Error{Code::invalid, "host list is empty"};

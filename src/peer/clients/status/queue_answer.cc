@@ -71,6 +71,7 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
       entry.user = without_host(user_of(job));
       entry.is_own =
           is_own(job, caller) && (!shares_key || entry.user == without_host(session().user_name()));
+      if (!session().has_every_right() && !is_own(job, caller)) hide_start_errors(entry);
       if (!request_.details) continue;
       if (job.is_abridged) {
         abridged_jobs.push_back(job.id);
@@ -89,6 +90,13 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
       }
       answer(std::move(page_));
     });
+  }
+
+  /// They may name the job's directory.
+  static void hide_start_errors(wire::QueueJob& job) {
+    for (wire::QueueTasks& tasks : job.tasks)
+      if (auto* failure = tasks.outcome ? std::get_if<FailedToStart>(&*tasks.outcome) : nullptr)
+        failure->message.clear();
   }
 
   wire::QueueDetails details_of(const JobRecord& job, const JobDescription& description) const {
