@@ -60,7 +60,8 @@ std::vector<pid_t> receivers_in(pid_t task, int number) {
 }
 
 void signal_one_task(pid_t task, int number) {
-  std::vector<pid_t> receivers = receivers_in(task, number == SIGCONT ? SIGSTOP : number);
+  // SIGCONT must reach every process that SIGSTOP does.
+  const std::vector<pid_t> receivers = receivers_in(task, number == SIGCONT ? SIGSTOP : number);
   for (const pid_t pid : receivers) ::kill(pid, number);
 }
 
@@ -121,13 +122,12 @@ void signal_remote_tasks(const posix::Command& job, int local_number) {
 bool BatchSignals::is_duplicate(const slurm::SignalRequest& request) {
   constexpr Duration max_skew = seconds(60);
   const Instant now = posix::awake_clock();
-  if ((request.is_forwarded || last_.is_forwarded) && now < last_at_ + max_skew &&
-      request.local_number == last_.local_number && request.target == last_.target) {
-    last_.is_forwarded = last_.is_forwarded && request.is_forwarded;
+  const auto [found, is_new] = last_deliveries_.try_emplace({request.local_number, request.target});
+  Delivery& last = found->second;
+  if (!is_new && now < last.at + max_skew &&
+      (request.is_forwarded || std::exchange(last.awaits_own_request, false)))
     return true;
-  }
-  last_ = request;
-  last_at_ = now;
+  last = {now, request.is_forwarded};
   return false;
 }
 

@@ -3,8 +3,9 @@
 #include <sys/types.h>
 
 #include <list>
-#include <optional>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gpl/posix/spawn.h"
@@ -37,13 +38,17 @@ class BatchSignals {
   void reap();
 
  private:
+  struct Delivery {
+    Instant at;
+    bool awaits_own_request = false;  ///< only other nodes have requested it so far
+  };
+
   bool is_duplicate(const slurm::SignalRequest& request);
 
   const posix::Command& script_;
   std::string folder_;
   std::list<posix::ToolRun> remote_calls_;
-  slurm::SignalRequest last_;
-  Instant last_at_;
+  std::map<std::pair<int, SignalTarget>, Delivery> last_deliveries_;
 };
 
 }  // namespace gpl::gang
