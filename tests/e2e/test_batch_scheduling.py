@@ -120,5 +120,6 @@ def test_an_exclusive_job_and_a_singleton_run_alone(home):
     assert [status(home, job)["reason"] for job in others] == ["resources", "dependency"]
     gate.open()
     ok(home, "wait", *others)
-    ok(home, "wait", ok(home, "rerun", "--memory", "100M", whole))
-    assert log(home) == [slurm(home, "sinfo", "-h", "-n", "lab3", "-o", "%c")] * 2
+    ok(home, "run", "--no-stage", script(home, ["--exclusive -x lab[1-2]"], "echo $SLURM_CPUS_ON_NODE >> log"))
+    ok(home, "wait", ok(home, "rerun", "--memory", "100M", "last"))
+    assert log(home) == [slurm(home, "sinfo", "-h", "-n", "lab3", "-o", "%c")] * 3

@@ -26,6 +26,7 @@ command::Submit draw_batch_job(Instant begin, Prng& dice) {
 Played requeue_deferred_jobs(Trace::Mode trace) {
   constexpr std::uint64_t job_count = 30;
   Stage stage(3, 1, trace, 0, [](Setup& setup) {
+    setup.campaign = Campaign::fair_share;  // for the real scheduler and the newest release
     setup.workers = 3;
     setup.checks_per_pass = 2000;
     setup.commands_run = true;
