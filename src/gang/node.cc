@@ -12,6 +12,7 @@
 #include "gang/lightning_watch.h"
 #include "gang/own_host_name.h"
 #include "gang/report_line.h"
+#include "gang/slurm/batch_context.h"
 #include "gang/slurm/batch_node.h"
 #include "gang/tagged_lines.h"
 #include "gpl/core/one_of.h"
@@ -238,6 +239,7 @@ class Node {
     commands_.insert(call);
     TaggedLines lines(process.rank ? std::to_string(*process.rank)
                                    : "node" + std::to_string(plan_.node));
+    if (is_in_place(command_)) lines.remove_tag();  // srun prints this output as its own
     const bool is_watched = work_->is_plain && commands_.size() == 1;
     children_.try_emplace(
         call, loop_, process.command,

@@ -12,6 +12,10 @@ void TaggedLines::add(const wire::in_gang::Wrote& wrote) {
   constexpr std::size_t most_remembered = 4096;
   std::string& last = last_[wrote.to_stderr] += wrote.bytes;
   last.erase(0, last.size() - std::min(last.size(), most_remembered));
+  if (tag_.empty()) {
+    (void)posix::write_all(wrote.to_stderr ? STDERR_FILENO : STDOUT_FILENO, wrote.bytes);
+    return;
+  }
   std::string& text = unfinished_[wrote.to_stderr] += wrote.bytes;
   // A progress bar ends no line: now and then it is one.
   const std::size_t bar = text.rfind('\r');

@@ -16,6 +16,8 @@ class TaggedLines {
   ~TaggedLines() { finish(); }
 
   void set_tag(const std::string& tag) { tag_ = "[" + tag + "] "; }
+  /// Passes the bytes on unchanged from now on.
+  void remove_tag() { tag_.clear(); }
   void add(const wire::in_gang::Wrote& wrote);
   /// Writes what is no whole line. Gives the end of its stderr, or else of its stdout.
   std::string finish();
