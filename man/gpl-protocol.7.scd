@@ -1713,7 +1713,8 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?)
 *secret* (name, value)
 	A variable of the job's environment. Secrets are never in the log. The peer stores
 	them until the job ends, in a file of mode 0600 that is encrypted to its own
-	static key.
+	static key. The value of *GPL_SUBMITTED_ENVIRONMENT* holds many variables, each as
+	_LENGTH_:_NAME_=_VALUE_. _LENGTH_ counts the bytes after the colon.
 
 *job query* (which, first, last, everyone)
 	Which: range (from _first_ to _last_), last, all, active. The last three select

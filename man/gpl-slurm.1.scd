@@ -75,8 +75,14 @@ such as *SBATCH_TIMELIMIT*, which override directives. The highest array index i
 |  *--test-only*
 :  Check the options and resources, but not the directory. The printed job ID is 0.
 
-Warnings go to stderr. They are omitted if stderr and stdout are the same pipe, because a
-tool would read them as the job ID. A job that no machine is large enough for is refused.
+Warnings go to stderr. With *--parsable*, they are omitted if stderr and stdout are the same
+pipe, because a tool would read them as the job ID.
+
+A job that no machine is large enough for is refused, unless you pass gpl's own
+*--allow-pending*. *--ntasks* alone does not spread a job over machines: add *--nodes*. The
+tasks of an array have one node each.
+
+The exit code is 255 for an unknown option and for most invalid values, and 1 for other errors.
 
 # SRUN
 
@@ -84,6 +90,8 @@ Inside a batch script, *srun* starts a step: see *gpl-sbatch*(7). Elsewhere it s
 with one step, passes standard input to it, and streams its output. It takes the resource
 options of *sbatch* and the options of a step, and reads variables such as *SLURM_NTASKS*.
 *--pty* runs one task in a terminal.
+
+The exit code is the highest of the tasks. It is 143 after *scancel* or the time limit.
 
 Ctrl-C, SIGTERM or closing the terminal cancels the job. Ctrl-\\ detaches from it.
 

@@ -20,7 +20,8 @@ constexpr std::string_view site_options =
     "profile= propagate qos= quiet requeue reservation= sockets-per-node= spread-job switches= "
     "threads-per-core= time-min= tmp= use-min-nodes verbose wait-all-nodes= wckey=";
 constexpr std::string_view other_options =
-    "array= begin= chdir= container= cpus-per-gpu= cpus-per-task= deadline= dependency= error= "
+    "allow-pending array= begin= chdir= container= cpus-per-gpu= cpus-per-task= deadline= "
+    "dependency= error= "
     "exact exclusive export= export-file= gid= gpus= gpus-per-node= gpus-per-socket= "
     "gpus-per-task= gres= help hold input= job-name= jobid= kill-on-bad-exit label mem= "
     "mem-per-cpu= "

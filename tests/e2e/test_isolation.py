@@ -57,6 +57,11 @@ def test_an_isolated_job_requeues_itself_but_another_user_cannot_requeue_it(syst
     assert "another user" in output(system, f"gpl slurm install .; ! ./scontrol requeue {number} 2>&1", "bob")
 
 
+def test_a_job_from_srun_has_the_variables_of_its_caller_but_the_home_of_its_account(system):
+    script = """gpl slurm install .; A=1 ./srun -D /usr sh -c 'test -w "$HOME" && echo $A $(squeue -h -o %T)' < /dev/null"""
+    assert output(system, script).endswith("1 RUNNING\n")
+
+
 def test_worker_data_must_be_readable_by_the_account_of_the_job(system):
     system.output("install -d -o gpl -m 700 /tmp/of-the-worker")
     output(system, job("test -f link/passwd", "--worker-data /etc=link"))

@@ -120,6 +120,10 @@ class BatchTranslation {
     }
     if (!slurm::is_site_option(name))
       return Error{Code::invalid, "gpl does not support --" + name + ". " + advice_on(name)};
+    // Tools set these labels on every job.
+    if (*result_.batch.is_in_place &&
+        std::ranges::count(split("account comment partition qos wckey", ' '), name) > 0)
+      return success();
     if (std::ranges::count(skipped_, "--" + name) == 0) skipped_.push_back("--" + name);
     return success();
   }

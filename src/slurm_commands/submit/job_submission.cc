@@ -1,6 +1,5 @@
 #include "slurm_commands/submit/job_submission.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -47,14 +46,6 @@ void read_input_variables(std::string_view prefix, std::string_view table,
     if (is_flag ? to_lower(value) != "no" && std::string_view(value) != "0" : *value != '\0')
       options.push_back({option, is_flag ? "" : value});
   }
-}
-
-/// Some tools read both streams through one pipe, and expect only the job ID in it.
-bool is_stderr_read_with_stdout() {
-  struct stat out {};
-  struct stat err {};
-  return ::fstat(STDOUT_FILENO, &out) == 0 && ::fstat(STDERR_FILENO, &err) == 0 &&
-         S_ISFIFO(err.st_mode) && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
 }
 
 int exit_code_for_option(const std::string& name) {
@@ -162,9 +153,10 @@ std::optional<int> print_information(const std::vector<slurm::Option>& options,
 }
 
 int submit_in_place(std::string_view program, jobspec::InPlaceJob job, const SubmitAction& submit) {
-  const client::Voice voice(take_option(job.options, "quiet") || is_stderr_read_with_stdout());
+  const client::Voice voice(take_option(job.options, "quiet").has_value());
   const bool is_held = take_option(job.options, "hold").has_value();
   const bool is_test = take_option(job.options, "test-only").has_value();
+  if (take_option(job.options, "allow-pending")) job.flags.values["allow-pending"] = {};
   auto variables = exported_variables(last_value(job.options, "export").value_or("ALL"));
   if (!variables.ok()) return fail(program, variables.error().message);
   if (Status chosen = choose_job_directory(job); !chosen.ok())

@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -110,10 +111,19 @@ Result<int> wait_for_batch_job(client::Session& session, JobId id) {
   return highest;
 }
 
+/// Some tools read both streams through one pipe, and expect only the job ID in it.
+bool is_stderr_read_with_stdout() {
+  struct stat out {};
+  struct stat err {};
+  return ::fstat(STDOUT_FILENO, &out) == 0 && ::fstat(STDERR_FILENO, &err) == 0 &&
+         S_ISFIFO(err.st_mode) && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
+}
+
 int queue_batch_job(jobspec::InPlaceJob job) {
   const bool is_parsable = take_option(job.options, "parsable").has_value();
   const bool waits = take_option(job.options, "wait").has_value();
   const bool is_quiet = last_value(job.options, "quiet").has_value();
+  if (is_parsable && is_stderr_read_with_stdout()) job.options.push_back({"quiet", ""});
   const auto submit = [&](client::Session& session, client::Submission& submission,
                           const client::Voice& voice) {
     const Result<JobId> id = client::submit_detached(session, submission, voice);

@@ -45,6 +45,8 @@ See gpl-slurm(1) for this command, and gpl-sbatch(7) for the other options.
 /// command.
 std::string take_step_command(std::vector<slurm::Option>& options) {
   constexpr std::string_view names =
+      "accel-bind disable-status gpu_bind mem_bind multi-prog quit-on-interrupt resv-ports "
+      "slurmd-debug whole "
       "cpu-bind cpu_bind distribution error exact gpu-bind input kill-on-bad-exit label mpi "
       "open-mode output overlap "
       "preserve-env unbuffered wait";
@@ -104,7 +106,6 @@ int attend_step(client::Session& session, client::Submission& submission,
   client::Attachment attachment;
   attachment.spec = submission.job().spec;
   attachment.targets.out = STDOUT_FILENO;
-  attachment.targets.of_gang = is_gang(submission.job());
   attachment.on_terminal = ::isatty(STDERR_FILENO) != 0;
   attachment.cancels_on_interrupt = true;
   const auto ran = client::run_on_peer(session, submission, attachment, voice);
