@@ -48,7 +48,7 @@ Played requeue_deferred_jobs(Trace::Mode trace) {
       std::max(stage.machine(1).clock().wall(), stage.machine(2).clock().wall()) + seconds(300);
   for (std::uint64_t i = 0; i < job_count; ++i) propose(draw_batch_job(begin, dice));
   stage.wait("all jobs are queued", secs(20), [&] { return state().job_count() == job_count; });
-  stage.agree();
+  stage.run(secs(1));
   stage.loses = [&](const raft::Message& message) { return stage.number_of(message.from) == 1; };
   leader = 2;
   stage.elect(leader);
