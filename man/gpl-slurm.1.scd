@@ -52,6 +52,9 @@ The variables are limited to 1 MiB. They are stored like a *--secret* of *gpl-ru
 encrypted on two peers, until the job ends. *gpl rerun* therefore refuses these jobs. A job
 fails to start if neither peer is reachable for a minute after it is assigned.
 
+Inside a job, the commands act as the worker's user on that machine. A job that they submit
+there belongs to that user, who may not be the first job's owner.
+
 # SBATCH
 
 *sbatch* reads _SCRIPT_, or else standard input. The script must start with *#!* and have LF
@@ -92,6 +95,7 @@ options of *sbatch* and the options of a step, and reads variables such as *SLUR
 *--pty* runs one task in a terminal.
 
 The exit code is the highest of the tasks. It is 143 after *scancel* or the time limit.
+A missing program gives 127, where Slurm gives 2.
 
 Ctrl-C, SIGTERM or closing the terminal cancels the job. Ctrl-\\ detaches from it.
 

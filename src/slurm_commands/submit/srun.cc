@@ -2,9 +2,7 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <csignal>
-#include <cstdlib>
 #include <utility>
 
 #include "gpl/client/peer_run.h"
@@ -128,8 +126,6 @@ int run_srun(const std::vector<std::string>& arguments) {
   if (!parsed.ok()) return fail("srun", parsed.error().message, exit_bad_option);
   slurm::Arguments& given = parsed.value();
   if (const auto code = print_information(given.options, srun_help)) return *code;
-  if (std::getenv("GPL_STEP_TASKS") != nullptr)
-    return fail("srun", "under gpl, a step can be started only on the job's first node");
   if (take_option(given.options, "jobid"))
     return fail("srun", "--jobid works only inside a job. Use 'gpl exec JOB COMMAND'");
   for (const char* name : {"array", "parsable", "wrap"})
