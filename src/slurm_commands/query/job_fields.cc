@@ -231,7 +231,7 @@ std::string command(Row row, Dialect dialect) {
   const wire::QueueDetails& job = *row.job->details;
   if (job.command.empty() || !job.batch) return or_null(joined(job.command, " "), dialect);
   if (!*job.batch->is_in_place) return job.command.front();
-  if (job.command.front() == "wrap") return or_null("", dialect);
+  if (job.command.front() == "wrap" || job.command.front() == "sbatch") return or_null("", dialect);
   return (std::filesystem::path(job.directory) / job.command.front()).lexically_normal();
 }
 

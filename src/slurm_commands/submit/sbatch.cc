@@ -10,6 +10,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/machine.h"
 #include "gpl/slurm/batch_directives.h"
 #include "slurm_commands/commands.h"
 #include "slurm_commands/common.h"
@@ -154,6 +155,10 @@ int run_sbatch(const std::vector<std::string>& arguments) {
     job.options.push_back(directive.option);
   for (const auto& options : {options_from_variables(slurm::Program::sbatch), given.options})
     job.options.insert(job.options.end(), options.begin(), options.end());
+  // Listings take a relative path to start in the job's directory.
+  if (std::string& path = job.command.front();
+      !given.rest.empty() && !path.starts_with('/') && last_value(job.options, "chdir"))
+    path.insert(0, probe::working_folder() + "/");
   return queue_batch_job(std::move(job));
 }
 
