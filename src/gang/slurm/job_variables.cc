@@ -62,7 +62,7 @@ void export_job_variables(posix::Command& script, const BatchScript& batch) {
   put("ENVIRONMENT", "BATCH");
   if (batch.appends) put("SLURM_OPEN_MODE", "a");
   // MPI libraries would otherwise look for Slurm's PMI server, and start their daemons with srun.
-  put("OMPI_MCA_plm OMPI_MCA_ras OMPI_MCA_schizo PRTE_MCA_plm PRTE_MCA_ras", "^slurm");
+  put("OMPI_MCA_plm OMPI_MCA_ras PRTE_MCA_plm PRTE_MCA_ras", "^slurm");
   put("HYDRA_LAUNCHER I_MPI_HYDRA_BOOTSTRAP", "ssh");
   put("HYDRA_RMK", "user");
 }

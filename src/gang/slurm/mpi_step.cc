@@ -38,6 +38,17 @@ bool is_mpi_program(const posix::Command& command) {
          ldd.out().find("libmpi") != std::string::npos;
 }
 
+void allow_mpi_singleton(const Step& step, posix::Command& task) {
+  // ldd would take longer than the rest of the step. A program names its libraries near its start.
+  constexpr std::size_t max_head_bytes = std::size_t{1} << 20U;
+  const posix::Fd program(::open(posix::find_program(task).path.c_str(), O_RDONLY | O_CLOEXEC));
+  const std::string head = posix::read_bytes(program.get(), max_head_bytes).value_or("");
+  // With this variable, Open MPI 4 insists on Slurm's PMI server.
+  if (step.uses_mpi || head.find("libmpi") != std::string::npos ||
+      ProgramScan(task).imports("mpi4py"))
+    std::erase(task.environment, "SLURM_STEP_ID=" + std::to_string(step.number));
+}
+
 Result<std::vector<EnvironmentVariable>> write_mpi_hosts(const std::string& prefix,
                                                          const std::vector<std::uint32_t>& slots,
                                                          const posix::Command& job) {

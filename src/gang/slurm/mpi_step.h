@@ -12,6 +12,9 @@ namespace gpl::gang {
 /// Without Slurm's PMI server, each copy of such a program would run as rank 0 of 1.
 bool is_mpi_program(const posix::Command& command);
 
+/// Lets the only task of a step initialize MPI without a launcher.
+void allow_mpi_singleton(const Step& step, posix::Command& task);
+
 /// Writes the host files of Open MPI and MPICH, whose paths start with `prefix`, and returns the
 /// variables that select them. `slots` has a count for each node of the job.
 Result<std::vector<EnvironmentVariable>> write_mpi_hosts(const std::string& prefix,

@@ -94,6 +94,7 @@ Result<int> run_srun_step(const std::vector<std::string>& arguments) {
       return Error{Code::invalid, "--multi-prog is not supported for MPI. Use 'mpirun A : B'"};
     return run_under_mpirun(step, context, places.value(), std::move(caller));
   }
+  if (step.tasks == 1 && is_in_place(caller)) allow_mpi_singleton(step, caller);
   load_prelude_in_task(interpreter, caller);
   return run_step(step, StepTasks(step, places.value(), context, caller, job.value()),
                   places.value());
