@@ -15,12 +15,17 @@
 #include "gpl/net/address.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
+#include "gpl/posix/privileges.h"
 
 namespace gpl::gang {
 namespace {
 
 bool mount_over_hosts(const std::string& path) {
-  return posix::enter_mount_namespace() && posix::bind_mount(path, "/etc/hosts");
+  if (!posix::enter_mount_namespace() || !posix::bind_mount(path, "/etc/hosts")) return false;
+  // The capabilities of a new user namespace would hide this process's /proc entries from the job,
+  // whose commands are links to one of them.
+  if (::geteuid() != 0) posix::drop_privileges();
+  return true;
 }
 
 /// A process cannot leave a user namespace in which mounting is then denied, so a child tries it.

@@ -1,8 +1,12 @@
 """Inside a batch job: variables, node names, srun's options and signals."""
+import shutil
+
 import pytest
 from batch_hosts import batch_hosts, output_of, sbatch, slurm, write_script
+from capabilities import needs
 from conftest import eventually
 from ephemeral import Ephemeral
+from machines import Machine, machines
 
 # Prints each USR1 and USR2 that it gets, and exits at the latter.
 LISTENER = """import os, signal
@@ -187,13 +191,33 @@ def test_preemption_signals_the_tasks_on_both_nodes(lab):
     assert output_of(lab).count("task USR2") == 2
 
 
-def test_a_worker_with_its_own_name_is_addressable_and_its_withdrawal_signals_all_nodes(lab):
-    worker = Ephemeral(lab, lab)
-    [name] = set(slurm(lab, "sinfo", "-Nho", "%N").stdout.split()) - {"lab1", "lab2"}
-    assert sbatch(lab, f"-w {name}", f"srun -w {name} getent hosts $SLURM_NODELIST")[0].split()[1] == name
+@needs("other_users")
+@needs("user_namespace")
+def test_steps_and_signals_work_with_the_private_hosts_file_of_an_ordinary_user(gpl):
+    with machines(gpl, 1, hosts="127.0.0.1 localhost\n") as [machine]:
+        shutil.copy(gpl, machine.work / "gpl")
+        (machine.work / "listen.py").write_text(LISTENER)
+        write_script(machine, "", ADDRESSES + "\nsrun python3 listen.py | { read; scancel -s USR2 1; cat; }")
+        machine.command("chown", "-R", "1234", machine.base, check=True)
+        machine.command("setpriv", "--reuid=1234", "--regid=1234", "--clear-groups", "sh", "-ec",
+                        "./gpl worker --detach; ./gpl slurm install bin; bin/sbatch --wait job.sbatch", check=True)
+        assert output_of(machine) == ["lab1 127.0.1.1", "task USR2"]
+
+
+@pytest.fixture
+def spare(gpl, lab):
+    """A third worker, whose own host name does not resolve."""
+    base = lab.base.parent / "spare"
+    base.mkdir()
+    return Ephemeral(lab, Machine(gpl, base, lab.host, "spare", "127.0.0.1 localhost\n"))
+
+
+def test_a_worker_without_a_hosts_entry_is_addressable_and_its_withdrawal_signals_all_nodes(lab, spare):
+    assert sbatch(lab, "-w spare", ADDRESSES) == ["spare 127.0.1.1"]
+    assert sbatch(lab, "-w spare --export=ALL,GPL_SLURM_ADDRESSES=1", ADDRESSES) == ["localhost 127.0.0.1"]
     script = write_script(lab, "-N3 --signal=USR2@600", "srun python3 listen.py")
     job = slurm(lab, "sbatch", "--parsable", script).stdout.strip()
     wait_for_lines(lab, "ready", 3)
-    worker.stop()
+    spare.stop()
     wait_for_lines(lab, "task USR2", 3)
     lab("cancel", job)
