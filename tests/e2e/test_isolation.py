@@ -58,7 +58,8 @@ def test_an_isolated_job_requeues_itself_but_another_user_cannot_requeue_it(syst
 
 
 def test_a_job_from_srun_has_the_variables_of_its_caller_but_the_home_of_its_account(system):
-    script = """gpl slurm install .; A=1 ./srun -D /usr sh -c 'test -w "$HOME" && echo $A $(squeue -h -o %T)' < /dev/null"""
+    script = """gpl slurm install .
+                A=1 ./srun -D /usr sh -c 'test -w "$HOME" && echo $A $(squeue -h -o %T)' < /dev/null"""
     assert output(system, script).endswith("1 RUNNING\n")
 
 

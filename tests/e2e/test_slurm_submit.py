@@ -151,7 +151,8 @@ def test_a_queued_job_gets_all_variables_after_a_restart_and_they_stay_secret(pe
 
 def test_export_selects_variables(user):
     for value, expected in [("NONE", "//"), ("A,C=3", "1//3"), ('ALL,A=4,C="x,y"', '4/2/"x,y"')]:
-        assert shell(user, f"A=1 B=2 sbatch -QW -o o --export='{value}' --wrap 'echo $A/$B/$C'; cat o") == expected + "\n"
+        output = shell(user, f"A=1 B=2 sbatch -QW -o o --export='{value}' --wrap 'echo $A/$B/$C'; cat o")
+        assert output == expected + "\n"
 
 
 def test_a_job_submits_another_that_has_its_own_identity(user):
@@ -177,7 +178,8 @@ def test_jobs_span_machines_and_are_requeued_while_the_submitting_one_is_off(gpl
 
 
 def test_srun_passes_its_streams_and_exit_code_and_writes_no_file(user):
-    done = user.bash("echo in | srun sh -c 'cat; echo $PWD $SLURM_NTASKS $SLURM_JOB_NAME; echo err >&2; exit 3'", text=True)
+    done = user.bash("echo in | srun sh -c 'cat; echo $PWD $SLURM_NTASKS $SLURM_JOB_NAME; echo err >&2; exit 3'",
+                     text=True)
     assert (done.returncode, done.stdout) == (3, f"in\n{user.work} 1 sh\n") and done.stderr.startswith("err\n")
     assert sorted(shell(user, "srun -O -n2 -l printenv SLURM_PROCID").splitlines()) == ["0: 0", "1: 1"]
     assert os.listdir(user.work) == []

@@ -1,4 +1,4 @@
-"""Unmodified tools that drive Slurm, on two gpl workers with a shared directory. Start this through tests/sbatch/run."""
+"""Real tools that drive Slurm, on two gpl workers with a shared directory. Start this through tests/sbatch/run."""
 import os
 import pathlib
 import shutil
@@ -26,7 +26,7 @@ def login(gpl):
         shutil.copytree(PROGRAMS, one.work, dirs_exist_ok=True)
         yield one
         print(ok(one, "status", "--all"))
-        for path in [*one.work.rglob("*.*out"), *one.work.rglob("*.*err"), *one.work.glob(".snakemake/slurm*/**/*.log")]:
+        for path in [*one.work.rglob("*.*out"), *one.work.rglob("*.*err"), *one.work.glob(".snakemake/s*/**/*.log")]:
             print("---", path.name, path.read_text()[-1500:])
 
 
