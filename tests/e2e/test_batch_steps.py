@@ -110,6 +110,10 @@ def test_input_reaches_the_script_and_the_tasks_on_both_nodes(lab):
     assert found == ["file1", "file0", "file1", "both", "both", "1: file0"] and "Use --input=FILE" in warning
 
 
+def test_a_task_can_start_a_step(lab):
+    assert sbatch(lab, "-n2", "srun srun -n1 echo inner") == ["inner"] * 2
+
+
 def test_tasks_share_gpus(lab):
     found = sbatch(lab, "-N2 -O --gres=gpu:2 --ntasks-per-gpu=2", "srun -l printenv SLURM_STEP_GPUS | sort | cut -c4-")
     assert found == [found[0], found[0], found[2], found[2]] * 2 and found[0] != found[2]

@@ -106,7 +106,8 @@ void mark_as_task(pid_t pid, bool is_task) {
     return ::fcntl(low.get(), F_DUPFD, min_descriptor);
   }();
   struct flock lock = lock_of_task(pid, is_task);
-  if (pid > 0 && ::fcntl(file, F_SETLK, &lock) != 0)
+  // An enclosing srun may hold the lock already.
+  if (pid > 0 && ::fcntl(file, F_SETLK, &lock) != 0 && errno != EAGAIN && errno != EACCES)
     report_line("srun: a task will not get the job's signals: " + posix::errno_text(errno));
 }
 
@@ -151,7 +152,9 @@ void BatchSignals::deliver(const slurm::SignalRequest& request, pid_t shell) {
   if (request.target == SignalTarget::full && std::ranges::count(tasks, shell) == 0 &&
       posix::process_name(shell) != "srun")
     signal_children_of_shell(shell, tasks, number);
-  for (const pid_t task : tasks) signal_one_task(task, number);
+  // A nested srun has marked its own tasks.
+  for (const pid_t task : tasks)
+    if (posix::process_name(task) != "srun") signal_one_task(task, number);
 }
 
 void BatchSignals::reap() {
