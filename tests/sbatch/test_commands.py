@@ -141,7 +141,8 @@ echo input | srun -Q cat
 srun -Q sh -c 'exit 5' 2> /dev/null
 fails: srun --bad true
 fails: srun
-mkdir sub; sbatch -H -Q -D sub wait.sh; squeue -t PD -o '%j %o %Z'; scancel -t PD
+mkdir sub; sbatch -H -Q -D sub wait.sh; squeue -t PD -o '%j %Z'
+realpath $(squeue -h -t PD -o %o); scancel -t PD  # with -D, Slurm prints the path as it was typed
 sbatch -W -Q -a 1-2 -J pair --wrap 'exit $((SLURM_ARRAY_TASK_ID - 1))'
 until: test -z "$(squeue -h)"
 squeue -t all -n pair -S i -o '%K %T %R'
