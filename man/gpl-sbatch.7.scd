@@ -85,7 +85,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--exclude*, *--nodelist*
 	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path
 	with a slash to a file that holds one. The expanded names may take 16 KiB. An unknown
-	name in *--exclude* causes a warning. *--on* overrides both options.
+	name in *--exclude* causes a warning. *--on* and a local run override both options.
 
 	*--nodelist* applies only under *gpl-slurm*(1). It must name at least *--nodes*
 	machines, and its length is the default for that option.
@@ -261,7 +261,8 @@ these options:
 	first node. To use a single node, add *-N1 -n1*. A file of names is refused.
 
 *--wait*=_SECONDS_
-	Kills the remaining tasks this long after the first one exits. 0 means never.
+	Under *gpl-slurm*(1), kills the remaining tasks this long after the first one exits.
+	0 means never.
 
 *--export*
 	With *NONE*, tasks keep only PATH, TMPDIR and the variables that describe the job. Under

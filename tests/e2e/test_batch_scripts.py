@@ -36,6 +36,12 @@ def test_an_array_script_writes_its_files_and_skips_site_options(peer, run):
     assert (run.work / "logs/1.err").read_text() == "oops\n"
 
 
+def test_exclude_and_wait_do_not_stop_a_local_run(run):
+    done = succeed(run, "run", script(run, [f"-x {os.uname().nodename}"],
+                                      "srun -O -n2 --wait=1 sh -c '[ $SLURM_PROCID = 0 ] || sleep 1.3'"))
+    assert b"no effect on a local run" in done.stderr
+
+
 def test_flags_before_and_after_the_script_override_it(peer, run):
     script(run, ["-J old", "--array=1-9", "--time=5"], "true", name="job.sh")
     job = succeed(run, "submit", "--name", "new", "job.sh", "--array", "4").stdout.decode().strip()

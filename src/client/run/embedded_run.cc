@@ -398,7 +398,8 @@ RunReport interrupted_report(int signal_number) {
 
 Result<Explanation> explain_here(const Requirement& asked,
                                  const config::Configuration& configuration) {
-  const Requirement requirement = with_real_environment(asked);
+  Requirement requirement = with_real_environment(asked);
+  *requirement.hosts = {};
   LocalCards cards(configuration);
   PeerView view = view_now(offer_for(requirement, configuration, cards));
   if (requirement.gpus > 0) {
@@ -434,6 +435,9 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   order.description.requirement = with_real_environment(request.job.requirement);
   LocalCards cards(configuration);
   PeerOffer here = offer_for(order.description.requirement, configuration, cards);
+  if (const auto hosts = std::exchange(*order.description.requirement.hosts, {});
+      hosts && std::ranges::count(hosts->excluded, here.name) > 0)
+    voice.say("warning: #SBATCH --exclude names this machine, but has no effect on a local run");
   if (Status admitted = admit(order, here, cards); !admitted.ok())
     return std::move(admitted).error();
   auto cache = build_locally(request, state_folder, order, voice);

@@ -26,6 +26,8 @@ class StepReader {
 
   Status read(const slurm::Option& option) {
     const auto& [name, value] = option;
+    // gpl 0.2.0 lets the remaining tasks finish.
+    if (name == "wait" && !is_in_place(caller_)) return success();
     if (is_listed("ntasks nodes ntasks-per-node ntasks-per-gpu cpus-per-task", name)) {
       const Result<std::uint32_t> count = slurm::parse_count(option);
       if (!count.ok()) return count.error();
