@@ -1005,7 +1005,8 @@ If the job is submitted from a subdirectory of the work tree, git sees a second 
 tracked files, which follows the job's edits, and placeholders for untracked ones. A wrapper on PATH,
 _.git/mirror/bin/git_, makes paths relative to the current directory. Without it, as in a container or
 after the job resets PATH, git reads and prints paths from the top level, and warns when it compares
-files by path. Git cannot change the job's files: *apply*, *clean*, *mv* and *rm* are refused, and
+files by path. *apply* reads a patch's paths from the current directory. No other command can change the
+job's files: *apply --index*, *clean*, *mv* and *rm* are refused, and
 *checkout*, *restore*, *reset* and *stash* say that they changed nothing. The copy also has the
 _.gitignore_ files above the subdirectory, _.gitmodules_ if it contains a submodule, and the modified tracked files outside it. Below a
 _.gplignore_, the content of those modified files and of deleted files is not uploaded, and *diff*

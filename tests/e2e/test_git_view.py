@@ -77,6 +77,18 @@ def test_paths_in_a_subdirectory_are_relative_to_it(run, peer, project, where):
     assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
 
 
+def test_a_job_in_a_subdirectory_applies_a_patch(run, project):
+    (run.work / "d/patch").write_text("--- a/f\n+++ b/f\n@@ -1 +1 @@\n-old\n+new\n")
+    assert ok(run, "run", "--", "sh", "-ec", "echo old > f; git apply patch; cat f", cwd=run.work / "d") == "new"
+
+
+def test_a_job_in_a_subdirectory_can_link_or_wrap_its_git(run, project):
+    script = """mkdir link wrap; ln -s "$(command -v git)" link
+        printf '#!/bin/sh\nexec "%s" "$@"' "$(command -v git)" > wrap/git; chmod +x wrap/git
+        for own in link wrap; do PATH=$PWD/$own:$PATH git rev-parse --show-prefix; done"""
+    assert ok(run, "run", "--", "sh", "-ec", script, cwd=run.work / "d") == "d/\nd/"
+
+
 def test_a_function_in_a_subdirectory_lists_its_own_files(run, peer, project):
     (run.work / "d/main.py").write_text("import gpulayer, subprocess\n"
                                         "@gpulayer.function\n"

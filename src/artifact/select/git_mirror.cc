@@ -69,9 +69,12 @@ exit 1
 )sh";
 
 const std::string_view git_mirror_wrapper = R"sh(#!/bin/sh
+[ ! -L "$0" ] || exec "$(readlink -f "$0")" "$@"
 job=$(CDPATH= cd -P "${0%/*}/../../.." && pwd) || exit 128
-rest=$PATH:
-while git=${rest%%:*}/git; [ ! -f "$git" ] || [ ! -x "$git" ] || [ -z "${git##*/.git/mirror/bin/git}" ]; do
+# A git earlier on the PATH may be the job's own wrapper around this one.
+rest=${PATH#*/.git/mirror/bin:}:
+while git=${rest%%:*}/git; [ ! -f "$git" ] || [ ! -x "$git" ] || [ "$git" -ef "$0" ] ||
+  [ -z "${git##*/.git/mirror/bin/git}" ]; do
   rest=${rest#*:}
   [ -n "$rest" ] || { echo "git: command not found" >&2; exit 127; }
 done
@@ -101,6 +104,11 @@ case $command in
 esac
 here=$(cd -P "$here" 2> /dev/null && pwd) && [ "${here#"$job/.git/"}" = "$here" ] &&
   [ "$("$git" -C "$here" rev-parse --absolute-git-dir 2> /dev/null)" -ef "$job/.git" ] || exec "$git" "$@"
+# Without the index, apply needs no repository, and then changes the job's own files.
+case "$command $* " in
+  *" --cached "* | *" --index "* | *" --3way "* | *" -3 "*) ;;
+  apply*) GIT_DIR=$job/.git/none exec "$git" "$@" ;;
+esac
 case $writes$command in 1apply | 1clean | 1mv | 1rm) exec "$job/.git/hooks/post-checkout" ;; esac
 
 mirror=$job/.git/top/$(cat "$job/.git/mirror/prefix")
