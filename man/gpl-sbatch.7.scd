@@ -240,7 +240,8 @@ returns the highest exit code. It passes on the variables that the script has ex
 Each task also gets SLURM_PROCID, SLURM_LOCALID and SLURM_NODEID. If there are several
 tasks, they get RANK, WORLD_SIZE, LOCAL_RANK, LOCAL_WORLD_SIZE, NODE_RANK, MASTER_ADDR and
 MASTER_PORT too, as under torchrun. A job from *gpl-slurm*(1) gets Slurm's variables instead.
-Steps can be started only on the first node.
+Steps can be started only on the first node. While a task starts on another node, *ps* briefly
+shows the variables that the script has changed, and exported functions.
 
 A step waits until the script's other steps leave enough CPUs and GPUs free, unless it has
 *--overlap*. A task that requests fewer GPUs than its machine has reserved sees only its

@@ -8,6 +8,7 @@
 #include "gang/child.h"
 #include "gang/launchers.h"
 #include "gang/links.h"
+#include "gang/slurm/batch_node.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/roles.h"
 #include "gpl/net/dialer.h"
@@ -65,6 +66,8 @@ bool is_inside_gang() { return std::getenv(node_socket_variable) != nullptr; }
 
 Result<int> be_rsh(const std::string& host, const std::string& command) {
   using namespace wire::in_gang;
+  // A task's command holds the script's variables, which ps would show to every user.
+  if (command.starts_with(remote_task_prefix)) posix::set_process_title("gpl rsh");
   NodeCall call;
   Result<int> status = Error{Code::io, "lost the connection to " + host};
   const auto heard = [&](const wire::GangWord& word) {

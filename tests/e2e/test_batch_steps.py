@@ -93,6 +93,12 @@ def test_both_nodes_get_the_callers_environment_as_the_script_left_it(lab):
     """, env=caller) == ["it's $a,,c loaded below RUNNING"] * 2 + [","] * 2 + [",c,d"] * 2
 
 
+def test_a_remote_task_gets_any_variable_and_ps_does_not_show_it(lab):
+    assert sbatch(lab, "-N2 --export=ALL,log.level=3", """export TOKEN=hidden$$
+        srun -n1 -r1 printenv log.level
+        srun -n1 -r1 sh -c '! grep -sl "TOKEN=hidden[0-9]" /proc/[0-9]*/cmdline | grep .'""") == ["3"]
+
+
 def test_a_login_shell_keeps_the_commands_and_the_callers_bash_env(lab):
     (lab.work / "init").write_text("greet() { echo hello; }\n")
     for shell in ("bash", "bash -l"):

@@ -23,6 +23,14 @@ std::string quoted_with_references(std::string_view text,
   return shell_words({std::string(text)});
 }
 
+/// dash drops a variable whose name is not an identifier, such as an exported bash function.
+bool is_dropped_by_sh(std::string_view entry) {
+  const std::string_view name = entry.substr(0, entry.find('='));
+  if (name.empty() || name.front() == '-') return false;  // env cannot set it
+  return is_digit(name.front()) ||
+         !std::ranges::all_of(name, [](char c) { return is_alphanumeric(c) || c == '_'; });
+}
+
 }  // namespace
 
 RemoteLine::RemoteLine(const posix::Command& job) : job_(job) {
@@ -46,9 +54,8 @@ std::string RemoteLine::enter(const posix::Command& task) const {
     if (const std::string name = entry.substr(0, entry.find('='));
         !name.starts_with("GPL_") && !posix::value_in(task.environment, name))
       line.push_back(shell_words({"-u", name}));
-  // The other node's /bin/sh may drop exported functions, such as `module`.
   for (const std::string& entry : task.environment)
-    if (entry.starts_with("BASH_FUNC_") || std::ranges::count(job_.environment, entry) == 0)
+    if (is_dropped_by_sh(entry) || std::ranges::count(job_.environment, entry) == 0)
       line.push_back(quoted(entry));
   line.push_back(std::string(BatchContext::variable) + "=");
   return joined(line, " ");
