@@ -105,7 +105,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	jobs are numbered separately, so one can replace the other's _slurm-1.out_.
 
 	Under *gpl-slurm*(1), names are never changed, and absolute directories are created
-	too. A job that cannot open a file fails with exit code 1. A requeued job appends.
+	too. A job that cannot open or write a file fails with exit code 1. A requeued job appends.
 
 *--input*
 	The file that the script reads as standard input, with the same symbols.

@@ -153,6 +153,12 @@ def test_output_files_follow_slurms_conventions(lab):
     assert not (lab.work / "ran").exists()
 
 
+def test_a_job_fails_if_its_output_does_not_fit_on_the_disk(lab):
+    done = slurm(lab, "sbatch", "-W", "--parsable", "-o", "/dev/full", "--wrap", "echo result")
+    logs = lab("logs", done.stdout.strip(), text=True)
+    assert done.returncode == 1 and "result" in logs.stdout and "/dev/full" in logs.stderr
+
+
 def test_scancel_signals_the_steps_the_shell_or_both(lab):
     script = write_script(lab, "-N2", "trap 'echo shell' USR1\nsrun sh -c 'python3 listen.py; echo wrapper' &\n"
                                       "until wait; do :; done")

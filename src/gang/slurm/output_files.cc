@@ -259,8 +259,13 @@ Result<int> run_with_output_files(const posix::Command& command, const BatchScri
     ::_exit(exec_command(own));
   }
   for (CopiedStream& stream : streams) stream.pipe.write.reset();
-  return copy_until_exit(streams, script, signals.value(), fifo.ok() ? fifo.value().get() : -1,
-                         requests);
+  const int status = copy_until_exit(streams, script, signals.value(),
+                                     fifo.ok() ? fifo.value().get() : -1, requests);
+  // Under Slurm the script would have seen the error itself, and dependent jobs read these files.
+  const bool is_incomplete = std::ranges::any_of(streams, [](const CopiedStream& stream) {
+    return !stream.is_standard() && !stream.file.valid();
+  });
+  return status == 0 && is_incomplete && is_in_place(command) ? W_EXITCODE(1, 0) : status;
 }
 
 }  // namespace gpl::gang
