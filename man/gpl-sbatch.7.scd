@@ -201,7 +201,8 @@ workers' names, as in *sinfo*.
 If those names do not resolve to the nodes' addresses, the job gets a private _/etc/hosts_.
 Unless the job runs as root, that needs a user namespace, in which setuid programs do not
 work and other users' files belong to _nobody_. The job uses addresses instead if a node
-cannot create the namespace, or with *--export=ALL,GPL_SLURM_ADDRESSES=1*.
+cannot create the namespace, or with *--export=ALL,GPL_SLURM_ADDRESSES=1*. A single node
+avoids the namespace by using its host name, if _/etc/hosts_ has that.
 
 In a job, *hostname --ip-address* prints the node's address if the real command fails, or
 prints a loopback address in a job with several nodes.

@@ -220,6 +220,16 @@ def test_steps_and_signals_work_with_the_private_hosts_file_of_an_ordinary_user(
         assert output_of(machine) == ["lab1 127.0.1.1", "task USR2"]
 
 
+def test_a_renamed_worker_needs_no_user_namespace_for_one_node(gpl):
+    with machines(gpl, 1, hosts="127.0.0.1 localhost {name}\n") as [machine]:
+        shutil.copy(gpl, machine.work / "gpl")
+        write_script(machine, "", "srun -w other stat -c %u /; scontrol show hostnames")
+        machine.command("chown", "-R", "1234", machine.base, check=True)
+        machine.command("setpriv", "--reuid=1234", "--regid=1234", "--clear-groups", "sh", "-ec",
+                        "./gpl worker --detach --name other; ./gpl slurm install bin; bin/sbatch -W job.sbatch", check=True)
+        assert output_of(machine) == ["0", "lab1"]
+
+
 @pytest.fixture
 def spare(gpl, lab):
     """A third worker, whose own host name does not resolve."""

@@ -66,7 +66,10 @@ Status link_batch_commands(const std::string& folder, const posix::Command& job)
 
 Status prepare_single_node(const std::string& folder, posix::Command& job) {
   const std::string name = variable_of(job, "GPL_PEER");
-  if (wants_node_names(job) && is_usable_as_host(name) && make_resolvable({{name, ""}}, folder))
+  // A second name is not worth a user namespace, which would break sudo and FUSE mounts.
+  const bool keeps_hosts_file = ::geteuid() != 0 && hosts_file_has({{own_host_name(), ""}});
+  if (wants_node_names(job) && is_usable_as_host(name) &&
+      (keeps_hosts_file ? hosts_file_has({{name, ""}}) : make_resolvable({{name, ""}}, folder)))
     put_variable(job, node_names_variable, name);
   if (hosts_file_has({{own_host_name(), ""}})) return success();
   return put_hostname_stand_in(folder, job, "127.0.0.1");
