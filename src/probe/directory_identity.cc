@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/machine_info.h"
@@ -59,6 +60,13 @@ bool names_file_server(std::string_view source) {
   return source.starts_with("//") || source.find(':') < source.find('/');
 }
 
+/// Two boots of one machine cannot overlap. A restarted container has a new boot ID, but the same
+/// boot time.
+bool are_concurrent_boots(const DirectoryIdentity& one, const DirectoryIdentity& other) {
+  const auto [earlier, later] = std::minmax(one.booted_at, other.booted_at);
+  return later - earlier > 1 && later < std::min(one.examined_at, other.examined_at);
+}
+
 int compare_directory(const std::string& path, const DirectoryIdentity& wanted) {
   const std::optional<DirectoryIdentity> found = identify_directory(path);
   if (!found) return errno;
@@ -69,7 +77,8 @@ int compare_directory(const std::string& path, const DirectoryIdentity& wanted) 
 
 std::string DirectoryIdentity::to_text() const {
   return joined({std::to_string(inode), std::to_string(device), std::to_string(volume),
-                 is_remote ? "remote" : "local", boot, machine, origin, servers},
+                 is_remote ? "remote" : "local", boot, machine, origin, servers,
+                 std::to_string(booted_at), std::to_string(examined_at)},
                 "\n");
 }
 
@@ -81,7 +90,8 @@ DirectoryIdentity DirectoryIdentity::from_text(std::string_view text) {
     return line;
   };
   const auto number = [&] { return number_in<std::uint64_t>(field()).value_or(0); };
-  return {number(), number(), number(), field() == "remote", field(), field(), field(), field()};
+  return {number(), number(), number(), field() == "remote", field(), field(), field(),
+          field(),  number(), number()};
 }
 
 void DirectoryIdentity::read_mount(std::string_view table, std::string_view path) {
@@ -119,6 +129,10 @@ std::optional<DirectoryIdentity> identify_directory(const std::string& path) {
   if (::stat((path + "/.").c_str(), &status) != 0) return std::nullopt;
   DirectoryIdentity identity{status.st_ino, posix::device_of(status)};
   identity.boot = posix::boot_id();
+  const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
+  identity.examined_at = static_cast<std::uint64_t>(now_ms / 1000);
+  identity.booted_at =
+      static_cast<std::uint64_t>((now_ms - posix::boot_clock().since_epoch_ms) / 1000);
   identity.machine = printable(host_name() + " " + posix::machine_id().substr(0, 8));
   const std::optional<posix::FileSystemKind> kind = posix::file_system_kind(path);
   identity.is_remote = kind == posix::FileSystemKind::network;
@@ -144,10 +158,11 @@ bool is_same_directory(const DirectoryIdentity& one, const DirectoryIdentity& ot
   if (one.inode != other.inode) return false;
   const bool is_same_boot = !one.boot.empty() && one.boot == other.boot;
   if (is_same_boot && one.device == other.device) return true;
-  // Machines from one disk image agree on inode and volume numbers.
+  // Machines from one disk image agree on inode and volume numbers, and may even have one name.
   if (!one.is_remote && !other.is_remote)
     return one.machine == other.machine &&
-           (!is_same_boot || (one.volume != 0 && one.volume == other.volume));
+           (is_same_boot ? one.volume != 0 && one.volume == other.volume
+                         : !are_concurrent_boots(one, other));
   const DirectoryIdentity& client = one.is_remote ? one : other;
   const DirectoryIdentity& second = one.is_remote ? other : one;
   if (has_same_origin || (!client.servers.empty() &&

@@ -103,6 +103,13 @@ def test_a_directory_with_the_same_path_is_not_shared(home):
         assert "another directory has this path" in " ".join(ok(home, "status", job).split())
 
 
+def test_a_clone_with_the_same_name_and_inodes_does_not_share_the_directory(home):
+    boot = "/proc/sys/kernel/random"
+    done = home.command("unshare", "--mount", "--time", "--boottime=1000", "--fork", "sh", "-ec", f"""
+        cat {boot}/uuid > boot; mount --bind boot {boot}/boot_id; {home.base}/slurm/sbatch -W -w lab1 --wrap true""")
+    assert done.returncode == 1 and b"another directory has this path" in done.stderr
+
+
 def test_a_job_waits_for_its_begin_time(home):
     late = sbatch(home, "--begin now+2days", "true")
     ok(home, "wait", sbatch(home, "--begin now+1", "true"))

@@ -24,6 +24,19 @@ TEST_CASE("a local directory survives a reboot, but differs from that of a clone
   CHECK(!is_same_directory(later, directory_on("b", 5000)));
 }
 
+TEST_CASE("a clone with the same name differs if it was running at the same time") {
+  DirectoryIdentity first = directory_on("a", 5000);
+  first.booted_at = 100;
+  first.examined_at = 200;
+  DirectoryIdentity second = first;
+  second.boot = "other";
+  second.examined_at = 300;
+  for (const std::uint64_t booted_at : {50U, 100U, 150U, 250U}) {
+    second.booted_at = booted_at;
+    CHECK(is_same_directory(first, second) == (booted_at == 100 || booted_at == 250));
+  }
+}
+
 TEST_CASE("an NFS directory is shared by its server and its clients only") {
   const DirectoryIdentity client = directory_on("a", 5000, "nfs4 nas:/h rw,addr=10.0.0.1");
   CHECK(is_same_directory(client, directory_on("10.0.0.1", 5000)));

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-/// Decides whether two machines see the same directory, without writing to it. Timestamps are not
-/// used, because they change and NFS caches them. The functions that take a path may block.
+/// Decides whether two machines see the same directory, without writing to it. Its timestamps are
+/// not used, because they change and NFS caches them. The functions that take a path may block.
 namespace gpl::probe {
 
 struct DirectoryIdentity {
@@ -19,6 +19,9 @@ struct DirectoryIdentity {
   std::string origin = {};   ///< if remote: the mount's source and the path below it; "": unknown
   /// The IP addresses of the machine that stores it, separated by commas; "": unknown.
   std::string servers = {};
+  // The boot lasted at least from the first to the second time, in seconds since the epoch.
+  std::uint64_t booted_at = 0;
+  std::uint64_t examined_at = 0;
 
   /// Jobs store this text. Later releases may only append fields.
   std::string to_text() const;
