@@ -66,8 +66,8 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--dependency*
 	*afterok*, *afterany*, *afternotok*, *aftercorr* and *after* are the conditions *ok*,
 	*any*, *fail*, *each* and *start* of *--after*. *singleton* waits for your earlier jobs
-	with the same name, at most 1,024. Other types, delays with +, and alternatives with ?
-	are refused.
+	with the same name, at most 1,024. Other types, delays with +, alternatives with ? and
+	single array tasks are refused.
 
 *--begin*
 	The earliest start, within 100 years: *now+*_N_ with an optional unit from *seconds* to
@@ -79,8 +79,8 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--exclusive*
 	Each node or array task waits for an empty machine and gets all CPUs that it offers.
 	GPUs and memory must still be requested. The values *user* and *mcs* mean the same.
-	A CPU quota must cover the largest machine times the number of nodes. A run without a
-	worker reserves nothing.
+	A CPU quota must cover the job's largest machine times the number of nodes. A run
+	without a worker reserves nothing.
 
 *--exclude*, *--nodelist*
 	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path

@@ -36,10 +36,13 @@ bool may_see_files(const ClusterState& state, PeerId id, const Requirement& subj
   const auto has_label = [&](const Label& label) {
     return std::ranges::count(offer.labels, label) > 0;
   };
+  const auto names_peer = [&](const std::string& name) {
+    return name == offer.name || name == hex(id.value);
+  };
   return !state.roster().is_worker(id) ||
-         (std::ranges::count(*subject.exclude, offer.name) == 0 &&
-          std::ranges::count(*subject.exclude, hex(id.value)) == 0 &&
-          (subject.on.empty() || subject.on == offer.name || subject.on == hex(id.value)) &&
+         (std::ranges::none_of(*subject.exclude, names_peer) &&
+          (!*subject.hosts || std::ranges::none_of((*subject.hosts)->excluded, names_peer)) &&
+          (subject.on.empty() || names_peer(subject.on)) &&
           std::ranges::all_of(subject.labels, has_label));
 }
 

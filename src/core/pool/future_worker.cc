@@ -53,6 +53,8 @@ Fit FutureWorker::fit(const Requirement& asked, const std::optional<Duration>& t
     known.cpus = asked.cpus;
     known.memory_bytes = asked.memory_bytes;
     known.on = asked.on;
+    known.hosts = asked.hosts;
+    known.is_exclusive = asked.is_exclusive;
     known.labels = asked.labels;
     fit = judge(known, view_, now);
     if (const auto& gpus = pool_->expected.gpus;
@@ -72,7 +74,8 @@ Fit FutureWorker::fit(const Requirement& asked, const std::optional<Duration>& t
 
 void FutureWorker::take(JobId job, const Requirement& asked, const Placement& placement) {
   if (pool_->sample) return hold(view_, job, allocation_of(asked, placement, view_));
-  hold(view_, job, {asked.cpus.value_or(1), asked.memory_bytes.value_or(0), {}, ""});
+  const int cpus = *asked.is_exclusive ? view_.host.cpus : asked.cpus.value_or(1);
+  hold(view_, job, {cpus, asked.memory_bytes.value_or(0), {}, ""});
   if (!asked.gpu_share) gpus_taken_ += static_cast<std::uint64_t>(asked.gpus);
 }
 

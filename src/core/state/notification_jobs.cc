@@ -29,6 +29,7 @@ JobDescription notification_for(JobId id, const JobDescription& subject) {
   job.tree = subject.tree;
   job.requirement.on = subject.requirement.on;
   job.requirement.exclude = subject.requirement.exclude;
+  job.requirement.hosts = subject.requirement.hosts;
   job.requirement.labels = subject.requirement.labels;
   for (const DataSet& set : subject.requirement.data)
     if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)
