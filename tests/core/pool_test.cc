@@ -104,6 +104,17 @@ TEST_CASE("a pool requests nothing for a job that could not start there") {
   CHECK(site.plan().to_request == 0);
 }
 
+TEST_CASE("a new pool requests a worker for each exclusive task, and none for a node list") {
+  Site site;
+  site.apply(command::SetFeatureLevel{4, site.now()});
+  JobDescription job = array_of(3, for_cpus(1));
+  job.requirement.is_exclusive = true;
+  site.submit(job);
+  job.requirement.hosts->emplace().allowed = {"lab1"};
+  site.submit(job);
+  CHECK(site.plan().to_request == 3);
+}
+
 TEST_CASE("a pool respects the limit of an array and the caps of its owner") {
   Site site;
   JobDescription job = array_of(100, for_cards(2));
