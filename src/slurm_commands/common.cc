@@ -9,7 +9,9 @@
 #include "gpl/cli/session.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/machine.h"
 #include "gpl/slurm/command_links.h"
+#include "gpl/slurm/slurm_variables.h"
 
 namespace gpl::slurm_commands {
 
@@ -24,6 +26,17 @@ int fail(std::string_view program, std::string_view message, int exit_code) {
 }
 
 int print_version() { return cli::print("slurm 22.05.8\n"); }
+
+std::optional<JobId> enclosing_slurm_job() {
+  const char* text = std::getenv("GPL_JOB_ID");
+  if (text == nullptr || std::getenv(slurm::in_place_variable) == nullptr) return std::nullopt;
+  return JobId{number_in<std::uint64_t>(text).value_or(0)};
+}
+
+std::string login_name() {
+  const char* submitter = std::getenv("SLURM_JOB_USER");
+  return submitter != nullptr && enclosing_slurm_job() ? submitter : probe::current_user().name;
+}
 
 Result<std::unique_ptr<client::Session>> connect_to_cluster() {
   if (std::getenv(slurm::real_slurm_variable) != nullptr)

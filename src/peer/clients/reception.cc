@@ -23,15 +23,7 @@ bool is_anonymous(const Caller& caller) {
 
 /// An isolated job connects as its owner, and keeps running after that owner has lost access.
 Caller with_owners_access(Caller job, const Roster& roster) {
-  const Submitter& owner = job.submitter;
-  const auto may_submit = [&](const MemberRecord& member) {
-    return member.name == *owner.person && member.is_current(posix::wall_clock()) &&
-           (member.role == MemberRole::user || member.role == MemberRole::admin);
-  };
-  const bool has_access = !owner.person->empty()  ? std::ranges::any_of(roster.members, may_submit)
-                          : !owner.client.empty() ? !roster.key_retired_at
-                                                  : !roster.is_revoked(owner.peer);
-  if (has_access) return job;
+  if (has_access(job.submitter, roster, posix::wall_clock())) return job;
   job.rights = Caller::Rights::none;
   job.refusal.message = "the owner of this job no longer has access to the cluster";
   return job;

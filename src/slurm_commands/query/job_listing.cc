@@ -73,6 +73,26 @@ void append_range(std::vector<TaskRange>& ranges, TaskRange range) {
     ranges.push_back(range);
 }
 
+/// Other gpl commands call a user without a name "uid 1234", which would fill two columns.
+std::string without_uid_prefix(std::string_view user) {
+  TextCursor in(user);
+  in.take("uid ");
+  return std::string(in.rest());
+}
+
+/// Returns the user of the enclosing job, unless the session has that identity already.
+Result<std::optional<std::string>> represented_user(client::Session& session) {
+  std::optional<std::string> user;
+  const std::optional<JobId> id = enclosing_slurm_job();
+  if (!id) return user;
+  const auto page = send_request<wire::QueuePage>(
+      session, wire::AskQueue{{*id}, {}, false, {*id, TaskId{last_task}}});
+  if (!page.ok()) return page.error();
+  for (const wire::QueueJob& job : page.value().jobs)
+    if (!job.is_own) user = job.user;
+  return user;
+}
+
 }  // namespace
 
 Result<std::vector<JobReference>> parse_job_references(const std::vector<std::string>& arguments) {
@@ -113,7 +133,13 @@ Result<RowFilter> row_filter(const cli::ParsedOptions& options) {
   }
   for (const std::string& user : list_option(options, "users"))
     if (const auto uid = number_in<uid_t>(user)) wanted["users"].insert(probe::user_name(*uid));
-  if (options.has("me")) wanted["users"] = {probe::current_user().name};
+  // In a job, `whoami` names the account that runs it, but the script means its owner.
+  if (options.has("users") &&
+      wanted["users"].erase(probe::current_user().name) +
+              wanted["users"].erase(std::to_string(probe::current_user().uid)) >
+          0)
+    wanted["users"].insert(login_name());
+  if (options.has("me")) wanted["users"] = {login_name()};
   if (options.has("nodelist")) {
     const auto nodes = slurm::expand_host_list(options.last("nodelist"));
     if (!nodes.ok()) return nodes.error();
@@ -157,13 +183,16 @@ Result<JobListing> JobListing::fetch(std::vector<JobReference> references, wire:
 }
 
 Status JobListing::read_pages(wire::AskQueue request) {
-  const std::string login = probe::current_user().name;
+  const std::string login = login_name();
+  const auto represented = represented_user(*session_);
+  if (!represented.ok()) return represented.error();
   while (true) {
     Result<wire::QueuePage> page = send_request<wire::QueuePage>(*session_, request);
     if (!page.ok()) return page.error();
     now_ = page.value().now;
     for (wire::QueueJob& job : page.value().jobs) {
-      if (job.is_own) job.user = login;
+      if (represented.value()) job.is_own = job.user == represented.value();
+      job.user = job.is_own ? login : without_uid_prefix(job.user);
       if (job.partition.empty()) job.partition = default_partition;
       if (jobs_.empty() || jobs_.back().id != job.id)
         jobs_.push_back(std::move(job));

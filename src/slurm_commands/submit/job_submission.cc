@@ -77,6 +77,9 @@ Result<client::SubmissionRequest> in_place_submission(const jobspec::JobRequest&
   if (!folders.ok()) return folders.error();
   auto request = jobspec::submission_of(asked, folders.value(), directory);
   if (!request.ok()) return request;
+  // This requests the owner of the enclosing job: see JobDescription in gpl-protocol(7).
+  if (const char* peer = std::getenv("GPL_PEER"); peer != nullptr && enclosing_slurm_job())
+    request.value().job.submitted_by = std::string("@") + peer;
   JobSpec& spec = request.value().job.spec;
   if (Status required = jobspec::require_shared_directory(spec); !required.ok())
     return required.error();
@@ -165,6 +168,7 @@ int submit_in_place(std::string_view program, jobspec::InPlaceJob job, const Sub
   if (!variables.ok()) return fail(program, variables.error().message);
   if (Status chosen = choose_job_directory(job); !chosen.ok())
     return fail(program, chosen.error().message);
+  if (enclosing_slurm_job()) job.flags.values["env"].push_back("SLURM_JOB_USER=" + login_name());
   std::string faulty;
   Result<jobspec::JobRequest> asked = jobspec::read_in_place_request(job, faulty);
   if (!asked.ok()) return fail(program, asked.error().message, exit_code_for_option(faulty));

@@ -192,17 +192,38 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
            });
   }
 
+  /// Returns the job whose owner also owns this one, or null. A job that is not isolated connects
+  /// as its worker's account. That is an administrator, who can act for any owner anyway.
+  const JobRecord* owning_parent(const ClusterState& state) {
+    const JobRecord* parent = state.find_job(*asked_.job.parent);
+    if (parent == nullptr || !session().has_every_right() ||
+        !needs_shared_directory(asked_.job.spec) || has_tree_)
+      return nullptr;
+    // The number alone could be that of a local run, or of a job in another cluster.
+    for (const AttemptId id : state.placed_of(parent->id))
+      if (*asked_.job.submitted_by ==
+          "@" + state.find_peer(state.find_placed(id)->peer)->offer.name)
+        return parent;
+    return nullptr;
+  }
+
   /// The tree is pinned until the job's own pin has been asked for, and after.
   void admit_job() {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     if (const auto& error = session().caller().submit_error) return refuse(*error);
-    asked_.job.submitted_by = session().user_name();
+    const JobRecord* parent = owning_parent(*state);
+    const Submitter& owner = parent != nullptr ? parent->submitter : session().submitter();
+    if (parent != nullptr && !has_access(owner, state->roster(), posix::wall_clock()))
+      return refuse(
+          Error{Code::denied, "the owner of this job no longer has access to the cluster"});
+    asked_.job.submitted_by =
+        parent != nullptr ? *parent->description->submitted_by : session().user_name();
     // This is not an error, because the number may come from another cluster.
     if (asked_.job.spec.calls && !may_call_from(*state, *asked_.job.parent))
       asked_.job.parent = JobId{};
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
-    auto admitted = admit(*state, asked_, session().submitter(),
+    auto admitted = admit(*state, asked_, owner,
                           all_have_reported(context().replicated.consensus()), posix::wall_clock(),
                           context().placer.can_place(*state), context().placer.unlinked(*state));
     if (auto* refused = std::get_if<wire::Refused>(&admitted)) return answer(std::move(*refused));

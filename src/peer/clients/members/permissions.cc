@@ -185,6 +185,16 @@ Caller identify_caller(const RemoteIdentity& remote, const Roster& roster, PeerI
   return caller;
 }
 
+bool has_access(const Submitter& owner, const Roster& roster, Instant now) {
+  const auto may_submit = [&](const MemberRecord& member) {
+    return member.name == *owner.person && member.is_current(now) &&
+           (member.role == MemberRole::user || member.role == MemberRole::admin);
+  };
+  return !owner.person->empty()  ? std::ranges::any_of(roster.members, may_submit)
+         : !owner.client.empty() ? !roster.key_retired_at
+                                 : !roster.is_revoked(owner.peer);
+}
+
 Status check_permission(const Caller& caller, const wire::Question& request) {
   const unsigned allowed = std::visit([](const auto& one) { return audience_of(one); }, request);
   const bool is_local_check =

@@ -38,6 +38,9 @@ struct Caller {
   std::optional<Error> submit_error = {};     ///< why this caller's jobs are refused
 };
 
+/// Whether the owner of an earlier job may still submit jobs.
+bool has_access(const Submitter& owner, const Roster& roster, Instant now);
+
 /// `self` is the peer to which the connection was made.
 Caller identify_caller(const RemoteIdentity& remote, const Roster& roster, PeerId self,
                        Instant now);
