@@ -7,6 +7,7 @@
 namespace gpl::slurm_commands {
 
 int run_sacct(const std::vector<std::string>& arguments);
+int run_sacctmgr(const std::vector<std::string>& arguments);
 int run_sbatch(const std::vector<std::string>& arguments);
 int run_scancel(const std::vector<std::string>& arguments);
 int run_scontrol(const std::vector<std::string>& arguments);

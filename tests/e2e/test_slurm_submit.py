@@ -12,7 +12,7 @@ from machines import cluster, machines
 from members import ok, refused
 from screens import screen_of
 
-NAMES = ["sacct", "sbatch", "scancel", "scontrol", "sinfo", "squeue", "srun"]
+NAMES = ["sacct", "sacctmgr", "sbatch", "scancel", "scontrol", "sinfo", "squeue", "srun"]
 
 
 @pytest.fixture
@@ -247,7 +247,6 @@ def test_the_calls_of_the_slurm_plugin_of_snakemake(user):
                    "--starttime 2020-01-01T00:00 --endtime now --name 5f0c",
                    "squeue '--format=%i|%T' --states=all --noheader --name 5f0c"):
         assert sorted(shell(user, status).split()) == ["1|COMPLETED", "2|FAILED"]
-    # Any account here would make the plugin call sacctmgr.
     assert shell(user, "sacct -nu $(id -un) -o Account%256").split() == []
     assert len(shell(user, "sacct -j 2 -n -X -o nodelist%-256").split()) == 1
     assert (user.work / "1.log").read_text() == "done\n"

@@ -9,7 +9,7 @@ constexpr OptionRow slurm_rows[] = {
 };
 
 constexpr const char* slurm_help_head =
-    R"(Link sbatch, srun, squeue, sacct, scancel, sinfo and scontrol to gpl.
+    R"(Link sbatch, srun, squeue, sacct, scancel, sinfo, scontrol and sacctmgr to gpl.
 
   gpl slurm install ~/gpl-slurm
   gpl slurm uninstall ~/gpl-slurm

@@ -6,8 +6,8 @@
 /// Distinguishes the links that `gpl slurm install` creates from Slurm's own programs.
 namespace gpl::slurm {
 
-inline constexpr const char* command_names[] = {"sbatch",  "srun",  "squeue",  "sacct",
-                                                "scancel", "sinfo", "scontrol"};
+inline constexpr const char* command_names[] = {"sbatch",  "srun",  "squeue",   "sacct",
+                                                "scancel", "sinfo", "scontrol", "sacctmgr"};
 
 /// A pool sets this variable for Slurm's programs. gpl's commands refuse to run with it, which
 /// covers those that are reached through a wrapper script.

@@ -54,9 +54,9 @@ Status put_hostname_stand_in(const std::string& folder, posix::Command job,
 
 Status link_batch_commands(const std::string& folder, const posix::Command& job) {
   const std::string program = posix::own_program_for_others();
-  const std::string_view names = is_in_place(job)
-                                     ? "gpl-task srun scontrol sbatch squeue sacct scancel sinfo"
-                                     : "gpl-task srun scontrol";
+  const std::string_view names =
+      is_in_place(job) ? "gpl-task srun scontrol sbatch squeue sacct scancel sinfo sacctmgr"
+                       : "gpl-task srun scontrol";
   for (const std::string_view name : split(names, ' '))
     if (::symlink(program.c_str(), joined({folder, std::string(name)}, "/").c_str()) != 0 &&
         errno != EEXIST)
