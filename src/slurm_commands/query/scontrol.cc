@@ -69,6 +69,12 @@ Result<int> hold_jobs(const std::vector<std::string>& ids, bool holds) {
   });
 }
 
+void warn_of_array_hold(JobId job) {
+  report("scontrol: warning",
+         "gpl holds all waiting tasks of the array. To let them start, run 'scontrol release " +
+             std::to_string(job.value) + "'");
+}
+
 Result<int> requeue_jobs(const std::vector<std::string>& ids, bool holds) {
   if (const auto references = parse_job_references(ids);
       references.ok() && references.value().size() == 1 &&
@@ -76,6 +82,7 @@ Result<int> requeue_jobs(const std::vector<std::string>& ids, bool holds) {
     const JobReference& only = references.value().front();
     const std::optional<Status> own = client::requeue_own_attempt(
         only.job, only.tasks.empty() ? std::nullopt : std::optional(only.tasks.front()), holds);
+    if (own && own->ok() && holds && !only.tasks.empty()) warn_of_array_hold(only.job);
     if (own) return own->ok() ? Result<int>(0) : own->error();
   }
   return act_on_jobs(ids, [&](const std::vector<JobRow>& rows) -> Result<JobRequests> {
@@ -86,6 +93,7 @@ Result<int> requeue_jobs(const std::vector<std::string>& ids, bool holds) {
       requests.emplace_back(wire::RequeueJob{row.job->id, row.tasks.front(), holds});
     }
     if (requests.empty()) return Error{Code::invalid, "Job is pending execution"};
+    if (holds) warn_of_array_hold(rows.front().job->id);
     return requests;
   });
 }
