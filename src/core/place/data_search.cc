@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/pool/future_worker.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
@@ -40,6 +41,24 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
   return peers;
 }
 
+/// The number of workers for the job that pools could still add.
+static std::size_t count_future_workers(const ClusterState& state, const JobRecord& job,
+                                        Instant now) {
+  if (!job.may_run_on_ephemeral()) return 0;
+  const Requirement requirement = asked_in_cluster(job.description->requirement);
+  std::size_t count = 0;
+  for (const PoolRecord* pool : state.pools()) {
+    if (pool->is_removed ||
+        !FutureWorker(*pool).fit(requirement, job.description->spec.time_limit, now).fits())
+      continue;
+    std::size_t left = pool->definition.max_workers;
+    for (const PoolAllocation& allocation : pool->allocations)
+      if (left > 0 && allocation.has_started && !allocation.is_released) --left;
+    count += left;
+  }
+  return count;
+}
+
 bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now) {
   const JobDescription& description = *job.description;
   if (!needs_files_on_worker(description.spec))
@@ -50,8 +69,11 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
     const PeerRecord* peer = state.find_peer(each.peer);
     return !each.until && peer != nullptr && *peer->offer.ephemeral;
   });
+  const std::size_t future = needs_shared_directory(description.spec) && !has_tried_pool
+                                 ? count_future_workers(state, job, now)
+                                 : 0;
   return (description.allow_pending && description.requirement.on.empty() && !has_tried_pool) ||
-         possible_data_holders(state, job, now).size() >= least_peers(description.shape);
+         possible_data_holders(state, job, now).size() + future >= least_peers(description.shape);
 }
 
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now) {
