@@ -12,6 +12,7 @@
 #include "attempt/container_launch.h"
 #include "attempt/gpu_warnings.h"
 #include "attempt/guard.h"
+#include "attempt/in_place_directory.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_view.h"
@@ -582,6 +583,7 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   launch.requeue_path = requeue_path_of(order_, site_, temp_folder_);
   if (const BatchScript* batch = order_.description.spec.batch->get())
     launch.shared_directory = *batch->shared_directory;
+  launch.output_directory = new_output_directory(order_.description.spec);
   launch.outputs = literal_outputs(order_.description.spec);
   if (mounts_) {
     launch.mounts = mounts_->mounts();
@@ -691,17 +693,9 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
       message += ". No other machine that could run the job has its data";
     return FailedToStart{0, 125, std::move(message)};
   }
-  if (failure.exit_status == unshared_directory)
-    return FailedToStart{
-        0, 125,
-        std::string(is_gang(order_.description) ? "too few machines share"
-                                                : "no machine that could run the job shares") +
-            " the directory " + command_.working_folder + " (on " + site_.offer.name +
-            (isolation_ ? ", as " + isolation_->account.name : "") + ": " +
-            (failure.errno_value == EXDEV ? "another directory has this path"
-                                          : posix::errno_text(failure.errno_value)) +
-            "). Submit from a shared file system, or use 'gpl submit SCRIPT', which copies the "
-            "directory"};
+  if (failure.exit_status == unshared_directory || failure.exit_status == unwritable_output)
+    return directory_failure(order_.description, failure, site_.offer.name,
+                             isolation_ ? isolation_->account.name : "");
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =
       isolation_ && failure.errno_value == EACCES

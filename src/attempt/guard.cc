@@ -185,6 +185,10 @@ class GuardProcess {
               probe::check_directory(command.working_folder, launch_.shared_directory);
           error != 0)
         return {error, unshared_directory};
+    if (!launch_.output_directory.empty() &&
+        ::faccessat(AT_FDCWD, launch_.output_directory.c_str(), W_OK, AT_EACCESS) != 0 &&
+        (errno == EACCES || errno == EROFS))
+      return {errno, unwritable_output};
     if (struct stat folder{};
         launch_.checks_folder && ::stat((command.working_folder + "/.").c_str(), &folder) != 0)
       return {errno, unusable_folder};

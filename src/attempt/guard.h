@@ -27,6 +27,8 @@ constexpr int ended_before_start = 122;
 constexpr int unreadable_path = 121;
 /// Likewise: the working directory is not Launch::shared_directory.
 constexpr int unshared_directory = 120;
+/// Likewise: Launch::output_directory is not writable.
+constexpr int unwritable_output = 119;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {

@@ -28,6 +28,7 @@ std::string pack_launch(const Launch& launch) {
   add(launch.temp_folder);
   add(launch.requeue_path);
   add(launch.shared_directory);
+  add(launch.output_directory);
   add(std::to_string(command.view));
   if (command.account) add(std::to_string(command.account->uid));
   return packed;
@@ -49,6 +50,7 @@ void unpack_launch(std::string_view packed, Launch& launch) {
   launch.temp_folder = next();
   launch.requeue_path = next();
   launch.shared_directory = next();
+  launch.output_directory = next();
   command.view = number_in<pid_t>(next()).value_or(0);
   if (!packed.empty())
     command.account = JobAccount{number_in<std::uint32_t>(next()).value_or(UINT32_MAX)};

@@ -98,7 +98,8 @@ def test_a_directory_with_the_same_path_is_not_shared(home):
     ok(home, "wait", sbatch(home, "-x lab1 -a 1-8 -o /dev/null", "echo $GPL_PEER$SLURM_RESTART_COUNT >> log"))
     assert (log(home), [path.name for path in home.work.iterdir()]) == (["lab3"] * 8, ["log"])
     for options in "-w lab2", "-w lab[1-2]":
-        job = sbatch(home, options, "true")
+        job = sbatch(home, f"--hold {options}", "true")
+        ok(home, "release", job)
         assert home("wait", job).returncode == 125
         assert "another directory has this path" in " ".join(ok(home, "status", job).split())
 

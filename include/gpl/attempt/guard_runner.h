@@ -53,6 +53,7 @@ struct Launch {
   // For a batch script:
   std::string requeue_path = {};      ///< of its RequeueChannel
   std::string shared_directory = {};  ///< the identity that the working directory must have
+  std::string output_directory = {};  ///< must be writable if it exists
 };
 
 struct Started {

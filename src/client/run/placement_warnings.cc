@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "gpl/core/text.h"
-#include "gpl/probe/directory_identity.h"
 
 namespace gpl::client {
 
@@ -35,11 +34,6 @@ static void warn_of_unknown_exclusions(Session& session, const Requirement& requ
 
 void warn_of_placement(Session& session, const JobDescription& job, const Voice& voice) {
   warn_of_unknown_exclusions(session, job.requirement, voice);
-  if (needs_shared_directory(job.spec) && session.crosses_network() &&
-      !probe::DirectoryIdentity::from_text(*(*job.spec.batch)->shared_directory).is_remote)
-    voice.say(
-        "warning: " + printable(job.spec.folder) +
-        " is on this machine's own disk. The job fails to start unless a worker has mounted it");
 }
 
 }  // namespace gpl::client

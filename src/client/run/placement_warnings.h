@@ -6,8 +6,8 @@
 
 namespace gpl::client {
 
-/// Warns of excluded machines that the cluster does not know, and of a directory that its machines
-/// are unlikely to share. Most jobs need no request to the peer for this.
+/// Warns of excluded machines that the cluster does not know. Most jobs need no request to the
+/// peer for this.
 void warn_of_placement(Session& session, const JobDescription& job, const Voice& voice);
 
 }  // namespace gpl::client

@@ -10,11 +10,13 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/directory_identity.h"
 #include "gpl/probe/machine.h"
 #include "gpl/slurm/batch_directives.h"
 #include "slurm_commands/commands.h"
 #include "slurm_commands/common.h"
 #include "slurm_commands/submit/job_submission.h"
+#include "slurm_commands/submit/start_check.h"
 
 namespace gpl::slurm_commands {
 namespace {
@@ -120,6 +122,13 @@ bool is_stderr_read_with_stdout() {
          S_ISFIFO(err.st_mode) && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
 }
 
+void warn_of_local_directory(const JobSpec& spec) {
+  if (!probe::DirectoryIdentity::from_text(*(*spec.batch)->shared_directory).is_remote)
+    report("sbatch: warning", spec.folder +
+                                  " is on this machine's own disk. The job fails to start unless a "
+                                  "worker has mounted it");
+}
+
 int queue_batch_job(jobspec::InPlaceJob job) {
   const bool is_parsable = take_option(job.options, "parsable").has_value();
   const bool waits = take_option(job.options, "wait").has_value();
@@ -129,6 +138,12 @@ int queue_batch_job(jobspec::InPlaceJob job) {
                           const client::Voice& voice) {
     const Result<JobId> id = client::submit_detached(session, submission, voice);
     if (!id.ok()) return fail("sbatch", "Batch job submission failed: " + id.error().message);
+    const Result<bool> started = check_job_start(session, id.value(), submission.job());
+    if (!started.ok())
+      return fail("sbatch",
+                  name_of_job(id.value()) + " failed to start: " + started.error().message);
+    if (!started.value() && !voice.is_quiet() && session.crosses_network())
+      warn_of_local_directory(submission.job().spec);
     const int printed = is_quiet ? 0
                                  : cli::print((is_parsable ? "" : "Submitted batch job ") +
                                               std::to_string(id.value().value) + "\n");
