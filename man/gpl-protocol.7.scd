@@ -1738,6 +1738,8 @@ builds for@4, parent task@4)
 	name of the local account, or with the _user_ from a remote client's hello. It is
 	"" if the cluster is below level 3 or the name would make the job too large. _Parent_
 	is the client's *GPL_JOB_ID*, or 0. It is ignored unless it is an earlier job.
+	An administrator's job with a shared directory gets the owner and _submitted by_ of its
+	parent, if it arrives with the _submitted by_ @PEER and the parent is assigned to PEER.
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,

@@ -995,7 +995,8 @@ contains:
 - the remotes, without passwords or tokens.
 
 Commands that need more, such as *log -p* and *checkout*, fail. Use *--stage .git* to
-stage the whole repository.
+stage the whole repository. As in a shallow clone, *log* _FILE_, *blame* and
+*rev-list --count* treat the oldest included commit as the first one.
 
 If the job edits a file whose committed content is absent, *diff* reports it as a binary file;
 if it deletes one, *diff* fails. The content of unmodified files is left out while a

@@ -317,6 +317,7 @@ run. An output file outside _DIR_ holds only the last run.
 A job from *gpl-slurm*(1) starts only where its path leads to the submitter's own
 directory. Each machine checks that before each task, without writing to the directory. A
 machine that fails the check is not tried again for that job while another could run it.
+The job waits for machines that are busy or down, and for one worker of a pool.
 If none is left, the job fails to start, and *gpl status* _JOB_ shows the reason.
 
 A local directory that was deleted and created again counts as another one. The server of

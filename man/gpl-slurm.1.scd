@@ -14,8 +14,8 @@ gpl-slurm - run Slurm's commands on a gpl cluster
 
 # DESCRIPTION
 
-*gpl slurm install* links *sbatch*, *srun*, *squeue*, *sacct*, *scancel*, *sinfo* and
-*scontrol* in _DIR_ to gpl. With _DIR_ on the *PATH*, tools that were written for Slurm use
+*gpl slurm install* links *sbatch*, *srun*, *squeue*, *sacct*, *scancel*, *sinfo*, *scontrol* and
+*sacctmgr* in _DIR_ to gpl. With _DIR_ on the *PATH*, tools that were written for Slurm use
 your gpl cluster. All of its peers must run gpl 0.3.0 or later.
 
 The command creates _DIR_ if necessary, and can be repeated. It changes nothing if another
@@ -52,8 +52,13 @@ The variables are limited to 1 MiB. They are stored like a *--secret* of *gpl-ru
 encrypted on two peers, until the job ends. *gpl rerun* therefore refuses these jobs. A job
 fails to start if neither peer is reachable for a minute after it is assigned.
 
-Inside a job, the commands act as the worker's user on that machine. A job that they submit
-there belongs to that user, who may not be the first job's owner.
+A job runs under the worker's account, or under a generated one on a system worker. That
+account needs access to the directory. To run jobs as their submitters, add the line
+*shared-accounts* to _/etc/gpl-accounts_ on each system worker.
+
+Inside a job from *sbatch* or *srun*, the commands act for its owner. New jobs belong to that
+owner, and *--me*, *-u $USER* and *-u $(whoami)* select that owner's jobs. A job cannot submit
+others from a pool's worker or from a machine with the role worker.
 
 # SBATCH
 
@@ -77,6 +82,10 @@ such as *SBATCH_TIMELIMIT*, which override directives. The highest array index i
 :  Return the highest exit code of the job's tasks. A killed or cancelled task counts as 1.
 |  *--test-only*
 :  Check the options and resources, but not the directory. The printed job ID is 0.
+
+If the job is assigned at once, *sbatch* waits up to 3 seconds for its start. It exits with 1
+if the job fails to start, for example because no machine shares the directory. A later
+failure leaves no output file: see *gpl status* _JOB_ and *gpl logs* _JOB_.
 
 Warnings go to stderr. With *--parsable*, they are omitted if stderr and stdout are the same
 pipe, because a tool would read them as the job ID.
@@ -240,10 +249,15 @@ Signalling a job whose process has not started is an error.
 	Print the cluster's leader.
 
 Holds and updates apply to a whole array, and are refused for a part of one. *requeuehold*
-of a task holds its whole array.
+of a task holds its whole array, with a warning.
 
 In a script from *gpl run* or *gpl submit*, *scontrol show* exits with 0 even after an error,
 because such a job may have no cluster.
+
+# SACCTMGR
+
+Only Snakemake's query is supported: *sacctmgr* [*-n*] [*-s*] *list user* _NAME_
+*format=account*[%_WIDTH_]. It prints the accounts of that user's jobs, and *SBATCH_ACCOUNT*.
 
 # SEE ALSO
 
