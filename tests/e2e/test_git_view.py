@@ -89,6 +89,13 @@ def test_a_job_in_a_subdirectory_can_link_or_wrap_its_git(run, project):
     assert ok(run, "run", "--", "sh", "-ec", script, cwd=run.work / "d") == "d/\nd/"
 
 
+def test_file_lists_in_a_subdirectory_are_complete_and_current(run, project):
+    script = """exec 2>&1; mkdir out; touch $(seq -f out/%g 120); git status -s; git status -s -uall
+        mv out/1 out/new; git ls-files -o --exclude-standard; echo edit > ü*; git ls-files -m :/; git ls-files -d .."""
+    in_job = ok(run, "run", "--", "bash", "-c", script, cwd=run.work / "d")
+    assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
+
+
 def test_a_function_in_a_subdirectory_lists_its_own_files(run, peer, project):
     (run.work / "d/main.py").write_text("import gpulayer, subprocess\n"
                                         "@gpulayer.function\n"

@@ -18,6 +18,14 @@ if [ "$1" = tracked ] || [ "$1" = untracked ]; then
     from=./${path#./} to=$mirror/${path#./}
     if [ ! -e "$from" ] && [ ! -L "$from" ]; then
       rm -rf "$to"
+    elif [ "$kind$GPL_GIT_LISTS_FILES" = untracked1 ]; then
+      find "$to" ! -type d 2> /dev/null | while IFS= read -r name; do
+        [ -f "./${name#"$mirror/"}" ] || [ -L "./${name#"$mirror/"}" ] || rm -f "$mirror/${name#"$mirror/"}"
+      done
+      find "$from" ! -type d | while IFS= read -r name; do
+        [ -d "$mirror/${name%/*}" ] || mkdir -p "$mirror/${name%/*}"
+        [ -e "$mirror/$name" ] || [ -L "$mirror/$name" ] || echo "This stands in for a file of the job." > "$mirror/$name"
+      done
     elif [ "$kind" = untracked ]; then
       [ -e "$to" ] || [ -L "$to" ] || find "$from" ! -type d | head -n 100 | while IFS= read -r name; do
         mkdir -p "$mirror/${name%/*}" && echo "This stands in for a file of the job." > "$mirror/$name"
@@ -142,7 +150,20 @@ for word; do
 done
 case $command$paths:$* in add:*-A* | add:*--all* | grep*:*--untracked*) copy_untracked --exclude-standard ;; esac
 mkdir -p "$mirror$below" && cd "$mirror$below" || exit 128
-GIT_DIR=$job/.git exec "$git" "$@"
+export GIT_DIR="$job/.git"
+# Other commands only need to know that an untracked directory has files.
+case "$command$paths: $*" in ls-files* | status1* | clean1* | status*" -"*u*) export GPL_GIT_LISTS_FILES=1 ;; esac
+# ls-files takes a file that was not staged for a deleted one, unless the index skips it.
+case "$command: $*" in ls-files*" -"*[md]*)
+  index=$GIT_DIR/mirror/index.$$
+  trap 'rm -f "$index"' EXIT
+  cp -p "${GIT_INDEX_FILE:-$GIT_DIR/index}" "$index" || exit 128
+  export GIT_INDEX_FILE="$index"
+  "$git" -c core.fsmonitor= ls-files -v :/ | sed -n 's/^h //p' | "$git" -c core.hooksPath=/dev/null update-index --skip-worktree --stdin
+  "$git" "$@"
+  exit ;;
+esac
+exec "$git" "$@"
 )sh";
 
 std::vector<IndexEntry> index_below(const std::vector<IndexEntry>& index, std::string_view prefix) {
