@@ -8,6 +8,8 @@
 #include "gang/child.h"
 #include "gang/launchers.h"
 #include "gang/links.h"
+#include "gang/remote_input.h"
+#include "gang/report_line.h"
 #include "gang/slurm/batch_node.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/roles.h"
@@ -70,7 +72,11 @@ Result<int> be_rsh(const std::string& host, const std::string& command) {
   if (command.starts_with(remote_task_prefix)) posix::set_process_title("gpl rsh");
   NodeCall call;
   Result<int> status = Error{Code::io, "lost the connection to " + host};
+  const bool sends_input = command.starts_with(remote_reader_prefix);
+  TaskInputSender input([&](wire::GangWord word) { call.say(std::move(word)); });
   const auto heard = [&](const wire::GangWord& word) {
+    if (const auto* took = std::get_if<Took>(&word); took && sends_input)
+      return input.grant(call.loop(), took->bytes);
     if (const auto* wrote = std::get_if<Wrote>(&word)) {
       const Status written =
           posix::write_all(wrote->to_stderr ? STDERR_FILENO : STDOUT_FILENO, wrote->bytes);
@@ -87,6 +93,10 @@ Result<int> be_rsh(const std::string& host, const std::string& command) {
     return opened.error();
   call.say(Run{host, command, posix::command_here({}).working_folder});
   call.loop().run();
+  if (!input.status().ok()) return input.status().error();
+  if (sends_input && !input.has_started() && status.ok())
+    report_line("srun: warning: a task on node " + host +
+                " got no standard input, which needs gpl 0.3.0 there. Use --input=FILE");
   return status;
 }
 

@@ -11,6 +11,7 @@
 #include "gang/launchers.h"
 #include "gang/lightning_watch.h"
 #include "gang/own_host_name.h"
+#include "gang/remote_input.h"
 #include "gang/report_line.h"
 #include "gang/slurm/batch_context.h"
 #include "gang/slurm/batch_node.h"
@@ -175,6 +176,7 @@ class Node {
     round_ = round;
     posix::signal_all(posix::descendants(false), SIGKILL);
     children_.clear();
+    inputs_.clear();
     callers_.clear();
     commands_.clear();
     forget_work();
@@ -408,6 +410,7 @@ class Node {
   void relay(const wire::GangMessage& message) {
     const std::uint64_t call = message.call;
     const auto answer = [this, call, to = message.from](wire::GangWord word) {
+      if (std::holds_alternative<Over>(word)) inputs_.erase(call);
       links_.send({std::move(word), to, 0, 0, call});
     };
     const auto* wrote = std::get_if<Wrote>(&message.word);
@@ -417,9 +420,23 @@ class Node {
       command.argv.push_back(run->command);
       if (::access((command.working_folder + run->folder).c_str(), X_OK) == 0)
         command.working_folder += run->folder;
-      children_.try_emplace(call, loop_, command, answer);
+      const Result<posix::Fd> input =
+          run->command.starts_with(remote_reader_prefix) && message.from != plan_.node
+              ? inputs_.try_emplace(call, answer).first->second.open(loop_)
+              : Result<posix::Fd>(posix::Fd());
+      if (!input.ok()) {
+        answer(Wrote{true, "gpl: rsh: " + input.error().message + "\n"});
+        return answer(Over{W_EXITCODE(255, 0)});
+      }
+      children_.try_emplace(call, loop_, command, answer,
+                            input.value().valid() ? input.value().get() : STDIN_FILENO);
+    } else if (wrote != nullptr && inputs_.contains(call)) {
+      inputs_.at(call).receive(wrote->bytes);
     } else if (wrote == nullptr && !std::holds_alternative<Over>(message.word)) {
-      if (children_.contains(call)) children_.at(call).obey(message.word);
+      if (children_.contains(call))
+        children_.at(call).obey(message.word);
+      else if (callers_.contains(call) && message.from != plan_.node)  // credit for input
+        callers_.at(call).connection.send(wire::encode(message));
     } else if (callers_.contains(call)) {
       callers_.at(call).connection.send(wire::encode(message));
     } else if (wrote != nullptr) {
@@ -440,6 +457,7 @@ class Node {
   std::map<std::uint64_t, Child> children_;
   std::set<std::uint64_t> commands_;  ///< of these: the job's own, while they run
   std::map<std::uint64_t, Caller> callers_;
+  std::map<std::uint64_t, TaskInputReceiver> inputs_;
   std::uint32_t calls_ = 0;
   std::uint32_t round_ = 0;
   int status_ = 0;

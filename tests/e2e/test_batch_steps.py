@@ -110,10 +110,10 @@ def test_a_login_shell_keeps_the_commands_and_the_callers_bash_env(lab):
 def test_input_reaches_the_script_and_the_tasks_on_both_nodes(lab):
     for rank in "01":
         (lab.work / f"in{rank}").write_text(f"file{rank}\n")
-    *found, warning = sbatch(lab, "-N2 --input=in1", """
+    found = sbatch(lab, "-N2 --input=in1", """
         cat; srun -i in%t cat | sort; srun cat <<< both; srun -l -i 1 cat < in0; srun -i none cat < in0
         seq 9999 > long; srun true < long""")
-    assert found == ["file1", "file0", "file1", "both", "both", "1: file0"] and "Use --input=FILE" in warning
+    assert found == ["file1", "file0", "file1", "both", "both", "1: file0"]
 
 
 def test_a_task_can_start_a_step(lab):

@@ -174,10 +174,7 @@ class RunningStep {
 
 Status start_tasks(RunningStep& running, const Step& step, const StepTasks& tasks,
                    const std::vector<TaskPlace>& places) {
-  // A task on another node is a gpl rsh, which does not read its input.
-  const std::size_t local =
-      places.front().node == 0 && step.input.empty() ? places.front().local_tasks : 0;
-  const Result<std::vector<posix::Fd>> inputs = copy_standard_input(local > 1 ? local : 0);
+  const Result<std::vector<posix::Fd>> inputs = copy_standard_input(step, places);
   if (!inputs.ok()) return inputs.error();
   for (std::uint32_t rank = 0; rank < places.size(); ++rank) {
     Result<std::array<posix::Fd, 2>> files = open_task_files(step, rank, places[rank]);
@@ -187,11 +184,12 @@ Status start_tasks(RunningStep& running, const Step& step, const StepTasks& task
     const Result<posix::Fd> file =
         open_input_file(is_local ? task_input_path(step, rank, place) : "/dev/null");
     if (!file.ok()) return file.error();
-    const int input = file.value().valid()     ? file.value().get()
-                      : inputs.value().empty() ? STDIN_FILENO
-                                               : inputs.value()[place.local_rank].get();
+    const posix::Fd& copy = inputs.value()[rank];
+    const int input = copy.valid()           ? copy.get()
+                      : file.value().valid() ? file.value().get()
+                                             : STDIN_FILENO;
     const pid_t task =
-        running.start(tasks.command_of(rank, place), input, std::move(files).value());
+        running.start(tasks.command_of(rank, place, copy.valid()), input, std::move(files).value());
     if (is_local) mark_as_task(task);
   }
   return success();

@@ -3,10 +3,9 @@
 #include <algorithm>
 
 #include "gang/program_scan.h"
-#include "gang/report_line.h"
+#include "gang/remote_input.h"
 #include "gang/slurm/batch_node.h"
 #include "gang/slurm/batch_signals.h"
-#include "gang/slurm/input_copies.h"
 #include "gang/slurm/output_files.h"
 #include "gang/slurm/remote_line.h"
 #include "gang/slurm/shell_variables.h"
@@ -23,18 +22,7 @@ StepTasks::StepTasks(const Step& step, const std::vector<TaskPlace>& places,
       context_(context),
       caller_(caller),
       job_(job),
-      uses_jax_(step.tasks > 1 && !is_in_place(job) && ProgramScan(caller).imports("jax")) {
-  for (std::uint32_t rank = 0; rank < places.size() && is_in_place(job); ++rank) {
-    if (places[rank].node == 0 || !task_input_path(step, rank, places[rank]).empty()) continue;
-    const std::optional<std::string> text = short_standard_input();
-    if (!text)
-      report_line(
-          "srun: warning: tasks on other nodes get no standard input, because it is not a complete "
-          "text of at most 16 KiB. Use --input=FILE");
-    remote_input_ = text.value_or("");
-    break;
-  }
-}
+      uses_jax_(step.tasks > 1 && !is_in_place(job) && ProgramScan(caller).imports("jax")) {}
 
 void StepTasks::add_node_variables(posix::Command& task, const TaskPlace& place) const {
   std::vector<std::string> ranks;
@@ -92,16 +80,17 @@ posix::Command StepTasks::with_rank(std::uint32_t rank, const TaskPlace& place) 
   return task;
 }
 
-std::string StepTasks::remote_line(const posix::Command& task, std::uint32_t rank) const {
+std::string StepTasks::remote_line(const posix::Command& task, std::uint32_t rank,
+                                   bool sends_input) const {
   const TaskPlace& place = places_[rank];
   const RemoteLine remote(job_);
   const std::string input = task_input_path(step_, rank, place);
-  // The marker also holds the task's input if the job runs in place, and otherwise its prelude.
+  // The marker also holds the task's prelude.
   const std::string marker = joined({"\"$SLURM_TMPDIR", remote_task_marker, "$$\""}, "");
   std::vector<std::string> line = {
-      remote_task_prefix,
+      sends_input ? remote_reader_prefix : remote_task_prefix,
       "printf %s",
-      shell_words({is_in_place(job_) ? remote_input_ : shell_prelude(job_, context_.tasks)}),
+      shell_words({is_in_place(job_) ? "" : shell_prelude(job_, context_.tasks)}),
       ">" + marker,
       "&&",
       remote.enter(task)};
@@ -117,15 +106,16 @@ std::string StepTasks::remote_line(const posix::Command& task, std::uint32_t ran
           joined({name, "=\"$(echo \"$", name, "\" | cut -d, -f", joined(fields, ","), ")\""}, ""));
   if (is_in_place(job_)) line.insert(line.end(), {remote_task_helper, "exec"});
   for (const std::string& word : task.argv) line.push_back(remote.quoted(word));
-  if (!input.empty() || !remote_input_.empty())
-    line.push_back("<" + (input.empty() ? marker : remote.quoted(input)));
+  if (!input.empty()) line.push_back("<" + remote.quoted(input));
   return joined(line, " ");
 }
 
-posix::Command StepTasks::command_of(std::uint32_t rank, const TaskPlace& place) const {
+posix::Command StepTasks::command_of(std::uint32_t rank, const TaskPlace& place,
+                                     bool sends_input) const {
   posix::Command task = with_rank(rank, place);
   if (place.node > 0) {
-    task.argv = {posix::own_program(), "rsh", std::to_string(place.node), remote_line(task, rank)};
+    task.argv = {posix::own_program(), "rsh", std::to_string(place.node),
+                 remote_line(task, rank, sends_input)};
     return task;
   }
   for (const char* name : gpu_list_variables) {

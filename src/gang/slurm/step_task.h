@@ -17,12 +17,13 @@ class StepTasks {
             const posix::Command& caller, const posix::Command& job);
 
   /// On another node the command is a `gpl rsh`, which repeats the script's changes to the
-  /// environment there.
-  posix::Command command_of(std::uint32_t rank, const TaskPlace& place) const;
+  /// environment there. With `sends_input`, it passes its standard input on.
+  posix::Command command_of(std::uint32_t rank, const TaskPlace& place,
+                            bool sends_input = false) const;
 
  private:
   posix::Command with_rank(std::uint32_t rank, const TaskPlace& place) const;
-  std::string remote_line(const posix::Command& task, std::uint32_t rank) const;
+  std::string remote_line(const posix::Command& task, std::uint32_t rank, bool sends_input) const;
   void add_node_variables(posix::Command& task, const TaskPlace& place) const;
 
   const Step& step_;
@@ -31,7 +32,6 @@ class StepTasks {
   const posix::Command& caller_;
   const posix::Command& job_;
   bool uses_jax_;
-  std::string remote_input_;  ///< the copy of srun's input for tasks on other nodes
 };
 
 }  // namespace gpl::gang
