@@ -4,7 +4,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <map>
+#include <set>
+
 #include "gang/program_scan.h"
+#include "gang/report_line.h"
 #include "gang/slurm/batch_signals.h"
 #include "gang/slurm/exec_command.h"
 #include "gang/slurm/output_files.h"
@@ -27,6 +32,41 @@ std::string mpi_rank_wrapper(const std::vector<TaskPlace>& places) {
   return code + "esac; exec \"$@\"";
 }
 
+/// Shell code that runs the --multi-prog command of its MPI rank.
+std::string program_by_mpi_rank(const Step& step) {
+  std::map<std::string, std::vector<std::string>> ranks;
+  for (std::size_t rank = 0; rank < step.programs.size(); ++rank)
+    ranks[shell_words(step.programs[rank])].push_back(std::to_string(rank));
+  std::string code = "PATH=$PATH:.; case ${OMPI_COMM_WORLD_RANK-$PMI_RANK} in ";
+  for (const auto& [line, list] : ranks)
+    code += joined({joined(list, "|"), ") exec ", line, " ;; "}, "");
+  return code + "*) echo 'srun: mpirun has set no rank' >&2; exit 1 ;; esac";
+}
+
+/// Returns the first word of the shell code that names a program linked with MPI, or "".
+std::string mpi_program_in(const ProgramScan& scan, posix::Command task) {
+  constexpr std::size_t max_words = 500;
+  // ldd would take longer than the rest of the step. A program names its libraries near its start.
+  constexpr std::size_t max_head_bytes = std::size_t{1} << 20U;
+  std::string code = scan.shell_code();
+  std::ranges::replace(code, '\n', ' ');
+  std::set<std::string_view> seen;
+  for (const std::string_view word : split(code, ' ')) {
+    if (word.empty() || word.starts_with('-') || !seen.insert(word).second) continue;
+    if (seen.size() > max_words) break;
+    task.argv = {std::string(word)};
+    const posix::Program program = posix::find_program(task);
+    if (program.failure.errno_value != 0) continue;
+    const posix::Fd file(::open(program.path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+    const std::string head = posix::read_bytes(file.get(), max_head_bytes).value_or("");
+    // A library's name continues, unlike this string in gpl itself.
+    constexpr std::string_view stem = "libmpi";
+    if (const std::size_t at = head.find(stem); at != head.npos && head[at + stem.size()] != '\0')
+      return std::string(word);
+  }
+  return "";
+}
+
 }  // namespace
 
 bool is_mpi_program(const posix::Command& command) {
@@ -38,14 +78,27 @@ bool is_mpi_program(const posix::Command& command) {
          ldd.out().find("libmpi") != std::string::npos;
 }
 
+void warn_of_wrapped_mpi(const posix::Command& task) {
+  const ProgramScan scan(task);
+  if (scan.mentions("mpirun") || scan.mentions("mpiexec")) return;
+  if (const std::string program = mpi_program_in(scan, task); !program.empty())
+    report_line("srun: warning: " + printable(program) +
+                " uses MPI, but its copies form one world only with --mpi=pmix");
+}
+
 void allow_mpi_singleton(const Step& step, posix::Command& task) {
-  // ldd would take longer than the rest of the step. A program names its libraries near its start.
-  constexpr std::size_t max_head_bytes = std::size_t{1} << 20U;
-  const posix::Fd program(::open(posix::find_program(task).path.c_str(), O_RDONLY | O_CLOEXEC));
-  const std::string head = posix::read_bytes(program.get(), max_head_bytes).value_or("");
-  // With this variable, Open MPI 4 insists on Slurm's PMI server.
-  if (step.uses_mpi || head.find("libmpi") != std::string::npos ||
-      ProgramScan(task).imports("mpi4py"))
+  // With this variable, Open MPI 4 insists on Slurm's PMI server. Only it has the program orted.
+  const bool has_open_mpi =
+      posix::find_program({{"orted"}, task.environment, task.working_folder}).failure.errno_value ==
+      0;
+  const ProgramScan scan(task);
+  const auto is_imported = [&](std::string_view name) { return scan.imports(std::string(name)); };
+  const bool may_load_mpi =
+      has_open_mpi && !scan.mentions("SLURM_STEP_ID") &&
+      std::ranges::any_of(
+          split("deepspeed dolfin dolfinx h5py horovod lammps netCDF4 petsc4py", ' '), is_imported);
+  if (step.uses_mpi || may_load_mpi || scan.imports("mpi4py") ||
+      !mpi_program_in(scan, task).empty() || (has_open_mpi && is_mpi_program(task)))
     std::erase(task.environment, "SLURM_STEP_ID=" + std::to_string(step.number));
 }
 
@@ -72,6 +125,7 @@ Result<std::vector<EnvironmentVariable>> write_mpi_hosts(const std::string& pref
 Result<int> run_under_mpirun(const Step& step, const BatchContext& context,
                              const std::vector<TaskPlace>& places, posix::Command command) {
   std::vector<std::string>& words = command.argv;
+  if (!step.programs.empty()) words = {"/bin/sh", "-c", program_by_mpi_rank(step)};
   if (is_in_place(command))
     words.insert(words.begin(), {"/bin/sh", "-c", mpi_rank_wrapper(places), "srun"});
   words.insert(words.begin(), {"mpirun", "-n", std::to_string(step.tasks)});

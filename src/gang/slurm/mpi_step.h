@@ -12,6 +12,9 @@ namespace gpl::gang {
 /// Without Slurm's PMI server, each copy of such a program would run as rank 0 of 1.
 bool is_mpi_program(const posix::Command& command);
 
+/// Warns if the tasks start an MPI program through a script or another program.
+void warn_of_wrapped_mpi(const posix::Command& task);
+
 /// Lets the only task of a step initialize MPI without a launcher.
 void allow_mpi_singleton(const Step& step, posix::Command& task);
 
