@@ -16,6 +16,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
 #include "gpl/core/text.h"
+#include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
@@ -362,6 +363,7 @@ Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice
   Result<std::unique_ptr<client::Session>> session =
       client::need_cluster(cli::cluster_choice(asked.options), folders, voice);
   if (!session.ok()) return std::move(session).error();
+  size_batch_job(session.value().get(), asked, request.value().job, voice);
   client::choose_python(request.value(), false, voice);
   Result<client::Submission> submission =
       client::Submission::begin(*session.value(), std::move(request).value(), voice);

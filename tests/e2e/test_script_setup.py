@@ -17,6 +17,13 @@ def warnings(done):
     ("source .venv/bin/activate", "--environment .venv"),
     ("bash -c '. \"$SLURM_SUBMIT_DIR/env/bin/activate\" && python x.py'", "--environment ./env"),
     (". /site/env.sh", "/site/env.sh, which does not exist"),
+    ("module --quiet load cuda", "uses 'module'"),
+    ("head=${SLURM_NODELIST:0:5}", "scontrol show hostnames"),
+    ("set -e\nclear", "--env TERM"),
+    ("set -eu\nLD_LIBRARY_PATH=/x:$LD_LIBRARY_PATH", "--env LD_LIBRARY_PATH"),
+    ("echo $((2 * SLURM_GPUS))", "does not set SLURM_GPUS"),
+    ("echo SLURM_GPUS=$SLURM_GPUS", "does not set SLURM_GPUS"),
+    ("SLURM_FLAGS=-l; srun $SLURM_FLAGS true", None),
     ("[ -f /site/env.sh ] && . /site/env.sh", None),
     ("# module load cuda\necho module load cuda", None),
     ("python3 -m venv v\n. v/bin/activate", None),
@@ -46,6 +53,21 @@ def test_sbatch_passes_on_module_and_warns_without_it(peer, run):
     assert (run.work / "out").read_text() == "loaded tool\nactive\n"
     [warning] = warnings(run.bash(submit.replace("{}", "--export=NONE"), text=True))
     assert "uses 'module'" in warning
+
+
+def test_conda_may_come_from_a_site_file_or_a_module(peer, run):
+    ok(run, "slurm", "install", run.bin)
+    (run.base / "anaconda").write_text(". /site/etc/profile.d/conda.sh\n")
+    submit = f"module() {{ :; }}; export -f module; MODULEPATH={run.base} sbatch --test-only job.sbatch"
+    for line, count in ((f". {run.base}/anaconda", 0), ("module load anaconda", 0), ("module load gcc", 1)):
+        script(run, [], f"{line}\nconda activate train")
+        assert len(warnings(run.bash(submit, check=True, text=True))) == count
+
+
+def test_a_module_path_or_host_name_that_the_job_may_lack_is_reported(run):
+    script(run, ["-N2"], "module load tool; MASTER_ADDR=$(hostname)", "#!/bin/bash -l")
+    path, host = warnings(run("run", "job.sbatch", env={"MODULESHOME": "/m", "MODULEPATH": "/own"}, text=True))
+    assert "export MODULEPATH=/own" in path and "scontrol show hostnames" in host
 
 
 def test_a_script_after_the_dashes_is_told_which_variables_it_lacks(peer, run):

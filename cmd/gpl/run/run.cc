@@ -17,6 +17,7 @@
 #include "gpl/client/submission.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/core/attempt.h"
+#include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/dry_run.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/project_defaults.h"
@@ -287,6 +288,7 @@ int run(Call& call) {
   if (!found.ok()) return complain_of(found.error(), exit_failed);
   client::Session* session = found.value().get();
   if (session == nullptr) jobspec::drop_queue_defaults(read.value());
+  jobspec::size_batch_job(session, asked, read.value().job, voice);
   const bool lists_grid = asked.options.has("dry-run") && grid_of(asked.job) != nullptr &&
                           std::ranges::all_of(asked.data, [](const client::DataWish& wish) {
                             return wish.job.empty();

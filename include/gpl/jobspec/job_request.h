@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -51,6 +52,8 @@ struct JobRequest {
   std::vector<std::string> invocation;  ///< see SubmissionRequest
   std::vector<OptionOrigin> origins = {};
   std::vector<std::string> after_names = {};  ///< see SubmissionRequest
+  /// Set for a batch script whose tasks may span machines. Translates it for at least that many.
+  std::function<Result<JobRequest>(std::uint32_t)> with_nodes = {};
 };
 
 /// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`

@@ -42,6 +42,30 @@ VariableNames variables_in(std::string_view script) {
   return names;
 }
 
+/// Also finds the Slurm variables in arithmetic, which need no dollar sign.
+VariableNames variables_read_in(std::string_view script) {
+  VariableNames names = variables_in(script);
+  for (std::size_t start = script.find("(("); start != script.npos;) {
+    const std::size_t end = std::min(script.find_first_of(")\n", start), script.size());
+    for (TextCursor in(script.substr(start, end - start)); !in.at_end();) {
+      in.take_while([](char c) { return !is_alphanumeric(c); });
+      names.emplace(in.take_while([](char c) { return is_alphanumeric(c) || c == '_'; }));
+    }
+    start = script.find("((", end);
+  }
+  return names;
+}
+
+/// A line such as `echo NAME=$NAME` does not count.
+bool assigns_variable(std::string_view script, const std::string& name) {
+  const std::string start = name + "=";
+  for (std::size_t at = script.find(start); at != script.npos; at = script.find(start, at + 1)) {
+    const std::string_view value = script.substr(at, script.find_first_of(";\n", at) - at);
+    if (!variables_in(value).contains(name)) return true;
+  }
+  return false;
+}
+
 /// Slurm does not show a job's environment to other users, but gpl's listings do.
 void copy_variable(const std::string& name, std::string_view value, cli::ParsedOptions& options) {
   const bool has_login = value.find("://") < value.find('@') && value.find('@') != value.npos;
@@ -90,13 +114,13 @@ std::vector<std::string> unset_slurm_variables(std::string_view script,
       ' ');
   constexpr std::string_view prefix = "SLURM_";
   std::vector<std::string> unset;
-  for (const std::string& name : variables_in(script)) {
+  for (const std::string& name : variables_read_in(script)) {
     const auto sets_it = [&](const std::string& entry) {
       return entry.substr(0, entry.find('=')) == name;
     };
     if (name.starts_with(prefix) && !name.starts_with("SLURM_ARRAY_") &&
         std::ranges::count(provided, name.substr(prefix.size())) == 0 &&
-        std::ranges::none_of(env, sets_it))
+        std::ranges::none_of(env, sets_it) && !assigns_variable(script, name))
       unset.push_back(name);
   }
   return unset;
@@ -108,16 +132,17 @@ std::vector<std::string> unset_slurm_variables(std::string_view script, const Jo
     for (const EnvironmentVariable& each : variables) provided.insert(each.name);
   const bool is_array = std::holds_alternative<Array>(job.shape);
   std::vector<std::string> unset;
-  for (const std::string& name : variables_in(script)) {
+  for (const std::string& name : variables_read_in(script)) {
     if (!name.starts_with("SLURM") || provided.contains(name) ||
         (is_array && name.starts_with("SLURM_ARRAY_")))
       continue;
     // The script sets it, or has a default for it.
     const auto follows = [&](std::string_view sign) {
-      return script.find(joined({sign == "=" ? "" : "${", name, std::string(sign)}, "")) !=
-             script.npos;
+      return script.find(joined({"${", name, std::string(sign)}, "")) != script.npos;
     };
-    if (std::ranges::none_of(split("= :- := - + :+", ' '), follows)) unset.push_back(name);
+    if (std::ranges::none_of(split("= :- := - + :+", ' '), follows) &&
+        !assigns_variable(script, name))
+      unset.push_back(name);
   }
   return unset;
 }

@@ -33,6 +33,40 @@ void apply_signal(StopOptions stop, JobSpec& spec) {
   spec.stop = Boxed<StopOptions>(stop);
 }
 
+/// `flags.rest` is the script's name and arguments.
+Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
+                                      const cli::ParsedOptions& flags, const std::string& text) {
+  const std::string& file = flags.rest.front();
+  const Result<std::string> here = cli::current_folder();
+  if (!here.ok()) return here.error();
+  Result<BatchOptions> translated = translate_batch_script(text, file, flags, here.value());
+  if (!translated.ok()) return translated.error();
+  auto& [options, batch, notes, hosts, is_exclusive, stop, min_nodes] = translated.value();
+  options.rest = flags.rest;
+  // The translation depends on these, so only the script and the flags can set them.
+  options.values["no-default"].emplace_back("array,each-line,grid,grid-file,nodes,no-stage,tty");
+  const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
+  if (!defaults.ok()) return defaults.error();
+  Result<JobRequest> asked = defaults.value().read_job_with(options);
+  if (!asked.ok()) return Error{Code::invalid, file + ": " + asked.error().message};
+  if (Status applied = apply_scheduling(translated.value(), asked.value().job); !applied.ok())
+    return applied.error();
+  if (!flags.has("signal")) apply_signal(stop, asked.value().job.spec);
+  record_origins(asked.value(), options, flags, file);
+  asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
+  if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
+  asked.value().attachments[std::string(attempt::script_path)] = text;
+  for (const std::string& note : notes) client::Voice(options.has("quiet")).say(note);
+  if (min_nodes > 0)
+    asked.value().with_nodes = [table, flags, text, least = min_nodes](std::uint32_t nodes) {
+      cli::ParsedOptions wider = flags;
+      wider.values["nodes"] = {std::to_string(std::max(nodes, least))};
+      wider.values["quiet"] = {};
+      return request_for_script(table, wider, text);
+    };
+  return asked;
+}
+
 }  // namespace
 
 bool is_batch_script(const std::string& path) {
@@ -70,30 +104,12 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
   }
   if (!arguments.empty() && arguments.front() == "--") arguments.erase(arguments.begin());
   if (Status read = inline_env_files(flags); !read.ok()) return read.error();
-  const Result<std::string> here = cli::current_folder();
-  if (!here.ok()) return here.error();
-  Result<BatchOptions> translated = translate_batch_script(text.value(), file, flags, here.value());
-  if (!translated.ok()) return translated.error();
-  auto& [options, batch, notes, hosts, is_exclusive, stop] = translated.value();
   if (has_more_flags && reads_arguments(text.value()))
-    notes.push_back(given.rest[1] + " is read as an option of gpl. " + advice);
-  options.rest = {file};
-  options.rest.insert(options.rest.end(), arguments.begin(), arguments.end());
-  // The translation depends on these, so only the script and the flags can set them.
-  options.values["no-default"].emplace_back("array,each-line,grid,grid-file,nodes,no-stage,tty");
-  const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
-  if (!defaults.ok()) return defaults.error();
-  Result<JobRequest> asked = defaults.value().read_job_with(options);
-  if (!asked.ok()) return Error{Code::invalid, file + ": " + asked.error().message};
-  if (Status applied = apply_scheduling(translated.value(), asked.value().job); !applied.ok())
-    return applied.error();
-  if (!flags.has("signal")) apply_signal(stop, asked.value().job.spec);
-  record_origins(asked.value(), options, flags, file);
-  asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
-  if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
-  asked.value().attachments[std::string(attempt::script_path)] = std::move(text).value();
-  for (const std::string& note : notes) client::Voice(options.has("quiet")).say(note);
-  return asked;
+    client::Voice(flags.has("quiet"))
+        .say(given.rest[1] + " is read as an option of gpl. " + advice);
+  flags.rest = {file};
+  flags.rest.insert(flags.rest.end(), arguments.begin(), arguments.end());
+  return request_for_script(table, flags, text.value());
 }
 
 Result<JobRequest> read_in_place_request(const InPlaceJob& job, std::string& faulty) {
@@ -110,6 +126,14 @@ Result<JobRequest> read_in_place_request(const InPlaceJob& job, std::string& fau
   apply_signal(script.stop, asked.value().job.spec);
   asked.value().attachments[std::string(attempt::script_path)] = job.script;
   asked.value().warnings = std::move(script.notes);
+  if (script.min_nodes > 0)
+    asked.value().with_nodes = [job](std::uint32_t nodes) {
+      InPlaceJob wider = job;
+      wider.options.push_back({"nodes", std::to_string(nodes)});
+      wider.flags.values.erase("stdin");
+      std::string ignored;
+      return read_in_place_request(wider, ignored);
+    };
   return asked;
 }
 

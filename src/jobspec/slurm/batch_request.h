@@ -24,6 +24,8 @@ struct BatchOptions {
   HostSelection hosts = {};
   bool is_exclusive = false;
   StopOptions stop = {};  ///< from --signal
+  /// If the tasks may span machines: the fewest that --ntasks-per-node allows. Otherwise 0.
+  std::uint32_t min_nodes = 0;
 };
 
 /// Translates the #SBATCH lines of a decoded script into gpl's options. `flags` override them.

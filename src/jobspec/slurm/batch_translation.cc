@@ -15,6 +15,7 @@
 #include "jobspec/slurm/batch_request.h"
 #include "jobspec/slurm/scheduling_directives.h"
 #include "jobspec/slurm/script_setup.h"
+#include "jobspec/slurm/site_assumptions.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -148,10 +149,15 @@ class BatchTranslation {
     if (*result_.batch.is_in_place) std::erase_if(unset, slurm::is_set_only_in_place);
     if (!unset.empty())
       result_.notes.push_back("warning: gpl does not set " + in_words(unset) +
-                              " for this script. To supply a value, pass --env NAME=VALUE");
+                              " for this script. To supply a value, pass " +
+                              (*result_.batch.is_in_place ? "--export=ALL," : "--env ") +
+                              "NAME=VALUE");
     const bool exports_all = to_lower(text_of("export").value_or("all")).starts_with("all");
-    for (std::string& warning : setup_warnings(
-             text, {!options.has("no-stage"), *result_.batch.is_in_place && exports_all}))
+    for (std::string& warning :
+         setup_warnings(text, {!options.has("no-stage"), *result_.batch.is_in_place && exports_all,
+                               std::ranges::count(options.all("env"), "MODULEPATH") > 0}))
+      result_.notes.push_back(std::move(warning));
+    for (std::string& warning : site_warnings(script, result_))
       result_.notes.push_back(std::move(warning));
     if (!skipped_.empty())
       result_.notes.push_back("skipped #SBATCH options that only apply to a Slurm site: " +
@@ -277,6 +283,14 @@ class BatchTranslation {
       env.push_back(name + std::to_string(result_.batch.tasks));
   }
 
+  /// Whether the number of nodes is left to the cluster.
+  bool may_span_machines() const {
+    return counts_.contains("ntasks") && !counts_.contains("nodes") &&
+           std::ranges::none_of(
+               split("nodes ranks-per-node cpus allow-pending", ' '),
+               [&](std::string_view flag) { return flags_.has(std::string(flag)); });
+  }
+
   void settle_resources() {
     if (const std::uint64_t listed = result_.hosts.allowed.size(); listed > 0)
       counts_.try_emplace("nodes", std::min(listed, count_of("ntasks").value_or(listed)));
@@ -308,13 +322,17 @@ class BatchTranslation {
     values["cpus"] = {std::to_string(cpus)};
     if (local_tasks > 1)
       values["env"].push_back("OMP_NUM_THREADS=" + std::to_string(result_.batch.cpus_per_task));
-    if (gpus > 0) values["gpus"] = {std::to_string(gpus)};
+    const bool declines_gpus =
+        result_.is_exclusive && (count_of("gpus") || count_of("gpus-per-node"));
+    if (gpus > 0 || declines_gpus) values["gpus"] = {std::to_string(gpus)};
     if (gpus == 0) values.erase("gpu-model");
     const auto& [scope, bytes] = memory_;
     const std::uint64_t memory = bytes * narrow(scope == "mem-per-cpu"   ? cpus
                                                 : scope == "mem-per-gpu" ? gpus
                                                                          : 1);
     if (memory > 0) values["memory"] = {std::to_string(divided_up(memory, 1024)) + "Ki"};
+    if (tasks > 1 && may_span_machines())
+      result_.min_nodes = narrow(divided_up(tasks, per_node.value_or(tasks)));
     if (nodes == 1 && !flags_.has("nodes")) return;
     values["nodes"] = {std::to_string(nodes)};
     values["ranks-per-node"] = {std::to_string(local_tasks)};

@@ -89,9 +89,6 @@ void settle_scheduling(std::string_view script, BatchOptions& result) {
   const cli::ParsedOptions& options = result.options;
   if (result.batch.requeue.is_default()) result.batch.requeue = RequeuePolicy::allowed;
   if (options.has("on")) result.hosts = {};
-  if (result.is_exclusive && !options.has("gpus"))
-    result.notes.emplace_back(
-        "--exclusive gives the job all CPUs, but no GPUs. To use GPUs, add --gpus-per-node");
   if (!options.has("no-stage") && !options.has("checkpoint") &&
       script.find("scontrol requeue") != script.npos)
     result.notes.emplace_back(

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <map>
 
 #include "gpl/core/command_line.h"
@@ -61,23 +62,33 @@ std::string bashrc_for_scripts() {
   return text.substr(0, std::min(text.find("*) return"), text.find("&& return")));
 }
 
+/// On some systems /bin/sh is bash.
+bool starts_bash(std::string_view first_line) {
+  std::error_code ignored;
+  return !first_line.starts_with("#!") || has_any_sign(first_line, "bash") ||
+         (has_any_sign(first_line, "/sh| sh") &&
+          std::filesystem::canonical("/bin/sh", ignored).filename() == "bash");
+}
+
 class SetupCheck {
  public:
   SetupCheck(ScriptSetting setting, std::string_view first_line)
       : setting_(setting),
-        is_bash_(!first_line.starts_with("#!") || has_any_sign(first_line, "bash")),
+        is_bash_(starts_bash(first_line)),
         has_profile_(first_line.starts_with("#!") && has_any_sign(first_line, " -l| -el|--login")) {
     if (has_profile_) note_definitions(bashrc_for_scripts());
   }
 
   /// `earlier` is the code that precedes the command.
   void read(std::string_view command, std::string_view earlier) {
-    const ShellWords words = words_of_command(std::string(command));
+    ShellWords words = words_of_command(std::string(command));
+    if (!words.empty() && words[0] == "module")
+      std::erase_if(words, [](const std::string& word) { return word.starts_with('-'); });
     const bool is_sourced = words.size() > 1 && is_among(words[0], "source .");
     if (words.size() > 1) {
       if ((words[0] == "ml" && words[1] != "=") ||
           (words[0] == "module" && is_among(words[1], "load add purge restore swap switch use")))
-        check_module();
+        check_module(words);
       else if (words[1] == "activate" &&
                (is_sourced || is_among(words[0], "conda mamba micromamba")))
         check_conda(words);
@@ -99,7 +110,10 @@ class SetupCheck {
   }
 
  private:
+  static constexpr int max_checked_files = 100;
+
   void note_definitions(std::string_view code) {
+    setting_.has_module_path = setting_.has_module_path || has_any_sign(code, "MODULEPATH=");
     has_module_ = has_module_ || has_any_sign(code, "/init/|modules.sh|lmod.sh|module()|module ()");
     has_conda_file_ = has_conda_file_ || has_any_sign(code, "conda.sh|mamba.sh|/bin/activate");
     has_conda_hook_ = has_conda_hook_ || has_any_sign(code, "shell.bash|shell.posix|shell hook");
@@ -111,11 +125,42 @@ class SetupCheck {
            !callers_variable("BASH_FUNC_" + name + "%%").empty();
   }
 
-  void check_module() {
+  /// A site's module may put conda on the PATH, and may also load its shell set-up.
+  void note_conda_module(const std::string& name) {
+    has_conda_module_ = true;
+    const std::string path = callers_variable("MODULEPATH");
+    for (const std::string_view directory : split(path, ':'))
+      for (const char* extension : {"", ".lua"})
+        if (++checked_files_ <= max_checked_files)
+          note_definitions(
+              read_file_head(joined({std::string(directory), "/", name, extension}, "")));
+  }
+
+  /// The job finds only the modules that the system's own configuration lists.
+  void check_module_path(const std::string& home) {
+    if (setting_.has_callers_variables || setting_.has_module_path) return;
+    const std::string path = callers_variable("MODULEPATH");
+    for (const std::string_view directory : split(path, ':'))
+      if (!directory.empty() && !directory.starts_with("/etc/") &&
+          !directory.starts_with("/usr/") && !directory.starts_with(home))
+        warnings_.try_emplace(
+            "module",
+            joined({"the job may not find the modules in ", std::string(directory),
+                    ". Add before the first 'module': export MODULEPATH=", shell_words({path})},
+                   ""));
+  }
+
+  void check_module(const ShellWords& words) {
+    for (const std::string& word : words)
+      if (has_any_sign(to_lower(word), "conda|mamba|miniforge")) note_conda_module(word);
+    if (words[1] == "use") setting_.has_module_path = true;
     const std::string home = callers_variable("MODULESHOME");
-    if (has_module_ || inherits_function("module") || (has_profile_ && !home.empty())) return;
+    if (has_module_ || inherits_function("module") || (has_profile_ && !home.empty()))
+      return check_module_path(home);
     std::string advice = "Remove those lines, and activate an environment before you submit";
-    if (!home.empty()) {
+    if (setting_.has_callers_variables && !callers_variable("BASH_FUNC_module%%").empty()) {
+      advice = "Only bash inherits it: start the script with #!/bin/bash";
+    } else if (!home.empty()) {
       advice = "Add before its first use: " +
                shell_words({".", home + (is_bash_ ? "/init/bash" : "/init/sh")});
       if (const std::string path = callers_variable("MODULEPATH"); !path.empty())
@@ -129,7 +174,8 @@ class SetupCheck {
   void check_conda(const ShellWords& words) {
     const bool is_sourced = is_among(words[0], "source .");
     const std::string line = in_quotes(words[0] + " activate");
-    const bool has_program = caller_has_program(is_sourced ? "activate" : words[0]);
+    const bool has_program =
+        has_conda_module_ || caller_has_program(is_sourced ? "activate" : words[0]);
     const bool is_defined = is_sourced ? has_program
                                        : has_conda_file_ || (has_conda_hook_ && has_program) ||
                                              inherits_function(words[0]);
@@ -146,7 +192,6 @@ class SetupCheck {
   }
 
   void check_sourced(const std::string& written, std::string_view earlier) {
-    constexpr int max_checked_files = 100;
     constexpr std::string_view activate = "/bin/activate";
     if (++checked_files_ > max_checked_files) return;
     const std::string first = written.substr(0, written.find('/'));
@@ -159,11 +204,14 @@ class SetupCheck {
     if (is_environment && creates_venv_) return;
     const bool is_known = path.find_first_of("$`*<(") == path.npos;
     const bool is_relative = is_known && !path.starts_with('/');
+    // A relative file is part of the code already, and `read` handles ~/.bashrc.
+    if (is_known && !is_relative && !path.ends_with(".bashrc"))
+      note_definitions(read_file_head(path));
     if (is_environment && setting_.is_staged) {
       const std::string root = is_known ? path.substr(0, path.size() - activate.size()) : "PATH";
       warnings_.try_emplace("environment",
                             written +
-                                (is_relative ? " is not in the job's copy of this directory"
+                                (is_relative ? " does not work in the job's copy of this directory"
                                              : " may not exist on the job's machine") +
                                 ". Remove the line that sources it, and pass " +
                                 shell_words({"--environment", root}));
@@ -182,6 +230,7 @@ class SetupCheck {
   bool has_module_ = false;
   bool has_conda_file_ = false;
   bool has_conda_hook_ = false;
+  bool has_conda_module_ = false;
   bool creates_venv_ = false;
   bool has_moved_ = false;
   int checked_files_ = 0;

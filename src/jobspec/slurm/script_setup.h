@@ -9,6 +9,7 @@ namespace gpl::jobspec {
 struct ScriptSetting {
   bool is_staged = true;               ///< it runs in a copy of the current directory
   bool has_callers_variables = false;  ///< including PATH and exported shell functions
+  bool has_module_path = false;        ///< the caller's MODULEPATH is passed by name
 };
 
 /// Returns a warning for each kind of set-up line that will not work in the job: `module load`,

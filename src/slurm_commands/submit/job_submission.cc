@@ -10,6 +10,7 @@
 #include "gpl/cli/session.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/shared_directory.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -177,6 +178,7 @@ int submit_in_place(std::string_view program, jobspec::InPlaceJob job, const Sub
     for (const std::string& warning : asked.value().warnings) report(program, warning);
   const auto session = connect_to_cluster();
   if (!session.ok()) return fail(program, session.error().message);
+  jobspec::size_batch_job(session.value().get(), asked.value(), asked.value().job, voice);
   auto request = in_place_submission(asked.value(), job.directory, std::move(variables).value());
   if (!request.ok()) return fail(program, request.error().message);
   auto submission = client::Submission::begin(*session.value(), std::move(request).value(), voice);

@@ -142,7 +142,16 @@ int run_srun(const std::vector<std::string>& arguments) {
   job.command = std::move(given.rest);
   job.command.insert(job.command.begin(), "srun");
   if (Status made = make_step_script(job); !made.ok()) return fail("srun", made.error().message);
-  return submit_in_place("srun", std::move(job), attend_step);
+  const bool passes_stdin = job.flags.has("stdin");
+  const auto attend = [&](client::Session& session, client::Submission& submission,
+                          const client::Voice& voice) {
+    // The tasks may have been too many for one machine.
+    if (passes_stdin && is_gang(submission.job()))
+      if (Status checked = check_no_input_is_lost(); !checked.ok())
+        return fail("srun", checked.error().message);
+    return attend_step(session, submission, voice);
+  };
+  return submit_in_place("srun", std::move(job), attend);
 }
 
 }  // namespace gpl::slurm_commands
