@@ -57,9 +57,11 @@ def test_a_python_tool_uses_both_hosts(login, command):
     assert hosts_that_worked(login) == ["lab1", "lab2"]
 
 
-@pytest.mark.parametrize("mode", [["--slurm"], ["--cluster", "sbatch --parsable", "--cluster-cancel", "scancel"]],
-                         ids=["slurm", "cluster"])
+@pytest.mark.parametrize("mode", [["--slurm"], ["--slurm", "--default-resources", "slurm_account=lab"],
+                                  ["--cluster", "sbatch --parsable", "--cluster-cancel", "scancel"]],
+                         ids=["slurm", "account", "cluster"])
 def test_snakemake_uses_both_hosts(login, mode):
-    run_tool(login, "snakemake", "--jobs", "2", *mode, env={"USER": "root"})
+    account = "lab" if "slurm_account=lab" in mode else ""
+    run_tool(login, "snakemake", "--jobs", "2", *mode, env={"USER": "root", "SBATCH_ACCOUNT": account})
     assert (login.work / "all.txt").read_text().split() == ["4", "9"]
     assert hosts_that_worked(login) == ["lab1", "lab2"]
