@@ -55,7 +55,7 @@ def test_a_job_number_in_the_environment_does_not_change_the_owner(lab):
 
 @pytest.mark.parametrize("mode, options, message", [
     ("777", "-w lab1", "shares the directory"), ("700", "-w lab2", "cannot enter the directory"),
-    ("755", "-w lab2", "The job runs as 5001")])
+    ("755", "-w lab2", "The job runs as 5001"), ("777", "-w lab1 -a 1-5000", "shares the directory")])
 def test_sbatch_reports_a_directory_that_the_job_cannot_use(lab, mode, options, message):
     def is_reported():  # sbatch does not wait long for a slow worker
         done = lab[2].bash(f"mkdir -p -m {mode} {mode}; sbatch -D {mode} {options} --wrap true", text=True)

@@ -5,6 +5,7 @@
 
 #include "gpl/posix/clock.h"
 #include "gpl/wire/status_fields.h"
+#include "slurm_commands/query/invocation.h"
 
 namespace gpl::slurm_commands {
 namespace {
@@ -26,6 +27,22 @@ std::optional<wire::JobSummary> poll_job_summary(client::Session& session, JobId
   return std::move(list->jobs.front());
 }
 
+/// A task fails to start only once every machine has refused it, so the rest would follow.
+Result<bool> check_failed_tasks(client::Session& session, JobId id) {
+  const auto page = send_request<wire::QueuePage>(session, wire::AskQueue{{id}, longest_duration});
+  if (!page.ok() || page.value().jobs.empty()) return false;
+  const FailedToStart* failure = nullptr;
+  for (const wire::QueueTasks& tasks : page.value().jobs.front().tasks) {
+    if (!tasks.outcome) continue;
+    failure = std::get_if<FailedToStart>(tasks.outcome.get());
+    if (failure == nullptr) return true;
+  }
+  if (failure == nullptr) return false;
+  // The caller gets no job ID, so no task may run later.
+  (void)send_requests(session, {wire::CancelJob{id, {}}});
+  return Error{Code::io, failure->message};
+}
+
 }  // namespace
 
 Result<bool> check_job_start(client::Session& session, JobId id, const JobDescription& job) {
@@ -43,6 +60,7 @@ Result<bool> check_job_start(client::Session& session, JobId id, const JobDescri
       if (failure == nullptr || summary->succeeded > 0) return true;
       return Error{Code::io, failure->message};
     }
+    if (summary->failed > 0) return check_failed_tasks(session, id);
     const JobStatus status = wire::status_of(*summary);
     const bool is_first_poll = previous == JobState::unknown;
     if (std::exchange(previous, status.state) != status.state ||
