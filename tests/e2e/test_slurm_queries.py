@@ -1,4 +1,4 @@
-"""squeue, sacct, sinfo, scancel and scontrol. tests/sbatch compares all but sacct with a real Slurm."""
+"""squeue, sacct, sinfo, scancel and scontrol. tests/sbatch compares them with a real Slurm."""
 import re
 
 import pytest
@@ -32,6 +32,7 @@ def drain(sh) -> None:
 
 
 def test_sacct_prints_the_documented_formats(sh):
+    """Headers and widths are those of sacct 22.05.8: see tests/sbatch/test_sacct_headers.py. Values follow sacct(1)."""
     sh("sbatch -J a-very-long-name -p gpu -A lab -t 90 --mem 1G --comment note --wrap 'exit 3'")
     sh("gpl submit -- sh -c 'kill -9 $$'")
     drain(sh)
@@ -50,7 +51,7 @@ def test_sacct_prints_the_documented_formats(sh):
     assert sh("sacct -X --parsable2 --clusters all --noheader --format=JobIdRaw,State --starttime 2020-01-01T00:00 "
               "--endtime now --name wrap") == "3|PENDING\n4|CANCELLED\n"
     assert re.fullmatch(rf"({DATE},){{3}}00:00:\d\d,01:30:00,1G,note,\n",
-                        sh("sacct -nP --delimiter , -j 1 -o submit,start,end,elapsed,time,reqmem,comment,maxrss"))
+                        sh("sacct -nP --delimiter , -j 1 -o submit,start,end,elapsed,time,reqmem,comment,averss"))
     for options, jobs in {"-s PD": "3", "-s F": "", "-s f,ca -S now-1hour -E now": "124", "-S 00:00": "1234",
                           "-S 2020-01-01 -E 2020-01-02": "", "-r gpu": "1", "-A lab": "1", "-u someone": ""}.items():
         assert sh(f"sacct -nP -o jobid {options}").split() == list(jobs), options
