@@ -110,8 +110,10 @@ void EndedAttempts::drop_if_empty(const Fence& fence) {
   const LocalAttempt* attempt = deps_.attempts.find(fence);
   if (attempt != nullptr && attempt->outcome_taken && attempt->collected &&
       attempt->output_complete && attempt->out_bytes == 0 && attempt->err_bytes == 0 &&
-      deps_.results.find(attempt->job, fence) == nullptr)
+      deps_.results.find(attempt->job, fence) == nullptr) {
+    deps_.attempts.retain_times(*attempt);
     discard(fence);
+  }
 }
 
 /// The checkpoint is taken from `work`. This repeats the condition under which Worker asks for one.

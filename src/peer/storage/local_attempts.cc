@@ -52,7 +52,7 @@ void LocalAttempts::take(const wire::from_keeper::Ended& ended) {
   attempt.outcome = ended.attempt.outcome;
   attempt.started_at = ended.attempt.started_at;
   if (attempt.started_at && *attempt.started_at <= ended.attempt.at)
-    attempt.run_time = ended.attempt.at - *attempt.started_at;
+    times_[task_key(attempt)].times = {*attempt.started_at, ended.attempt.at - *attempt.started_at};
   if (ended.left_nothing) attempt.collected = attempt.made_nothing = attempt.output_complete = true;
   if (ended.forgotten) attempt.outcome_taken = true;
   live_.erase(attempt.fence);
@@ -114,12 +114,35 @@ void LocalAttempts::discarded(const Fence& fence) {
   const auto entry = attempts_.find(fence);
   if (entry == attempts_.end()) return;
   const JobId job = entry->second.job;
+  if (const auto times = times_.find(task_key(entry->second));
+      times != times_.end() && !times->second.is_retained)
+    times_.erase(times);
   by_job_.erase({job, fence});
   by_age_.erase({job, entry->second.serial});
   live_.erase(fence);
   changed_ends_.erase(fence);
   attempts_.erase(entry);
   changed_(job);
+}
+
+void LocalAttempts::retain_times(const LocalAttempt& attempt) {
+  const auto entry = times_.find(task_key(attempt));
+  if (entry == times_.end() || std::exchange(entry->second.is_retained, true)) return;
+  retained_.push_back(entry->first);
+  if (retained_.size() <= max_retained_times) return;
+  times_.erase(retained_.front());
+  retained_.pop_front();
+}
+
+std::vector<std::pair<Fence, AttemptTimes>> LocalAttempts::times_of(JobId job,
+                                                                    TaskRange tasks) const {
+  std::vector<std::pair<Fence, AttemptTimes>> found;
+  for (auto at = times_.lower_bound({job, tasks.first, PlacingName{}}); at != times_.end(); ++at) {
+    const auto& [id, task, assignment] = at->first;
+    if (id != job || task > tasks.last) break;
+    found.emplace_back(Fence{assignment.epoch, assignment.attempt, task}, at->second.times);
+  }
+  return found;
 }
 
 const LocalAttempt* LocalAttempts::find(const Fence& fence) const {

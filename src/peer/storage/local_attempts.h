@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -37,7 +39,6 @@ struct LocalAttempt {
   Missing missing = Missing::nothing;
   std::optional<Outcome> outcome;
   std::optional<Instant> started_at;  ///< known once it has ended
-  std::optional<Duration> run_time;   ///< the same, but unknown for a copy
   /// What it made has been found and put away.
   bool collected = false;
   bool made_nothing = false;           ///< as far as is known
@@ -45,6 +46,11 @@ struct LocalAttempt {
   std::optional<Error> not_collected;  ///< why that failed the last time
   bool told = true;                    ///< by the keeper that is, or was last, connected
   std::uint64_t serial = 0;            ///< of this process: later ones came to be known later
+};
+
+struct AttemptTimes {
+  Instant started_at = {};
+  Duration run_time = {};
 };
 
 /// What the keeper has told of the attempts here, from the order to start to the removal of the
@@ -73,6 +79,8 @@ class LocalAttempts {
   void outcome_taken(const Fence& fence);
   void not_collected(const Fence& fence, const Error& why);
   void discarded(const Fence& fence);
+  /// Keeps the times of an ended attempt after it is discarded. The oldest such times are dropped.
+  void retain_times(const LocalAttempt& attempt);
 
   /// Whether all that there are have been told: before that one may be missing here.
   bool complete() const { return complete_; }
@@ -85,6 +93,8 @@ class LocalAttempts {
   const LocalAttempt* next_by_age(JobId job, std::uint64_t serial) const;
   /// The last so many, in order of their fences.
   std::vector<Fence> of(JobId job, std::size_t at_most = SIZE_MAX) const;
+  /// The times of the ended attempts of these tasks, including retained ones.
+  std::vector<std::pair<Fence, AttemptTimes>> times_of(JobId job, TaskRange tasks) const;
   std::size_t size() const { return attempts_.size(); }
   std::vector<Fence> all() const;
   /// Those that have not ended.
@@ -93,6 +103,16 @@ class LocalAttempts {
   std::set<Fence> take_changed_ends() { return std::exchange(changed_ends_, {}); }
 
  private:
+  using TaskKey = std::tuple<JobId, TaskId, PlacingName>;
+  struct TimesEntry {
+    AttemptTimes times = {};
+    bool is_retained = false;
+  };
+  static constexpr std::size_t max_retained_times = 20'000;
+
+  static TaskKey task_key(const LocalAttempt& attempt) {
+    return {attempt.job, attempt.fence.task, attempt.fence.placing()};
+  }
   LocalAttempt& known(const Fence& fence, JobId job, TaskId task);
   void changed(const LocalAttempt& attempt);
 
@@ -100,6 +120,8 @@ class LocalAttempts {
   std::map<Fence, LocalAttempt> attempts_;
   std::map<std::pair<JobId, Fence>, TaskId> by_job_;
   std::map<std::pair<JobId, std::uint64_t>, Fence> by_age_;
+  std::map<TaskKey, TimesEntry> times_;
+  std::deque<TaskKey> retained_;  ///< oldest first
   std::set<Fence> live_;
   std::set<Fence> changed_ends_;
   std::uint64_t last_serial_ = 0;

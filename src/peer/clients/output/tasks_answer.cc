@@ -114,12 +114,13 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
 
   void add_own_report(Result<wire::TaskReport> report) {
     if (!report.ok()) return refuse(report.error());
-    for (const Fence& fence : context().attempts.of(request_.job)) {
-      if (!request_.tasks.contains(fence.task)) continue;
+    for (const Fence& fence : context().attempts.live()) {
       const LocalAttempt& attempt = *context().attempts.find(fence);
-      if (attempt.running || attempt.run_time)
-        report.value().rows.push_back({fence, true, {}, attempt.run_time, {}, attempt.started_at});
+      if (attempt.running && attempt.job == request_.job && request_.tasks.contains(fence.task))
+        report.value().rows.push_back({fence, true});
     }
+    for (const auto& [fence, times] : context().attempts.times_of(request_.job, request_.tasks))
+      report.value().rows.push_back({fence, true, {}, times.run_time, {}, times.started_at});
     if (session().caller().is_peer) return answer(std::move(report).value());
     reports_.emplace(context().local.identity.peer, std::move(report).value());
     finish_part();
