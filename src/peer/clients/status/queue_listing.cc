@@ -102,8 +102,9 @@ class QueuePager {
   }
 
   void add_row(wire::QueueJob& entry, wire::QueueTasks row) {
-    cost_ += row_cost;
-    if (row.ended_at && !is_recent(*row.ended_at)) return;
+    const bool is_listed = !row.ended_at || is_recent(*row.ended_at);
+    cost_ += is_listed ? row_cost : visit_cost;
+    if (!is_listed) return;
     for (const std::string& peer : row.peers) cost_ += peer.size();
     row.restarts = state_.try_of(entry.id, row.tasks.first) - 1;
     entry.tasks.push_back(std::move(row));
@@ -130,7 +131,7 @@ class QueuePager {
     return row;
   }
 
-  /// An assignment runs one task at a time. Its other tasks count as waiting.
+  /// An assignment runs one task at a time. Its other tasks count as waiting. The rows ascend.
   Rows running_tasks(JobId job) const {
     Rows rows;
     for (const AttemptId id : state_.placed_of(job)) {
@@ -141,6 +142,7 @@ class QueuePager {
                               : placed.tasks.front().first;
       mark_running(placed, task, rows.emplace_back(wire::QueueTasks{{task, task}}));
     }
+    std::ranges::sort(rows, {}, &wire::QueueTasks::tasks);
     return rows;
   }
 
@@ -180,6 +182,7 @@ class QueuePager {
 
   void add_array(const JobRecord& job, wire::QueueJob& entry) {
     const Rows running = running_tasks(job.id);
+    auto next = running.begin();
     const TaskId first = job.id == request_.from.job ? request_.from.task : TaskId{};
     for (TaskRange rest : tasks_among(job.description->shape, {first, TaskId{last_task}}))
       for (; rest.first <= rest.last; rest.first.value += window_tasks) {
@@ -190,8 +193,8 @@ class QueuePager {
         const TaskRange window{rest.first,
                                std::min(rest.last, TaskId{rest.first.value + window_tasks - 1})};
         Rows rows = ended_tasks(job.id, window);
-        for (const wire::QueueTasks& row : running)
-          if (window.contains(row.tasks.first)) rows.push_back(row);
+        for (; next != running.end() && next->tasks.first <= window.last; ++next)
+          if (window.contains(next->tasks.first)) rows.push_back(*next);
         for (wire::QueueTasks& row : fill_gaps(std::move(rows), window, {}))
           add_row(entry, std::move(row));
       }
