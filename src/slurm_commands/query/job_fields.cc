@@ -52,9 +52,13 @@ const BatchScript& script(Row row) {
 }
 
 std::uint64_t nodes(Row row) {
-  return std::max<std::uint64_t>(row.job->nodes, row.status->peers.size());
+  return std::max<std::uint64_t>({1, row.job->nodes, row.status->peers.size()});
 }
-std::uint64_t cpus(Row row) { return nodes(row) * row.job->details->cpus; }
+std::uint64_t requested_cpus(Row row) {
+  return row.is_exclusive() ? std::uint64_t{script(row).tasks} * script(row).cpus_per_task
+                            : nodes(row) * row.job->details->cpus;
+}
+std::uint64_t cpus(Row row) { return row.exclusive_cpus.value_or(requested_cpus(row)); }
 bool is_held(Row row) { return row.is_pending() && row.job->wait == Reason::held; }
 
 std::string task_id(Row row, Dialect dialect) {
@@ -99,6 +103,9 @@ std::pair<int, int> code_and_signal(Row row) {
 }
 
 std::string exit_code(Row row, Dialect dialect) {
+  // Slurm reports these in place of the signal that ended the script.
+  if (dialect != Dialect::squeue && row.state->code == "OOM") return "0:125";
+  if (dialect == Dialect::sacct && row.state->code == "TO") return "0:0";
   const auto [code, signal] = code_and_signal(row);
   return dialect == Dialect::squeue ? to_string(code * 256 + signal)
                                     : to_string(code) + ":" + to_string(signal);
@@ -209,9 +216,23 @@ std::string dependencies(Row row, Dialect dialect) {
   return or_null(text, dialect);
 }
 
-std::string tres(Row row, Dialect) {
-  return format_tres(cpus(row), nodes(row) * row.job->details->memory_bytes, nodes(row),
-                     nodes(row) * row.job->details->gpus);
+std::string tres(Row row, Dialect dialect, std::uint64_t cpu_count) {
+  std::string text = format_tres(cpu_count, nodes(row) * row.job->details->memory_bytes, nodes(row),
+                                 nodes(row) * row.job->details->gpus);
+  if (dialect != Dialect::sacct) return text;
+  std::vector<std::string> parts;
+  for (const std::string_view part : split(text, ',')) parts.emplace_back(part);
+  std::ranges::sort(parts);
+  return joined(parts, ",");
+}
+
+std::string allocated_tres(Row row, Dialect dialect) {
+  return dialect == Dialect::sacct && row.status->peers.empty() ? ""
+                                                                : tres(row, dialect, cpus(row));
+}
+
+std::string peak_memory(Row row, Dialect) {
+  return row.peak_memory_bytes ? to_string(*row.peak_memory_bytes >> 10U) + "K" : "";
 }
 
 std::string gres(Row row, Dialect dialect) {
@@ -324,9 +345,9 @@ constexpr JobField table[] = {
      [](Row r, Dialect) { return to_string(nodes(r)); }},
     {{'C', "numcpus", "CPUS"}, "AllocCPUS NCPUS", 10, details,
      [](Row r, Dialect) { return to_string(cpus(r)); }},
-    {{}, "ReqCPUS", 8, details, [](Row r, Dialect) { return to_string(cpus(r)); }},
+    {{}, "ReqCPUS", 8, details, [](Row r, Dialect) { return to_string(requested_cpus(r)); }},
     {{'c', "mincpus", "MIN_CPUS"}, "", 0, details,
-     [](Row r, Dialect) { return to_string(r.job->details->cpus); }},
+     [](Row r, Dialect) { return to_string((requested_cpus(r) + nodes(r) - 1) / nodes(r)); }},
     {{0, "numtasks", "TASKS"}, "NTasks", 8, details,
      [](Row r, Dialect) { return to_string(r.job->details->batch ? script(r).tasks : nodes(r)); }},
     {{0, "cpus-per-task", "CPUS_PER_TASK"}, "", 0, details,
@@ -338,9 +359,11 @@ constexpr JobField table[] = {
     {{}, "ReqMem", 10, details,
      [](Row r, Dialect d) { return size(nodes(r) * r.job->details->memory_bytes, d); }},
     {{'b', "tres-per-node gres", "TRES_PER_NODE"}, "", 0, details, gres},
-    {{0, "tres-alloc tres", "TRES_ALLOC"}, "AllocTRES ReqTRES", 10, details, tres},
+    {{0, "tres-alloc tres", "TRES_ALLOC"}, "AllocTRES", 10, details, allocated_tres},
+    {{}, "ReqTRES", 10, details, [](Row r, Dialect d) { return tres(r, d, requested_cpus(r)); }},
+    {{}, "MaxRSS", 10, JobField::Needs::memory, peak_memory},
     // Slurm fills these only in the lines of job steps.
-    {{}, "MaxRSS AveRSS MaxVMSize AveCPU", 10, nothing, [](Row, Dialect) { return std::string(); }},
+    {{}, "AveRSS MaxVMSize AveCPU", 10, nothing, [](Row, Dialect) { return std::string(); }},
     {{'o', "command", "COMMAND"}, "", 0, details, command},
     {{'Z', "workdir", "WORK_DIR"}, "WorkDir", 20, details, directory},
     {{0, "stdout", "STDOUT"}, "StdOut", 20, details,

@@ -230,7 +230,12 @@ const wire::QueueJob* JobListing::find(JobId id) const {
 void JobListing::add_rows(const wire::QueueJob& job, const std::vector<TaskRange>& among,
                           std::vector<JobRow>& rows) const {
   std::map<std::string_view, JobRow> groups;
-  for (const wire::QueueTasks& status : job.tasks) {
+  const auto first = std::ranges::partition_point(job.tasks, [&](const wire::QueueTasks& status) {
+    return !among.empty() && status.tasks.last < among.front().first;
+  });
+  for (auto at = first; at != job.tasks.end(); ++at) {
+    const wire::QueueTasks& status = *at;
+    if (!among.empty() && among.back().last < status.tasks.first) break;
     JobRow row{&job,
                &status,
                find_slurm_state(state_code_of(status)),
@@ -319,7 +324,8 @@ Result<int> JobListing::print(std::string header, const std::vector<JobRow>& row
     for (const TaskRange& range : row.tasks)
       for (TaskId id = range.first; id <= range.last; ++id.value) {
         task.tasks = {{id, id}};
-        if (needs_times && row.has_ended() && !row.status->peers.empty())
+        if (needs_times && row.has_ended() && !row.status->peers.empty() &&
+            std::get_if<FailedToStart>(row.status->outcome.get()) == nullptr)
           if (Status fetched = fetch_times(task); !fetched.ok()) return fetched.error();
         text += format(task);
         if (text.size() < flush_bytes) continue;

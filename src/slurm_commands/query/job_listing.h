@@ -46,7 +46,11 @@ struct JobRow {
   std::optional<Instant> started_at = {};
   std::optional<Instant> ended_at = {};
   Instant now = {};
+  // Set by add_job_usage.
+  std::optional<std::uint64_t> exclusive_cpus = {};  ///< on all of its nodes together
+  std::optional<std::uint64_t> peak_memory_bytes = {};
 
+  bool is_exclusive() const { return job->details && job->details->cpus == 0; }
   bool is_pending() const { return status->phase == wire::QueueTasks::Phase::waiting; }
   bool has_ended() const { return status->phase == wire::QueueTasks::Phase::ended; }
 };

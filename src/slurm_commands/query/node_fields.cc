@@ -159,12 +159,13 @@ bool is_host_before(std::string_view a, std::string_view b) {
 
 NodeState node_state(const wire::PeerSummary& node) {
   const bool is_idle = node.view.cpus_held == 0;
+  const bool is_full = node.view.cpus_held >= node.cpus_lent;
   if (node_field::is_down(node)) return {"down*", "down*", "DOWN+NOT_RESPONDING"};
   if (!node.view.closed.empty())
     return is_idle ? NodeState{"drained", "drain", "IDLE+DRAIN"}
-                   : NodeState{"draining", "drng", "MIXED+DRAIN"};
+                   : NodeState{"draining", "drng", is_full ? "ALLOCATED+DRAIN" : "MIXED+DRAIN"};
   if (is_idle) return {"idle", "idle", "IDLE"};
-  if (node.view.cpus_held < node.cpus_lent) return {"mixed", "mix", "MIXED"};
+  if (!is_full) return {"mixed", "mix", "MIXED"};
   return {"allocated", "alloc", "ALLOCATED"};
 }
 

@@ -10,6 +10,7 @@
 #include "slurm_commands/commands.h"
 #include "slurm_commands/query/invocation.h"
 #include "slurm_commands/query/job_fields.h"
+#include "slurm_commands/query/job_usage.h"
 
 namespace gpl::slurm_commands {
 namespace {
@@ -145,6 +146,9 @@ Result<int> sacct(const cli::ParsedOptions& options) {
   std::erase_if(rows, [&](const JobRow& row) {
     return !window.value().contains(row) || !matches.value()(row);
   });
+  const bool needs_memory = any_field_needs(layout.value().columns, JobField::Needs::memory);
+  if (Status added = add_job_usage(listing.value().session(), rows, needs_memory); !added.ok())
+    return added.error();
   if (options.has("array"))
     for (JobRow& row : rows) row.is_group = false;
   return listing.value().print(options.has("noheader") ? "" : sacct_header(layout.value()), rows,

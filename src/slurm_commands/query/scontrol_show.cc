@@ -11,6 +11,7 @@
 #include "gpl/slurm/host_list.h"
 #include "slurm_commands/query/invocation.h"
 #include "slurm_commands/query/job_fields.h"
+#include "slurm_commands/query/job_usage.h"
 #include "slurm_commands/query/node_fields.h"
 
 namespace gpl::slurm_commands {
@@ -75,7 +76,9 @@ Result<int> show_jobs(const std::vector<std::string>& ids, bool on_one_line) {
   for (const JobReference& reference : listing.value().references())
     if (listing.value().rows_of(reference).empty())
       return fail_plainly("slurm_load_jobs error: Invalid job id specified");
-  const std::vector<JobRow> rows = listing.value().rows();
+  std::vector<JobRow> rows = listing.value().rows();
+  if (Status added = add_job_usage(listing.value().session(), rows, false); !added.ok())
+    return added.error();
   const std::vector<FieldName> fields = field_names(job_fields());
   return listing.value().print(
       rows.empty() ? "No jobs in the system\n" : "", rows, true, [&](const JobRow& row) {

@@ -5,6 +5,7 @@
 #include "slurm_commands/commands.h"
 #include "slurm_commands/query/invocation.h"
 #include "slurm_commands/query/job_fields.h"
+#include "slurm_commands/query/job_usage.h"
 
 namespace gpl::slurm_commands {
 namespace {
@@ -69,7 +70,12 @@ Result<int> squeue(const cli::ParsedOptions& options) {
     return Error{Code::invalid, "Invalid job id: " + references.error().message};
 
   wire::AskQueue request;
-  if (options.has("states") || options.has("jobs")) request.ended_within = min_job_age;
+  const auto is_final = [](std::string_view code) {
+    return code != "PD" && code != "R" && code != "CG";
+  };
+  if (states.value().empty() || std::ranges::any_of(states.value(), is_final) ||
+      options.has("jobs"))
+    request.ended_within = min_job_age;
   request.details = any_field_needs(layout.value().columns, JobField::Needs::details) ||
                     any_field_needs(keys.value(), JobField::Needs::details);
   Result<JobListing> listing = JobListing::fetch(references.value(), request);
@@ -83,6 +89,8 @@ Result<int> squeue(const cli::ParsedOptions& options) {
     return !(states.value().empty() || states.value().contains(row.state->code)) ||
            !matches.value()(row);
   });
+  if (Status added = add_job_usage(listing.value().session(), rows, false); !added.ok())
+    return added.error();
   if (options.has("array"))
     for (JobRow& row : rows) row.is_group = false;
   const std::string date = options.has("long") ? long_listing_date() : "";

@@ -102,6 +102,9 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
   wire::QueueDetails details_of(const JobRecord& job, const JobDescription& description) const {
     wire::QueueDetails details;
     details.cpus = static_cast<std::uint32_t>(description.requirement.cpus.value_or(1));
+    // 0 stands for all CPUs of each node. The script has the requested number.
+    if (*description.requirement.is_exclusive && description.spec.batch->has_value())
+      details.cpus = 0;
     details.memory_bytes = description.requirement.memory_bytes.value_or(0);
     details.gpus = static_cast<std::uint32_t>(description.requirement.gpus);
     details.command = shortened(description.spec.command);
