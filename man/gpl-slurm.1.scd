@@ -120,7 +120,7 @@ A command takes at most 50,000 IDs.
 [[ *State*
 :< *Meaning*
 |  PENDING (PD)
-:  Queued, held or requeued.
+:  Queued, held, requeued or preempted.
 |  RUNNING (R)
 :  Assigned to a machine, even if that machine is unreachable.
 |  COMPLETING (CG)
@@ -169,7 +169,9 @@ Fields of *-O*, with their letters for *-o* and *-S*
 	State (T), StateCompact (t), StdErr, StdOut, SubmitTime (V), system_comment, TimeLeft (L),
 	TimeLimit (l), TimeUsed (M), tres-alloc, tres-per-node (b), UserName (u), WorkDir (Z)
 
-The priority is that of *gpl run --priority*. CPUs and memory are the requested amounts.
+The priority is that of *gpl run --priority*. CPUs and memory are the requested amounts,
+but an *--exclusive* job that has started shows all CPUs of its nodes. It shows the request
+again if a node has left the cluster with the job's measurements.
 Start times are not estimated. *gpl explain* gives a more precise reason for waiting.
 
 # SACCT
@@ -185,16 +187,20 @@ Output
 
 Fields
 	Account, AllocCPUS, AllocTRES, Cluster, Comment, Elapsed, ElapsedRaw, Eligible, End,
-	ExitCode, JobID, JobIDRaw, JobName, NCPUS, NNodes, NodeList, NTasks, Partition, Priority,
-	QOS, Reason, ReqCPUS, ReqMem, ReqTRES, Restarts, Start, State, StdErr, StdOut, Submit,
-	SystemComment, Timelimit, User, WorkDir
+	ExitCode, JobID, JobIDRaw, JobName, MaxRSS, NCPUS, NNodes, NodeList, NTasks, Partition,
+	Priority, QOS, Reason, ReqCPUS, ReqMem, ReqTRES, Restarts, Start, State, StdErr, StdOut,
+	Submit, SystemComment, Timelimit, User, WorkDir
 
-SystemComment explains why a job could not start or was lost. AveCPU, AveRSS, MaxRSS and
-MaxVMSize are fields of steps, and are empty.
+SystemComment explains why a job could not start or was lost. AveCPU, AveRSS and MaxVMSize
+are fields of steps, and are empty.
+
+MaxRSS is the job's peak memory on one node, including earlier attempts there. It is empty
+for the tasks of an array, and if a node of the job is unreachable.
 
 The times of an array's ended tasks come from their workers. They are Unknown or INVALID for
-another user's tasks, for tasks that printed nothing, and if the worker is unreachable or has
-deleted the task's output. *-S* and *-E* treat consecutive
+another user's tasks, and if the worker is unreachable or has deleted the task's output.
+A worker keeps the times of its last 20,000 tasks without output until it restarts.
+*-S* and *-E* treat consecutive
 tasks with the same outcome as if all had ended with the last one.
 
 # SINFO
