@@ -96,7 +96,8 @@ _metrics_ follow, including those that do not differ. The _details_ come last:
 
 *time*
 	The run time of the latest attempt. For a task of an array, only its worker knows it,
-	and only while it keeps output or files of the task.
+	and only while it keeps output or files of the task. For its last 20,000 tasks that left
+	neither, it knows the time until it restarts.
 
 If names collide, a metric keeps its name. The prefixes *value.*, *metric.* and *detail.*
 distinguish the others, and always work in *--sort*.
