@@ -72,3 +72,8 @@ def test_mpi_programs_start_from_a_map_file_a_wrapper_and_a_library(lab):
         srun -n1 ./indirect > /dev/null; srun -n1 sh -c 'true; ./sum' > /dev/null
         srun sh -c 'true || ./sum'""")
     assert "./sum uses MPI" in warning
+
+
+@pytest.mark.parametrize("directives", ["-N2", "--exclusive"])
+def test_all_mpi_ranks_get_the_variables_of_a_staged_script(lab, directives):
+    assert gpl_run(lab, directives, "export LOADED=yes; srun -n2 --mpi=pmix printenv LOADED") == ["yes"] * 2

@@ -140,6 +140,8 @@ Result<int> run_under_mpirun(const Step& step, const BatchContext& context,
       write_mpi_hosts(context.folder + "/" + std::to_string(step.number), slots, command);
   if (!settings.ok()) return settings.error();
   for (const auto& [name, value] : settings.value()) put_variable(command, name, value);
+  for (const char* name : {"OMPI_ALLOW_RUN_AS_ROOT", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM"})
+    if (variable_of(command, name).empty()) put_variable(command, name, "1");
   if (Status redirected = redirect_to_task_files(step, TaskPlace()); !redirected.ok())
     return redirected.error();
   // Open MPI and MPICH both read this variable.

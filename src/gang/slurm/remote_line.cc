@@ -64,7 +64,7 @@ std::string RemoteLine::enter(const posix::Command& task) const {
 std::string with_script_environment(const std::string& line) {
   posix::Command launcher = posix::command_here({});
   const std::optional<BatchContext> context = BatchContext::inherited();
-  if (!context || !is_in_place(launcher)) return line;
+  if (!context) return line;
   const Result<posix::Command> job = context->initial_environment();
   if (!job.ok()) return line;
   put_variable(launcher, "SLURMD_NODENAME", variable_of(job.value(), "SLURMD_NODENAME"));
