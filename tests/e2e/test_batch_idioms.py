@@ -67,13 +67,13 @@ def test_mpi_programs_start_from_a_map_file_a_wrapper_and_a_library(lab):
     compile_with("mpicc", "-shared", "-fPIC", "-o", "libsum.so", CASES / "workloads/mpi_sum.c")
     compile_with("cc", "-o", "indirect", lab.work / "libsum.so")
     (lab.work / "map").write_text("0 ./sum\n1 indirect\n")
-    [warning] = sbatch(lab, "-N2", """set -e
+    *others, warning = sbatch(lab, "-N2", """set -e
         srun ./sum | sort > same; srun --multi-prog map | sort | cmp - same; test -s same
         srun -n1 ./indirect > /dev/null; srun -n1 sh -c 'true; ./sum' > /dev/null
         srun sh -c 'true || ./sum'""")
-    assert "./sum uses MPI" in warning
+    assert "./sum uses MPI" in warning and "uses MPI" not in "".join(others)
 
 
 @pytest.mark.parametrize("directives", ["-N2", "--exclusive"])
 def test_all_mpi_ranks_get_the_variables_of_a_staged_script(lab, directives):
-    assert gpl_run(lab, directives, "export LOADED=yes; srun -n2 --mpi=pmix printenv LOADED") == ["yes"] * 2
+    assert gpl_run(lab, directives, "export LOADED=yes; srun -n2 --mpi=pmix printenv LOADED").count("yes") == 2

@@ -22,7 +22,7 @@ bool is_inside_batch_script();
 std::vector<std::string> without_job_variables(std::vector<std::string> environment);
 
 /// Wraps the shell code that an MPI launcher runs on another node, so that it gets the directory
-/// and variables of the script. Only a job with BatchScript::is_in_place does so.
+/// and variables of the script.
 std::string with_script_environment(const std::string& line);
 
 /// gpl-task: `exec COMMAND...` becomes a task, `signal NUMBER` signals this node's tasks, and

@@ -121,10 +121,9 @@ bool is_input_exhausted() {
 }
 
 /// As in `ls | while read name; do srun ...; done`. Returns true if it is unknown.
-bool parent_shares_input(const struct stat& input) {
-  struct stat parents = {};
-  return ::stat(posix::descriptor_path(::getppid(), STDIN_FILENO).c_str(), &parents) != 0 ||
-         (parents.st_dev == input.st_dev && parents.st_ino == input.st_ino);
+bool parent_shares_input() {
+  const std::string parents = posix::descriptor_path(::getppid(), STDIN_FILENO);
+  return parents.empty() || parents == posix::descriptor_path(::getpid(), STDIN_FILENO);
 }
 
 }  // namespace
@@ -142,7 +141,7 @@ Result<std::vector<posix::Fd>> copy_standard_input(const Step& step,
   if (!S_ISREG(status.st_mode)) {
     if (is_input_exhausted()) return copies;
     // Slurm drains such a pipe, but gpl 0.2.0 leaves it to the script.
-    if (local <= 1 && !is_in_place(posix::command_here({})) && parent_shares_input(status)) {
+    if (local <= 1 && !is_in_place(posix::command_here({})) && parent_shares_input()) {
       report_line(
           "srun: warning: tasks on other nodes get no input from a pipe that the script also "
           "reads. Use 'cat | srun' to send it, or --input=none");
