@@ -1636,6 +1636,10 @@ _include/gpl/wire/gang_message.h_.
 
 The command *gpl rsh* uses *run*, *wrote*, *took*, *signal* and *over*.
 
+If its command starts with ": srun; : input;", the receiving node grants credit for standard
+input with *took*. The caller sends the input as *wrote*, and an empty one at the end. A node of
+gpl 0.2.0 grants no credit, and so gets none of these messages.
+
 # DISCOVERY
 
 A peer listens on TCP port 7457 by default. Unless discovery is disabled, it announces

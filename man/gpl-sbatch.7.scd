@@ -41,8 +41,11 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	The time limit, in Slurm's formats, rounded up to whole minutes. 0 means no limit.
 
 *--ntasks*, *--ntasks-per-node*, *--cpus-per-task*, *--cpus-per-gpu*
-	The number of tasks that *srun* starts, and the CPUs to reserve for them. All tasks run
-	on one machine unless *--nodes* is given.
+	The number of tasks that *srun* starts, and the CPUs to reserve for them.
+
+	Without *--nodes*, the job uses one machine if any is large enough, even a busy one.
+	Otherwise it uses the fewest machines that fit equal shares of the tasks. The number is
+	chosen at submission. Arrays and jobs with *--allow-pending* or *--cpus* are not spread.
 
 *--overcommit*
 	Reserves the CPUs of one task on each node. All tasks and steps share them.
@@ -78,9 +81,12 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--exclusive*
 	Each node or array task waits for an empty machine and gets all CPUs that it offers.
-	GPUs and memory must still be requested. The values *user* and *mcs* mean the same.
+	Memory must still be requested. The values *user* and *mcs* mean the same.
 	A CPU quota must cover the job's largest machine times the number of nodes. A run
 	without a worker reserves nothing.
+
+	Without a GPU option, each node gets as many GPUs as every suitable machine has
+	available at submission. *gpl* warns if some have more. *--gres=gpu:0* requests none.
 
 *--exclude*, *--nodelist*
 	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path
@@ -234,6 +240,10 @@ Under the *sbatch* of *gpl-slurm*(1), the lines work as in Slurm: a bash script 
 script must initialize *module* itself, and the job's copy contains no virtual environment.
 Activate it before you submit, or pass *--environment*.
 
+*gpl* also warns if a script cuts the node list at fixed positions. Under *gpl run* and
+*gpl submit*, it warns if a script on several nodes stores its host name, or if a script needs
+your TERM, LD_LIBRARY_PATH or MODULEPATH.
+
 # SRUN
 
 Inside a script, *srun* starts a command once for each task, on the job's machines, and
@@ -250,8 +260,8 @@ own.
 
 Several tasks of an MPI program are started with *mpirun*. *gpl* recognizes a program that
 is linked with MPI or imports mpi4py. For a wrapper script, pass *--mpi=pmix*. You can also
-call *mpirun* directly; it starts one rank for each task. On other machines, MPI ranks do
-not get the script's exported variables, except under *gpl-slurm*(1).
+call *mpirun* directly; it starts one rank for each task. All ranks get the script's exported
+variables. A single task needs *--mpi=pmix* only if Open MPI reports that it was started by srun.
 
 *srun* honours *--ntasks* (at most 65,536), *--nodes*, *--ntasks-per-node*,
 *--ntasks-per-gpu*, *--cpus-per-task*, the GPU options, *--overcommit*, *--time*, *--chdir*,
@@ -275,7 +285,8 @@ these options:
 
 *--multi-prog*
 	The command is a file of at most 1 MiB, with ranks and their command on each line. %t
-	is the rank, and %o its position in the line's ranks. MPI programs are refused.
+	is the rank, and %o its position in the line's ranks. The first program decides
+	whether the step uses MPI.
 
 *--distribution=cyclic*, *--jobid*
 	Under *gpl-slurm*(1), ranks alternate between the nodes, and another job's ID is refused.
@@ -284,10 +295,13 @@ All MPI ranks write to the files of task 0, and *--wait* and *--distribution* do
 them. *srun* ignores site, memory and binding options, *--exact* and *--exclusive*. Any other
 option ends it with a message and exit code 2, or 1 under *gpl-slurm*(1).
 
-Each task on the first machine gets a copy of standard input. If the input is a pipe, a
-task waits when it is 256 MiB ahead of another. Under *mpirun* only rank 0 gets it. On other
-machines it is empty. Under *gpl-slurm*(1), they get a text of up to 16 KiB that is complete
-within a second, and *srun* warns of any other input.
+Each task gets a copy of standard input. Under *mpirun* only rank 0 gets it. If the input is a
+pipe, a task waits when it is 256 MiB ahead of another. It stops waiting for a task on another
+machine that has read nothing for 30 seconds. The step fails if that task resumes reading.
+
+In two cases, tasks on other machines get no input, and *srun* warns. One is a machine with gpl
+0.2.0. The other is a pipe that the calling shell also reads, as in a *while read* loop, under
+*gpl run* and *gpl submit*.
 
 *scontrol show hostnames* lists the job's machines. A job from *gpl-slurm*(1) has all its
 commands on the PATH of every node. Other jobs have *srun* and *scontrol*.

@@ -91,8 +91,7 @@ Warnings go to stderr. With *--parsable*, they are omitted if stderr and stdout 
 pipe, because a tool would read them as the job ID.
 
 A job that no machine is large enough for is refused, unless you pass gpl's own
-*--allow-pending*. *--ntasks* alone does not spread a job over machines: add *--nodes*. The
-tasks of an array have one node each.
+*--allow-pending*. The tasks of an array have one node each.
 
 The exit code is 255 for an unknown option and for most invalid values, and 1 for other errors.
 
