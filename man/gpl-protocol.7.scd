@@ -1778,6 +1778,9 @@ is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared di
 	_Requeue_ is unsupported, allowed or refused. _Shared directory_ is the identity that
 	the job's directory must have on its worker.
 
+*host selection* (excluded..., allowed...)
+	The names in a script's *--exclude* and *--nodelist*.
+
 *batch labels* (partition, account, qos, comment)
 	For listings. Each has at most 1,024 bytes.
 
@@ -1830,7 +1833,6 @@ gpu memory bytes?@4, is awaited?@4)
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
 platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
 locked?@4, hosts?@4, is exclusive@4)
-	_Hosts_ is (excluded..., allowed...): the names of a script's *--exclude* and *--nodelist*.
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.

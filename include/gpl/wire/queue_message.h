@@ -46,7 +46,7 @@ struct QueueTasks {
 };
 
 struct QueueDetails {
-  std::uint32_t cpus = 1;  ///< on each node, like the memory and the GPUs
+  std::uint32_t cpus = 1;  ///< on each node, like the memory and the GPUs; 0: all CPUs
   std::uint64_t memory_bytes = 0;
   std::uint32_t gpus = 0;
   std::vector<Dependency> blocked_by = {};
