@@ -250,3 +250,14 @@ def test_the_calls_of_the_slurm_plugin_of_snakemake(user):
     assert shell(user, "sacct -nu $(id -un) -o Account%256").split() == []
     assert len(shell(user, "sacct -j 2 -n -X -o nodelist%-256").split()) == 1
     assert (user.work / "1.log").read_text() == "done\n"
+
+
+def test_the_variables_of_a_nested_job_reach_the_peer_that_counts_as_their_holder(gpl):
+    with machines(gpl, 3) as (leader, home, other):
+        cluster(leader, home, other)
+        ok(home, "slurm", "install", home.bin)
+        shell(home, "sbatch -W --export=NONE -w lab3 --wrap 'A=a sbatch -H -o out --wrap \"printenv A\"'")
+        eventually(lambda: list(home.base.glob("state/gpl/*/secrets/*")))
+        ok(home, "release", 2)
+        ok(home, "wait", 2)
+        assert (home.work / "out").read_text() == "a\n" and "not in the store" not in home.said()

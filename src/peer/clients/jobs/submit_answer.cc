@@ -273,7 +273,11 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     std::optional<PeerId> worker;
     for (const command::Placing& placing : std::get<command::Submit>(command).placings)
       if (!worker || placing.peer != context().local.identity.peer) worker = placing.peer;
-    make_first_copy(worker, held);
+    // The state counts the owner's peer as a holder, also if a job submitted this one elsewhere.
+    const PeerId home = std::get<command::Submit>(command).submitter.peer;
+    const bool is_nested =
+        home != context().local.identity.peer && needs_shared_directory(asked_.job.spec);
+    make_first_copy(is_nested ? home : worker, held);
     // Who stays with a job that begins at once sees it run, and can end it, while gigabytes are
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
