@@ -220,14 +220,15 @@ def test_steps_and_signals_work_with_the_private_hosts_file_of_an_ordinary_user(
         assert output_of(machine) == ["lab1 127.0.1.1", "task USR2"]
 
 
-def test_a_renamed_worker_needs_no_user_namespace_for_one_node(gpl):
-    with machines(gpl, 1, hosts="127.0.0.1 localhost {name}\n") as [machine]:
+def test_a_qualified_host_name_needs_no_user_namespace_for_one_node(gpl):
+    with machines(gpl, 1, hosts="127.0.0.1 localhost {name}.test\n") as [machine]:
+        machine.command("hostname", "lab1.test", check=True)
         shutil.copy(gpl, machine.work / "gpl")
-        write_script(machine, "", "srun -w other stat -c %u /; scontrol show hostnames")
+        write_script(machine, "", "srun -w lab1 stat -c %u /; scontrol show hostnames")
         machine.command("chown", "-R", "1234", machine.base, check=True)
         machine.command("setpriv", "--reuid=1234", "--regid=1234", "--clear-groups", "sh", "-ec",
-                        "./gpl worker --detach --name other; ./gpl slurm install bin; bin/sbatch -W job.sbatch", check=True)
-        assert output_of(machine) == ["0", "lab1"]
+                        "./gpl worker --detach; ./gpl slurm install bin; bin/sbatch -W job.sbatch", check=True)
+        assert output_of(machine) == ["0", "lab1.test"]
 
 
 @pytest.fixture
