@@ -273,19 +273,24 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     std::optional<PeerId> worker;
     for (const command::Placing& placing : std::get<command::Submit>(command).placings)
       if (!worker || placing.peer != context().local.identity.peer) worker = placing.peer;
-    // The state counts the owner's peer as a holder, also if a job submitted this one elsewhere.
-    const PeerId home = std::get<command::Submit>(command).submitter.peer;
-    const bool is_nested =
-        home != context().local.identity.peer && needs_shared_directory(asked_.job.spec);
-    make_first_copy(is_nested ? home : worker, held);
+    auto on_applied = guarded([this](Result<Applied> applied) {
+      applied_ = std::move(applied);
+      look();
+    });
+    // The owner's peer counts as a holder once it applies the command. If a job has submitted this
+    // one on another machine, the copy must therefore arrive there first.
+    if (const PeerId home = std::get<command::Submit>(command).submitter.peer;
+        home != context().local.identity.peer && needs_shared_directory(asked_.job.spec))
+      return make_first_copy(home, [&context = context(), command, held, on_applied]() mutable {
+        held();
+        if (context.replicated.is_open()) propose_submit(context, std::move(command), on_applied);
+      });
+    make_first_copy(worker, held);
     // Who stays with a job that begins at once sees it run, and can end it, while gigabytes are
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
       held_limit_ = context().local.loop.after(held_for_attached_within, held);
-    propose_submit(context(), std::move(command), guarded([this](Result<Applied> applied) {
-                     applied_ = std::move(applied);
-                     look();
-                   }));
+    propose_submit(context(), std::move(command), on_applied);
   }
 
   /// The worker needs the files anyway. `done` is also called if no peer takes them.
