@@ -410,6 +410,22 @@ TEST_CASE("at the moment when time limits have freed it, the job fits") {
   }));
 }
 
+TEST_CASE("the start time of a waiting job includes its unified GPU memory") {
+  PeerView peer;
+  peer.reported_at = now;
+  peer.host.memory_bytes = peer.memory_held_bytes = 32 * gib;
+  peer.loads = {{0, 8 * gib, "job 1", now, now + seconds(1)},
+                {0, 24 * gib, "job 2", now, now + seconds(9)}};
+  Accelerator& card = peer.accelerators.emplace_back();
+  card.id = "cuda:0";
+  card.usable = card.unified_memory = true;
+  card.memory_bytes = 32 * gib;
+  Requirement asked;
+  asked.gpus = 1;
+  asked.memory_bytes = asked.gpu_memory_bytes = 8 * gib;
+  CHECK(judge(asked, peer, now).free_by == now + seconds(9));
+}
+
 TEST_CASE("the verdict is the best of the peers' answers, which are those of judge") {
   CHECK(rc::check([] {
     const Requirement asked = any_requirement();

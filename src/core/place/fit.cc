@@ -192,6 +192,19 @@ bool judge_memory(std::uint64_t asked, const PeerView& peer, Instant now,
   return false;
 }
 
+/// A waiting job has no cards yet, so this assumes that it will get those with unified memory.
+void add_unified_free_time(const Requirement& requirement, const PeerView& peer, Instant now,
+                           FreeTimes& free_times) {
+  const auto cards = std::min<std::int64_t>(
+      requirement.gpus, std::ranges::count(peer.accelerators, true, &Accelerator::unified_memory));
+  if (cards == 0 || !requirement.gpu_memory_bytes) return;
+  std::uint64_t bytes = requirement.memory_bytes.value_or(0);
+  for (std::int64_t i = 0; i < cards; ++i)
+    bytes += std::min(*requirement.gpu_memory_bytes, peer.host.memory_bytes);
+  std::vector<Reason> unreported;
+  judge_memory(std::min(bytes, peer.host.memory_bytes), peer, now, unreported, free_times);
+}
+
 bool is_of_devices(const Reason& reason) {
   return reason.code == ReasonCode::gpu_held || reason.code == ReasonCode::gpu_memory_used;
 }
@@ -259,6 +272,7 @@ Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   leave_out_twice_said(fit.reasons);
   if (std::any_of(fit.reasons.begin(), fit.reasons.end(), is_of_devices))
     free_times.push_back(fit.free_by);
+  if (!free_times.empty()) add_unified_free_time(requirement, peer, now, free_times);
   fit.free_by = last_free(fit.reasons, free_times);
   if (fit.reasons.empty()) fit.placement = std::move(placement);
   return fit;
