@@ -43,7 +43,8 @@ fi
 cd ../.. || exit 1
 if [ -z "$GPL_GIT_WRAPPED" ]; then
   previous=
-  { tr '\0' '\n' < "/proc/$PPID/cmdline" || ps -o args= -p "$PPID" | tr ' ' '\n'; } 2> /dev/null |
+  # Without ps, assume that git was given a path.
+  { ps -ww -o args= -p "$PPID" 2> /dev/null || echo git .; } | tr ' ' '\n' |
     while IFS= read -r word; do
       case $previous:$word in
         :* | -C:*) false ;;
