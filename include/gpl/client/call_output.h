@@ -54,7 +54,7 @@ class CallDecoder {
 /// Returns printable lines: "returned ...", or the traceback.
 std::string format_answer(const CallAnswer& answer);
 
-/// What the standard output of an ended function job with one task holds.
+/// The parsed standard output of an ended function job with one task.
 struct StoredAnswer {
   std::optional<CallAnswer> answer = {};  ///< unset if the job's outcome is all there is
   bool has_several_calls = false;

@@ -100,7 +100,7 @@ class FunctionCalls {
   };
   /// What is known about the output files of the job that has ended.
   enum class Files { possible, checking, none };
-  /// What is known about its stored arguments.
+  /// Details of its stored arguments.
   enum class Sources { unchecked, checking, unchanged, replaced };
   using StreamName = std::tuple<TaskId, AttemptId, wire::OutputStream>;
 

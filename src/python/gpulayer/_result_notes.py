@@ -1,4 +1,4 @@
-"""What the runner stores with the result of a spawned call, for readers that do not have the caller's script."""
+"""Notes that the runner stores with a spawned call's result, for readers that do not have the caller's script."""
 from __future__ import annotations
 
 import contextlib
