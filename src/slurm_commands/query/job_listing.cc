@@ -191,6 +191,7 @@ Status JobListing::read_pages(wire::AskQueue request) {
     if (!page.ok()) return page.error();
     now_ = page.value().now;
     for (wire::QueueJob& job : page.value().jobs) {
+      if (request.details && !job.details) continue;  // it has just left the history
       if (represented.value()) job.is_own = job.user == represented.value();
       job.user = job.is_own ? login : without_uid_prefix(job.user);
       if (job.partition.empty()) job.partition = default_partition;

@@ -69,6 +69,17 @@ int send_kill_requests(client::Session& session, std::vector<JobRow> rows,
   return code;
 }
 
+/// The caller's own name selects only the caller, even if another user has that name too.
+void skip_namesakes(std::vector<JobRow>& rows) {
+  const std::string login = login_name();
+  const auto is_namesake = [&](const JobRow& row) {
+    return !row.job->is_own && row.job->user == login;
+  };
+  if (std::erase_if(rows, is_namesake) > 0)
+    report("scancel: warning",
+           "skipped the jobs of another user named " + login + ". Select those by ID alone");
+}
+
 Result<int> scancel(const cli::ParsedOptions& options) {
   std::optional<int> signal;
   if (options.has("signal")) {
@@ -103,6 +114,7 @@ Result<int> scancel(const cli::ParsedOptions& options) {
     return (state != nullptr && row.state != state) || !matches.value()(row) ||
            (filters.has("names") && row.job->name != filters.last("names"));
   });
+  if (filters.has("me") || filters.has("users")) skip_namesakes(rows);
   const int code = check_scancel_ids(listing.value(), options, signal.has_value());
   return std::max(code,
                   send_kill_requests(listing.value().session(), std::move(rows), options, signal));
