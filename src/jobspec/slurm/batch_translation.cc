@@ -307,6 +307,10 @@ class BatchTranslation {
         count_of("gpus-per-node", "gpus")
             .value_or(std::max(divided_up(count_of("gpus").value_or(0), nodes),
                                gpus_per_task * local_tasks));
+    if (!flags_.has("gpus") &&
+        gpus * nodes < std::max(count_of("gpus").value_or(0), gpus_per_task * tasks))
+      result_.notes.push_back("warning: the GPU options disagree. The job gets " +
+                              counted(gpus, "GPU") + " on each node");
     const std::uint64_t cpu_sets = variables_.contains("SLURM_OVERCOMMIT") ? 1 : local_tasks;
     const std::uint64_t cpus =
         count_of("", "cpus")
@@ -374,6 +378,10 @@ class BatchTranslation {
         base);
     if (const auto input = text_of("input"))
       batch.input = *input == "none" ? "" : path_in_job(expand_home(*input), base);
+    // The srun of gpl 0.2.0 ignores these variables. Naming the default input requires level 4.
+    if (batch.input->empty() &&
+        (variables_.contains("SLURM_OVERCOMMIT") || variables_.contains("SLURM_NTASKS_PER_GPU")))
+      batch.input = std::string("/dev/stdin");
     if (const auto error = text_of("error")) batch.error = path_in_job(expand_home(*error), base);
     if (is_array && !flags_.has("no-stage")) {
       if (batch.error == batch.output) batch.error.clear();
