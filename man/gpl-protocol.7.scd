@@ -1776,7 +1776,8 @@ is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared di
 	The settings of a Slurm script; see *gpl-sbatch*(7). The script is the file
 	_.gpl/script_ in the job's tree, and _command_ holds its name and arguments.
 	_Requeue_ is unsupported, allowed or refused. _Shared directory_ is the identity that
-	the job's directory must have on its worker.
+	the job's directory must have on its worker. The _input_ /dev/stdin is the default
+	input. Clients send it with directives that need the *srun* of level 4.
 
 *host selection* (excluded..., allowed...)
 	The names in a script's *--exclude* and *--nodelist*.
@@ -2075,6 +2076,7 @@ data..., awaits gpus@4)
 *explanation* (verdict, headline, peers..., nearest, started tasks@3, reason@3,
 is deadlocked@4)
 	_Is deadlocked_ marks an awaited nested call that should fail to end a deadlock.
+	Without a job, it marks a requirement that alone exceeds the caller's quota.
 	Verdicts: fits, waiting, never, held, blocked. _Started tasks_ is the number of
 	tasks of a waiting array that are already assigned to peers. Below level 3,
 	_headline_ ends in "under way" if there are any. _Reason_ is as in job status.

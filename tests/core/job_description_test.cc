@@ -38,6 +38,18 @@ TEST_CASE("a description of sane fields is valid") {
   CHECK(why_not(job) == "");
 }
 
+TEST_CASE("an array from sbatch has no index that reaches into the next job's IDs") {
+  JobDescription job = one_task();
+  job.tree = std::string(32, 'x');
+  BatchScript batch;
+  batch.output = "out";
+  batch.directory = ".";
+  batch.is_in_place = true;
+  job.spec.batch = Boxed<BatchScript>(batch);
+  job.shape = parse_array("1000000").value();
+  CHECK(why_not(job) == "--array: the highest index is 999999");
+}
+
 TEST_CASE("what a job's spec or requirement refuses, its description does") {
   JobDescription job;
   CHECK(why_not(job) == "no command to run");

@@ -447,6 +447,11 @@ Status validate_container_job(const JobDescription& job) {
 Status validate(const JobDescription& job) {
   Status spec = validate(job.spec);
   if (!spec.ok()) return spec;
+  // A larger index would give a task the SLURM_JOB_ID of another job's task.
+  if (const auto* array = std::get_if<Array>(&job.shape);
+      array != nullptr && array->tasks.last.value > 999'999 && *job.spec.batch &&
+      *(*job.spec.batch)->is_in_place)
+    return invalid_description("--array: the highest index is 999999");
   if (job.submitted_by->size() > JobDescription::max_submitted_by_bytes)
     return invalid_description("the submitter's name is longer than " +
                                std::to_string(JobDescription::max_submitted_by_bytes) + " bytes");

@@ -8,6 +8,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/batch_sizing.h"
@@ -71,9 +72,6 @@ Status choose_job_directory(jobspec::InPlaceJob& job) {
 Result<client::SubmissionRequest> in_place_submission(const jobspec::JobRequest& asked,
                                                       const std::string& directory,
                                                       std::string variables) {
-  // A larger index would give a task the SLURM_JOB_ID of another job's task.
-  if (tasks_of(asked.job.shape).last.value > 999'999)
-    return Error{Code::invalid, "--array: the highest index is 999999"};
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
   auto request = jobspec::submission_of(asked, folders.value(), directory);
@@ -90,6 +88,19 @@ Result<client::SubmissionRequest> in_place_submission(const jobspec::JobRequest&
   return request;
 }
 
+/// A quota applies to the sum over all nodes.
+Status check_total_against_quota(client::Session& session, const JobDescription& job) {
+  const ResourceAmounts demand = demand_of(job);
+  Requirement total = job.requirement;
+  total.cpus = static_cast<int>(demand.cpus);
+  total.gpus = static_cast<int>(demand.gpus);
+  if (total.memory_bytes) total.memory_bytes = demand.memory_bytes;
+  const auto response = session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, total});
+  if (!response.ok()) return response.error();
+  if (!*response.value().explanation.is_deadlocked) return success();
+  return Error{Code::denied, "the job exceeds your quota. See 'gpl quota'"};
+}
+
 /// Implements --test-only. It uses no job number, and does not predict when a waiting job starts.
 int report_expected_start(std::string_view program, client::Session& session,
                           const JobDescription& job) {
@@ -104,6 +115,10 @@ int report_expected_start(std::string_view program, client::Session& session,
   const Explanation why = for_nodes(response.value().explanation, count);
   if (why.verdict == Verdict::never) {
     report("allocation failure", headline_without_verdict(why));
+    return 1;
+  }
+  if (Status allowed = check_total_against_quota(session, job); !allowed.ok()) {
+    report("allocation failure", allowed.error().message);
     return 1;
   }
   const bool fits = why.verdict == Verdict::fits;
@@ -138,6 +153,19 @@ std::optional<std::string> take_option(std::vector<slurm::Option>& options, std:
   std::optional<std::string> value = last_value(options, name);
   std::erase_if(options, [&](const slurm::Option& option) { return option.name == name; });
   return value;
+}
+
+void override_options(std::vector<slurm::Option>& options,
+                      const std::vector<slurm::Option>& overrides) {
+  for (const char* group :
+       {"gres gpus gpus-per-node", "cpus-per-task cpus-per-gpu", "ntasks-per-gpu gpus-per-task",
+        "ntasks-per-gpu ntasks-per-node", "exclusive oversubscribe"}) {
+    const auto is_in_group = [&](const slurm::Option& option) {
+      return std::ranges::count(split(group, ' '), option.name) > 0;
+    };
+    if (std::ranges::any_of(overrides, is_in_group)) std::erase_if(options, is_in_group);
+  }
+  options.insert(options.end(), overrides.begin(), overrides.end());
 }
 
 std::vector<slurm::Option> options_from_variables(slurm::Program program) {

@@ -22,6 +22,10 @@ std::optional<std::string> last_value(const std::vector<slurm::Option>& options,
 /// Likewise, and removes all options of that name.
 std::optional<std::string> take_option(std::vector<slurm::Option>& options, std::string_view name);
 
+/// Appends `overrides`, and removes the earlier options that set the same amount in another way.
+void override_options(std::vector<slurm::Option>& options,
+                      const std::vector<slurm::Option>& overrides);
+
 /// Returns the options that variables such as SBATCH_TIMELIMIT stand for.
 std::vector<slurm::Option> options_from_variables(slurm::Program program);
 

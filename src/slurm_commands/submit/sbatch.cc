@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <csignal>
 #include <utility>
 
 #include "gpl/cli/output.h"
@@ -20,6 +21,9 @@
 
 namespace gpl::slurm_commands {
 namespace {
+
+/// Exit code 1 would suggest that the job has ended.
+constexpr int exit_outcome_unknown = 125;
 
 constexpr std::string_view sbatch_help =
     R"(Usage: sbatch [OPTIONS] [SCRIPT [ARG...]]
@@ -147,9 +151,16 @@ int queue_batch_job(jobspec::InPlaceJob job) {
     const int printed = is_quiet ? 0
                                  : cli::print((is_parsable ? "" : "Submitted batch job ") +
                                               std::to_string(id.value().value) + "\n");
+    if (printed != 0 && printed != 128 + SIGPIPE)
+      fail("sbatch",
+           name_of_job(id.value()) +
+               (withdraw_job(session, id.value()) ? " is cancelled" : " could not be cancelled"));
     if (printed != 0 || !waits) return printed;
     const Result<int> code = wait_for_batch_job(session, id.value());
-    return code.ok() ? code.value() : fail("sbatch", code.error().message);
+    return code.ok()
+               ? code.value()
+               : fail("sbatch", name_of_job(id.value()) + " may still run: " + code.error().message,
+                      exit_outcome_unknown);
   };
   return submit_in_place("sbatch", std::move(job), submit);
 }
@@ -169,7 +180,7 @@ int run_sbatch(const std::vector<std::string>& arguments) {
   for (const slurm::BatchDirective& directive : directives.value().active)
     job.options.push_back(directive.option);
   for (const auto& options : {options_from_variables(slurm::Program::sbatch), given.options})
-    job.options.insert(job.options.end(), options.begin(), options.end());
+    override_options(job.options, options);
   // Listings take a relative path to start in the job's directory.
   if (std::string& path = job.command.front();
       !given.rest.empty() && !path.starts_with('/') && last_value(job.options, "chdir"))

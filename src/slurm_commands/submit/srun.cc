@@ -138,7 +138,7 @@ int run_srun(const std::vector<std::string>& arguments) {
   jobspec::InPlaceJob job;
   job.options = options_from_variables(slurm::Program::srun);
   job.options.insert(job.options.begin(), {"job-name", std::string(base_name(given.rest.front()))});
-  job.options.insert(job.options.end(), given.options.begin(), given.options.end());
+  override_options(job.options, given.options);
   job.command = std::move(given.rest);
   job.command.insert(job.command.begin(), "srun");
   if (Status made = make_step_script(job); !made.ok()) return fail("srun", made.error().message);

@@ -39,11 +39,15 @@ Result<bool> check_failed_tasks(client::Session& session, JobId id) {
   }
   if (failure == nullptr) return false;
   // The caller gets no job ID, so no task may run later.
-  (void)send_requests(session, {wire::CancelJob{id, {}}});
+  if (!withdraw_job(session, id)) return false;
   return Error{Code::io, failure->message};
 }
 
 }  // namespace
+
+bool withdraw_job(client::Session& session, JobId id) {
+  return send_request<wire::Done>(session, wire::CancelJob{id, {}}).ok();
+}
 
 Result<bool> check_job_start(client::Session& session, JobId id, const JobDescription& job) {
   // A job that one machine has refused is queued for a moment, until it is assigned again.

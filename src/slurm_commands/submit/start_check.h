@@ -9,4 +9,7 @@ namespace gpl::slurm_commands {
 /// has to wait, or if its start is not confirmed within three seconds.
 Result<bool> check_job_start(client::Session& session, JobId id, const JobDescription& job);
 
+/// Cancels a job whose ID the caller does not get. Returns whether the cluster confirmed that.
+bool withdraw_job(client::Session& session, JobId id);
+
 }  // namespace gpl::slurm_commands

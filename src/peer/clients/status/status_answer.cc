@@ -437,6 +437,7 @@ static void explain_caps(ClientSession& session, const ClusterState& state,
   const std::string person(person_of(session.submitter(), job));
   const ResourceAmounts caps = state.accounts().quota_of(person).caps;
   const ResourceAmounts used = state.accounts().use_of(person).regular;
+  explanation.is_deadlocked = !check_fits_quota(state, session.submitter(), job).ok();
   if (explanation.verdict == Verdict::never || fits_caps(caps, used, demand_of(job))) return;
   explanation.verdict = Verdict::waiting;
   explanation.reason = JobReason::quota;
