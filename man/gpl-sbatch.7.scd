@@ -11,6 +11,9 @@ gpl-sbatch - run Slurm batch scripts with gpl
 
 # DESCRIPTION
 
+This page describes scripts under *gpl run* and *gpl submit*. The later sections also apply to
+the *sbatch* of *gpl-slurm*(1), which runs a script in place, and name the differences.
+
 _SCRIPT_ is a file that has #SBATCH lines, or whose name ends in _.sbatch_ or _.slurm_. It
 is read at submission, may be outside the current directory, and need not be executable.
 It runs with the interpreter on its #! line, or with bash if it has none. _OPTIONS_ are
@@ -52,12 +55,12 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--ntasks-per-gpu*
 	The number of tasks that share a GPU. It determines the tasks from the GPUs, or the
-	GPUs from *--ntasks*.
+	GPUs from *--ntasks*. This option and *--overcommit* need gpl 0.3.0 on all peers.
 
 *--nodes*
 	The number of machines. For a range, the minimum is used. The script runs on the first
-	machine. Each machine has its own copy of the directory, so the others do not see files
-	that the script writes. An array cannot have several nodes.
+	machine. Unless the job runs in place, each machine has its own copy of the directory,
+	so the others do not see files that the script writes. An array cannot have several nodes.
 
 *--mem*, *--mem-per-cpu*, *--mem-per-gpu*
 	The memory to reserve. Units are powers of 1024, and the default unit is MiB. 0
@@ -65,6 +68,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--gres*=gpu[:_MODEL_][:_N_], *--gpus*, *--gpus-per-node*, *--gpus-per-task*
 	The GPUs to reserve. _MODEL_ must occur in the GPU's name; *--gpu-model* overrides it.
+	A count for each node takes precedence, with a warning if another option needs more.
 
 *--dependency*
 	*afterok*, *afterany*, *afternotok*, *aftercorr* and *after* are the conditions *ok*,
@@ -121,11 +125,13 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--chdir*
 	The directory in which the script starts. A missing one is created in the job's copy.
-	A path inside the current directory refers to
-	the job's copy, also in *--output* and *--error*. Any other path refers to the job's
-	machine, and files there are neither uploaded nor downloaded.
+	A path inside the current directory refers to the job's copy, also in *--output* and
+	*--error*. Any other path refers to the job's machine, and files there are neither
+	uploaded nor downloaded. Under *gpl-slurm*(1), the directory must exist.
 
 *--export*
+	For *sbatch*, see JOBS in *gpl-slurm*(1) instead.
+
 	*ALL* passes all your variables, *NONE* passes none, and _NAME_[=_VALUE_] passes one.
 	Without this option, the variables that the script mentions as $_NAME_ are passed, but
 	not those that only a program reads. *gpl* also searches the first 64 KiB of up to 100
@@ -139,13 +145,14 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 Options for a site's policy, placement or tuning are skipped, and listed in one message.
 They include *--partition*, *--account*, *--qos*, *--constraint* and *--mail-type*. Any
 other option, such as *--deadline*, is refused with its line number and exit code 2.
+*sbatch* exits with 255 instead, and keeps the partition, account and QOS without a message.
 
 # ENVIRONMENT
 
 Batch scripts and all arrays of commands receive these variables:
 
 SLURM_SUBMIT_DIR
-	The job's copy of the directory, or the directory itself with *--no-stage*.
+	The job's copy of the directory, or the directory itself if the job runs in place.
 
 SLURM_JOB_NAME, SLURMD_NODENAME, SLURM_TMPDIR
 	The job's name or else its program, the machine's name, and TMPDIR.
@@ -161,8 +168,7 @@ SLURM_ARRAY_JOB_ID, SLURM_ARRAY_TASK_ID
 	SLURM_ARRAY_TASK_STEP and SLURM_ARRAY_TASK_COUNT.
 
 Batch scripts also receive SLURM_JOB_NODELIST, SLURM_JOB_NUM_NODES, SLURM_NNODES and
-SLURM_NTASKS_PER_NODE. The node list is comma-separated. A single node is named
-*localhost* if _/etc/hosts_ does not list its host name.
+SLURM_NTASKS_PER_NODE. See NODE NAMES.
 
 SLURM_SUBMIT_HOST and SLURM_JOB_USER name the submitter of a batch script. These variables
 repeat its directives, unless *--memory* or *--gpus* overrides them: SLURM_JOB_PARTITION,
@@ -171,7 +177,8 @@ SLURM_GPUS_PER_NODE, SLURM_GPUS_PER_TASK and SLURM_CPUS_PER_GPU. *gpl* warns if 
 uses a Slurm variable that is not on this page.
 
 Lightning, JAX, Open MPI and MPICH detect Slurm by the following variables. Under
-*gpl run* and *gpl submit*, they are therefore shell variables that are not exported. A shell script, its bash processes and
+*gpl run* and *gpl submit*, they are therefore shell variables that are not exported.
+A shell script, its bash processes and
 the shells that *srun* starts can use them. Other programs and arrays of commands do not
 see them. If a program needs one, pass it as an argument, or export it in the script. The
 job prints a warning if its own Python code reads one that is not exported.
@@ -201,7 +208,8 @@ SLURM_STEP_ID, with which Open MPI would not start.
 # NODE NAMES
 
 Every entry of the node list works as an address on all nodes of the job. Under *gpl run*
-and *gpl submit*, several nodes are listed by address. Under *gpl-slurm*(1), nodes have their
+and *gpl submit*, several nodes are listed by address, with commas, and a single node is
+*localhost* if _/etc/hosts_ does not list its host name. Under *gpl-slurm*(1), nodes have their
 workers' names, as in *sinfo*.
 
 If those names do not resolve to the nodes' addresses, the job gets a private _/etc/hosts_.
@@ -220,7 +228,7 @@ and of a pool worker's withdrawal. _SECONDS_ is 60 by default, and at most 65535
 limit is not longer than that, the signal comes 30 seconds after the start, or after half
 of a limit below a minute. KILL and STOP are refused. The prefix *R:* has no effect.
 
-With *B:*, or *scancel --signal --batch*, only the batch shell gets the signal. Without,
+With *B:*, or *scancel --batch*, only the batch shell gets the signal. Without,
 only the tasks of *srun* get it, on all nodes. *scancel --full* signals the tasks, the shell
 and the shell's other descendants.
 
@@ -349,4 +357,4 @@ gpl submit --no-stage --after "$first:each" count.sbatch
 
 # SEE ALSO
 
-*gpl-run*(1), *gpl-submit*(1), *gpl-launcher*(5), LIMITS in *gpl*(1)
+*gpl-run*(1), *gpl-submit*(1), *gpl-slurm*(1), *gpl-launcher*(5), LIMITS in *gpl*(1)

@@ -12,6 +12,12 @@ gpl-slurm - run Slurm's commands on a gpl cluster
 
 *srun* [_OPTIONS_] _COMMAND_ [_ARG_...]
 
+*squeue*|*sacct*|*sinfo* [_OPTIONS_]
+
+*scancel* [_OPTIONS_] [_JOB_...]
+
+*scontrol* [_OPTIONS_] _COMMAND_ [_ARG_...]
+
 # DESCRIPTION
 
 *gpl slurm install* links *sbatch*, *srun*, *squeue*, *sacct*, *scancel*, *sinfo*, *scontrol* and
@@ -57,7 +63,8 @@ account needs access to the directory. To run jobs as their submitters, add the 
 *shared-accounts* to _/etc/gpl-accounts_ on each system worker.
 
 Inside a job from *sbatch* or *srun*, the commands act for its owner. New jobs belong to that
-owner, and *--me*, *-u $USER* and *-u $(whoami)* select that owner's jobs. A job cannot submit
+owner, and *--me*, *-u $USER* and *-u $(whoami)* select the jobs under that owner's name,
+including those of another user with the same name. A job cannot submit
 others from a pool's worker or from a machine with the role worker.
 
 # SBATCH
@@ -65,6 +72,11 @@ others from a pool's worker or from a machine with the role worker.
 *sbatch* reads _SCRIPT_, or else standard input. The script must start with *#!* and have LF
 line ends. Every directive of *gpl-sbatch*(7) is also an option. Options override variables
 such as *SBATCH_TIMELIMIT*, which override directives. The highest array index is 999,999.
+
+An option also overrides its alternatives. *--gres*, *--gpus* and *--gpus-per-node* replace
+each other, as do the memory options, *--cpus-per-task* and *--cpus-per-gpu*, and *--exclusive*
+and *--oversubscribe*. *--ntasks-per-gpu* is an alternative to *--gpus-per-task* and to
+*--ntasks-per-node*.
 
 [[ *Option*
 :< *Effect*
@@ -81,19 +93,24 @@ such as *SBATCH_TIMELIMIT*, which override directives. The highest array index i
 |  *-W*, *--wait*
 :  Return the highest exit code of the job's tasks. A killed or cancelled task counts as 1.
 |  *--test-only*
-:  Check the options and resources, but not the directory. The printed job ID is 0.
+:  Check the options, resources and quota, but not the directory. The printed job ID is 0.
 
 If the job is assigned at once, *sbatch* waits up to 3 seconds for its start. It exits with 1
 if the job fails to start, for example because no machine shares the directory. A later
-failure leaves no output file: see *gpl status* _JOB_ and *gpl logs* _JOB_.
+failure leaves no output file: see *gpl status* _JOB_ and *gpl logs* _JOB_. If one task of an
+array fails to start during the wait, *sbatch* cancels the others.
+
+*--test-only* can underestimate the quota that *--exclusive* needs on several nodes. Inside a
+job that is not isolated, it checks the quota of the worker's account.
 
 Warnings go to stderr. With *--parsable*, they are omitted if stderr and stdout are the same
 pipe, because a tool would read them as the job ID.
 
 A job that no machine is large enough for is refused, unless you pass gpl's own
-*--allow-pending*. The tasks of an array have one node each.
+*--allow-pending*.
 
 The exit code is 255 for an unknown option and for most invalid values, and 1 for other errors.
+It is 125 if *--wait* loses contact with the cluster. The job may then still run.
 
 # SRUN
 
@@ -113,7 +130,7 @@ A job on several nodes has neither standard input nor a terminal. *srun* then re
 # JOB IDS AND STATES
 
 A job ID is gpl's job number, and the commands also apply to jobs from *gpl run*. *7\_3* and
-*7000003* are task 3 of job 7, and *7\_[0-2,5]* names several tasks. Job steps have no IDs.
+*7000003* are task 3 of job 7, and *7\_[0-2,5]* names several tasks. The commands take no step IDs.
 A command takes at most 50,000 IDs.
 
 [[ *State*
@@ -199,8 +216,8 @@ for the tasks of an array, and if a node of the job is unreachable.
 The times of an array's ended tasks come from their workers. They are Unknown or INVALID for
 another user's tasks, and if the worker is unreachable or has deleted the task's output.
 A worker keeps the times of its last 20,000 tasks without output until it restarts.
-*-S* and *-E* treat consecutive
-tasks with the same outcome as if all had ended with the last one.
+*-S* and *-E* treat consecutive tasks with the same outcome as if all had ended with the
+last one.
 
 # SINFO
 
@@ -226,6 +243,9 @@ Fields of *-O*, with their letters for *-o* and *-S*
 *-A* and *-w*. Without an ID or *-u*, it selects only your own jobs, including services and
 sessions. An ID that is unknown or has ended is not an error; *-v* reports it.
 
+Outside a job, *--me* and your own name never select another user with the same name.
+*scancel* warns if it skips such jobs.
+
 *-s* _SIGNAL_ signals the steps of a running job instead. With *-b* it signals the batch
 shell, and with *-f* both. KILL cancels the job.
 Signalling a job whose process has not started is an error.
@@ -244,8 +264,7 @@ Signalling a job whose process has not started is an error.
 	Keep a job from starting, or let it start.
 
 *requeue*|*requeuehold* _JOB_...
-	Stop a running batch job or task and queue it again: see *gpl-sbatch*(7). A job that has
-	ended cannot be requeued.
+	Stop a running batch job or task and queue it again: see REQUEUE in *gpl-sbatch*(7).
 
 *update* JobId=_JOB_ [TimeLimit=[+|-]_TIME_] [JobName=_NAME_] [ArrayTaskThrottle=_COUNT_]
 	Change a job, as *gpl-modify*(1) does.

@@ -148,6 +148,8 @@ int unknown_command(const std::string& name) {
     if (std::ranges::count(split(words, ' '), name) > 0) near = ours;
   complain("unknown command '" + name + "'" +
            (near ? "; did you mean '" + *near + "'?" : ". Run 'gpl --help' to list the commands"));
+  if (std::ranges::count(split("sbatch srun squeue sacct scancel sinfo scontrol", ' '), name) > 0)
+    complain("to get a command named " + name + ", run 'gpl slurm install DIR'");
   return 2;
 }
 
