@@ -131,3 +131,15 @@ def test_an_exclusive_job_and_a_singleton_run_alone(home):
     ok(home, "run", "--no-stage", script(home, ["--exclusive -x lab[1-2]"], "echo $SLURM_CPUS_ON_NODE >> log"))
     ok(home, "wait", ok(home, "rerun", "--memory", "100M", "last"))
     assert log(home) == [slurm(home, "sinfo", "-h", "-n", "lab3", "-o", "%c")] * 3
+
+
+def test_a_notification_avoids_a_worker_that_the_script_excludes(home):
+    ok(home, "peers", "drain")
+    try:
+        for excluded, other in ("lab2", "lab3"), ("lab3", "lab2"):
+            (home.work / "job.sbatch").write_text(f"#SBATCH --begin=now+1hour -x {excluded}\ntrue\n")
+            job = ok(home, "submit", "--notify", "hostname", "job.sbatch")
+            ok(home, "cancel", job)
+            assert ok(home, "logs", "-f", f"notify-{job}") == other
+    finally:
+        ok(home, "peers", "resume")

@@ -63,6 +63,33 @@ def test_sbatch_reports_a_directory_that_the_job_cannot_use(lab, mode, options, 
     eventually(is_reported)
 
 
+def test_scancel_by_an_administrator_spares_a_namesake(lab):
+    _, worker, login = lab
+    theirs, ours = (shell(who, "sbatch -H --parsable --wrap true").strip() for who in (login, worker))
+    (worker.base / "passwd").write_text("member:x:5001:5001::/:/bin/sh\n")
+    try:
+        for who in "--me", "-u member", "-n wrap":
+            assert "another user named member" in shell(worker, f"scancel {who} 2>&1")
+    finally:
+        (worker.base / "passwd").write_text("")
+    assert shell(worker, f"squeue -h -o %i -j {theirs},{ours} && scancel {theirs}").split() == [theirs]
+
+
+def test_test_only_compares_all_nodes_with_the_quota(lab):
+    admin, _, login = lab
+    ok(admin, "quota", "member", "--cpus", "1")
+    for options in "-c2", "-N2", "--exclusive -w lab2":
+        eventually(lambda: b"exceeds your quota" in login.bash(f"sbatch --test-only {options} --wrap true").stderr)
+    shell(login, "sbatch --test-only -c2 --wrap true", 1)
+    shell(login, "sbatch --test-only --wrap true")
+    ok(admin, "quota", "member", "--cpus", "none")
+
+
+def test_sbatch_cancels_a_job_whose_id_it_cannot_print(lab):
+    assert "is cancelled" in shell(lab[2], "sbatch -H -J unseen --wrap true 2>&1 > /dev/full", 1)
+    assert shell(lab[2], "squeue -h -n unseen") == ""
+
+
 def test_requeuehold_of_a_task_warns_that_it_holds_the_array(lab):
     login = lab[2]
     number = shell(login, "sbatch --parsable -a 1 --wrap 'touch started; sleep 600'").strip()

@@ -54,6 +54,7 @@ def test_install_and_uninstall_leave_other_programs_alone(run):
     assert "sinfo exists and is not a link to gpl" in refused(run, "slurm", "install", ".", code=1)
     assert os.listdir(run.work) == ["sinfo"]
     assert "install DIR" in refused(run, "slurm", "install", code=2)
+    assert "gpl slurm install" in refused(run, "squeue", code=2)
 
 
 def test_the_links_survive_an_upgrade_into_another_directory(run):
@@ -101,6 +102,27 @@ def test_options_override_variables_which_override_directives(user):
     numbers = shell(user, "sbatch job; export SBATCH_JOB_NAME=variable; sbatch job; sbatch -J option job").split()
     assert [(job(user, n)["name"], job(user, n)["state"]) for n in numbers] == \
         [("directive", "held"), ("variable", "held"), ("option", "held")]
+
+
+def test_an_option_overrides_a_directive_that_sets_the_same_amount(user):
+    for directives, options, expected in [
+            ("--gres=gpu:1", "--gpus=2", "gres:gpu:2 1 0"), ("-G4", "--gres=gpu:1", "gres:gpu:1 1 0"),
+            ("-G1 --cpus-per-gpu=8", "-c2", "gres:gpu:1 2 0"), ("-G1 -c8", "--cpus-per-gpu=2", "gres:gpu:1 2 0"),
+            ("-n2 --gpus-per-task=1", "--ntasks-per-gpu=2", "gres:gpu:1 2 0"),
+            ("--mem=8G", "--mem-per-cpu=1G", "N/A 1 1G")]:
+        write_program(user.work / "job", f"#SBATCH -H --parsable {directives}\ntrue")
+        assert shell(user, f"squeue -h -o '%b %C %m' -j $(sbatch --allow-pending {options} job)").strip() == expected
+    assert "GPU options disagree" in shell(user, "sbatch -H --allow-pending -G2 --gres=gpu:1 --wrap true 2>&1")
+
+
+def test_directives_that_an_older_srun_would_ignore_need_level_4(gpl):
+    with machines(gpl, 1) as (old,):
+        old.write_config("max_feature_level = 3\n")
+        old.work_on()
+        for directive in "--ntasks-per-gpu=2", "--overcommit":
+            write_program(old.work / "job", f"#SBATCH {directive}\ncat")
+            assert "feature level 4" in refused(old, "submit", "--allow-pending", "job", code=125)
+        assert ok(old, "run", "--local", "--stdin", "job", input=b"text") == "text"
 
 
 def test_wait_returns_the_highest_exit_code_and_1_for_a_signal(user):
