@@ -1772,12 +1772,13 @@ sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4)
 	worker chooses one. With _is fixed_, the job starts only with _number_.
 
 *batch script* (directory, output, error, appends, tasks, cpus per task, gpus per task,
-is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared directory@4)
+is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared directory@4,
+has newer steps@4)
 	The settings of a Slurm script; see *gpl-sbatch*(7). The script is the file
 	_.gpl/script_ in the job's tree, and _command_ holds its name and arguments.
 	_Requeue_ is unsupported, allowed or refused. _Shared directory_ is the identity that
-	the job's directory must have on its worker. The _input_ /dev/stdin is the default
-	input. Clients send it with directives that need the *srun* of level 4.
+	the job's directory must have on its worker. _Has newer steps_ marks
+	directives that need the *srun* of level 4.
 
 *host selection* (excluded..., allowed...)
 	The names in a script's *--exclude* and *--nodelist*.

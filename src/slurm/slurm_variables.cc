@@ -40,7 +40,7 @@ std::vector<EnvironmentVariable> slurm_variables(const JobDescription& job, cons
   if (needs.memory_bytes)
     variables.push_back({"SLURM_MEM_PER_NODE", std::to_string(*needs.memory_bytes >> 20U)});
   if (batch != nullptr && *batch->is_in_place) variables.push_back({in_place_variable, "1"});
-  if (batch != nullptr && !batch->input->empty() && *batch->input != "/dev/stdin")
+  if (batch != nullptr && !batch->input->empty())
     variables.push_back({input_variable, *batch->input});
   return variables;
 }

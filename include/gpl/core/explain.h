@@ -65,6 +65,7 @@ struct Explanation {
   Hint<3, std::uint64_t> started_tasks = {};  ///< tasks of a waiting array that are assigned
   Hint<3, JobReason> reason = {};             ///< why a submitted job waits
   /// A nested call that can never start, and that its caller should cancel to end the deadlock.
+  /// Without a job: the requirement alone exceeds the caller's quota.
   Hint<4, bool> is_deadlocked = {};
 };
 

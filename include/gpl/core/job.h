@@ -97,6 +97,8 @@ struct BatchScript {
   /// Identifies JobSpec::folder on the submitter's machine. A machine on which that path is another
   /// directory refuses the job. See probe/directory_identity.h.
   Since<4, std::string> shared_directory = {};
+  /// Its variables stand for directives that the srun of gpl 0.2.0 would ignore.
+  Since<4, bool> has_newer_steps = {};
   friend bool operator==(const BatchScript&, const BatchScript&) = default;
 };
 

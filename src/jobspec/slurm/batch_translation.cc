@@ -378,10 +378,8 @@ class BatchTranslation {
         base);
     if (const auto input = text_of("input"))
       batch.input = *input == "none" ? "" : path_in_job(expand_home(*input), base);
-    // The srun of gpl 0.2.0 ignores these variables. Naming the default input requires level 4.
-    if (batch.input->empty() &&
-        (variables_.contains("SLURM_OVERCOMMIT") || variables_.contains("SLURM_NTASKS_PER_GPU")))
-      batch.input = std::string("/dev/stdin");
+    batch.has_newer_steps =
+        variables_.contains("SLURM_OVERCOMMIT") || variables_.contains("SLURM_NTASKS_PER_GPU");
     if (const auto error = text_of("error")) batch.error = path_in_job(expand_home(*error), base);
     if (is_array && !flags_.has("no-stage")) {
       if (batch.error == batch.output) batch.error.clear();

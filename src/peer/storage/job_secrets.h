@@ -31,7 +31,7 @@ class JobSecrets {
  public:
   /// `own`: this peer's static pair.
   JobSecrets(std::string state_folder, auth::KeyPair own)
-      : folder_(std::move(state_folder) + "/secrets"), own_(own) {}
+      : folder_(std::move(state_folder) + "/secrets"), own_(std::move(own)) {}
 
   /// On disk, synced, before it returns, so not for the loop; nothing is kept when there are none.
   /// Code::io.
