@@ -172,16 +172,15 @@ std::vector<std::size_t> sorted_rows(
   return order;
 }
 
-std::string format_timestamp(Instant at, const char* format) {
+std::string format_timestamp(Instant at, bool is_in_words) {
   const std::time_t time = at.since_epoch_ms / 1000;
   std::tm parts{};
   std::array<char, 64> text{};
   if (::localtime_r(&time, &parts) == nullptr) return "Unknown";
-  return {text.data(), std::strftime(text.data(), text.size(), format, &parts)};
+  return {text.data(), std::strftime(text.data(), text.size(),
+                                     is_in_words ? "%a %b %d %T %Y" : "%FT%T", &parts)};
 }
 
-std::string long_listing_date() {
-  return format_timestamp(posix::wall_clock(), "%a %b %d %T %Y\n");
-}
+std::string long_listing_date() { return format_timestamp(posix::wall_clock(), true) + "\n"; }
 
 }  // namespace gpl::slurm_commands

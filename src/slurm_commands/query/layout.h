@@ -73,7 +73,7 @@ std::vector<std::size_t> sorted_rows(
     const std::function<std::string(std::size_t row, std::size_t field)>& value_of);
 
 /// In local time. The default is the form of Slurm's fields.
-std::string format_timestamp(Instant at, const char* format = "%FT%T");
+std::string format_timestamp(Instant at, bool is_in_words = false);
 /// The line that precedes the header with --long.
 std::string long_listing_date();
 
