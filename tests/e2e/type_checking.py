@@ -8,7 +8,7 @@ from test_docs import CODE_BLOCK, PAGES
 HERE_DOCUMENT = re.compile(r"\.py <<'EOF'\n(.*?)^EOF$", re.MULTILINE | re.DOTALL)
 MYPY = ["-m", "mypy", "--config-file=", "--cache-dir=/dev/null", "--check-untyped-defs", "."]
 # The examples import these, but their types are not under test, and are slow to load.
-LIBRARIES = ["numpy", "optuna", "torch"]
+LIBRARIES = ["dask_jobqueue", "distributed", "numpy", "optuna", "parsl", "submitit", "torch"]
 
 
 def examples():
