@@ -148,5 +148,6 @@ def test_declared_files_outlive_their_worker_and_the_others_are_named(nodes):
     assert done.returncode == 1
     assert f"tasks 1-3 of job {undeclared} are lost with {worker.name}".encode() in done.stderr
     assert [third.job(job)["file_copies"] for job in (single, undeclared)] == [1, 0]
-    assert third.job(declared)["kept_files"] == 4
+    await_copies(third, declared, 2)  # The repaired copy must not count again.
+    eventually(lambda: third.job(declared)["kept_files"] == 4, 20)
     assert third.job(declared)["where"] == [worker.name]

@@ -67,7 +67,7 @@ struct StoreScene : FileParts {
     REQUIRE(results->restore().ok());
   }
   std::uint64_t kept(JobId of = job) const {
-    return results->usage(of, [](PeerId) { return false; }).files;
+    return results->usage(of, [](const auto&) { return false; }).files;
   }
   bool has_file(std::uint64_t number, const std::string& path) const {
     return exists(in_attempt(number, "files/" + path));

@@ -214,10 +214,11 @@ std::set<Fence> ResultStore::with_newest_files(JobId job, TaskId task) const {
   return attempts;
 }
 
-ResultUsage ResultStore::usage(JobId job, const std::function<bool(PeerId)>& counts_copy) const {
+ResultUsage ResultStore::usage(
+    JobId job, const std::function<bool(const AttemptResults&)>& counts_copy) const {
   ResultUsage usage;
   for (const AttemptResults* results : of_job(job)) {
-    if (results->is_copy() && !counts_copy(results->worker)) continue;
+    if (results->is_copy() && !counts_copy(*results)) continue;
     for (std::size_t file = 0; file < results->files.size(); ++file) {
       if (!is_kept_file(*results, file)) continue;
       ++usage.files;

@@ -64,8 +64,8 @@ class ResultStore {
   const AttemptResults* newest_with(JobId job, TaskId task, const std::string& path) const;
   /// This peer's attempts of the task that have a file which no later one of them has replaced.
   std::set<Fence> with_newest_files(JobId job, TaskId task) const;
-  /// A second copy counts only if `counts_copy` accepts its worker.
-  ResultUsage usage(JobId job, const std::function<bool(PeerId)>& counts_copy) const;
+  /// A second copy counts only if `counts_copy` accepts it.
+  ResultUsage usage(JobId job, const std::function<bool(const AttemptResults&)>& counts_copy) const;
   bool has_job(JobId job) const { return jobs_.contains(job); }
   /// Whether a file is stored that `--out` has not delivered.
   bool has_kept(JobId job) const;

@@ -69,12 +69,28 @@ std::uint64_t left_out_bytes(const StatusContext& context, const Fence& fence) {
   return skipped.value().of[0].size() + skipped.value().of[1].size();
 }
 
-/// What the state does not say of a job: this peer knows. A second copy counts in place of its
-/// original while the worker is not connected.
+/// While a worker is not connected, the first connected holder of a copy counts its files.
+bool counts_for_original(const StatusContext& context, JobId job, const AttemptResults& copy) {
+  if (context.mesh.is_up(copy.worker)) return false;
+  const ClusterState* state = context.replicated.known_state();
+  if (state == nullptr || state->find_job(job) == nullptr) return true;
+  const TaskId task = copy.attempt.task;
+  for (const StoredTasks& row : state->stored_files(job, TaskRange{task, task})) {
+    if (row.worker != copy.worker) continue;
+    for (const CopyKind kind : {CopyKind::all_files, CopyKind::files})
+      for (const PeerId holder : copies_of(row, kind)) {
+        if (holder == context.local.identity.peer) return true;
+        if (context.mesh.is_up(holder)) return false;
+      }
+  }
+  return true;
+}
+
+/// What the state does not say of a job: this peer knows.
 wire::JobNotes notes_here(const StatusContext& context, JobId job, bool details) {
   wire::JobNotes notes;
-  const ResultUsage usage =
-      context.results.usage(job, [&](PeerId worker) { return !context.mesh.is_up(worker); });
+  const ResultUsage usage = context.results.usage(
+      job, [&](const AttemptResults& copy) { return counts_for_original(context, job, copy); });
   notes.kept_files = usage.files;
   notes.kept_bytes = usage.bytes;
   notes.stores_files = context.results.has_job(job);
