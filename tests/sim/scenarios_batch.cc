@@ -56,8 +56,10 @@ Played requeue_deferred_jobs(Trace::Mode trace) {
   stage.wait("a job is assigned", secs(20000), [&] { return state().next_attempt().value > 1; });
   stage.expect(stage.machine(leader).clock().wall() >= begin, "no job begins early");
   for (int round = 0; round < 300 && !stage.failure(); ++round) {
-    stage.run(millis(300));
-    propose(command::Requeue{JobId{dice.between(1, job_count)}, {}, false, {}});
+    stage.run(millis(30));
+    for (std::uint64_t job = 1; job <= job_count; ++job)
+      if (dice.one_in(state().placed_of(JobId{job}).empty() ? job_count : 4))
+        propose(command::Requeue{JobId{job}, {}, false, {}});
   }
   stage.wait("all jobs end", secs(7200), [&] { return state().ends().size() == job_count; });
   std::uint32_t restarts = 0;
