@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(gpl VERSION 0.3.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU layer in one binary")
+project(gpl VERSION 0.4.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU layer in one binary")
 
 include(GNUInstallDirs)
 include(cmake/toolchain.cmake)

@@ -21,8 +21,8 @@ using FeatureLevel = std::uint32_t;
 /// gpl 0.1.0.
 inline constexpr FeatureLevel first_feature_level = 1;
 /// The highest level that this release supports. No cluster runs at level 2, which gpl 0.1.0
-/// assigns to its placeholder for services. Level 3 is gpl 0.2.0, and level 4 is gpl 0.3.0.
-inline constexpr FeatureLevel newest_feature_level = 4;
+/// assigns to its placeholder for services. Levels 3, 4 and 5 are gpl 0.2.0, 0.3.0 and 0.4.0.
+inline constexpr FeatureLevel newest_feature_level = 5;
 
 /// A struct member that was added at `level`. Use it through `Since` or `Hint`. At its default
 /// value, `T{}`, it is not encoded and does not change the state's digest.
