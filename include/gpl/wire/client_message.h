@@ -559,6 +559,9 @@ struct ClusterStatus {
   Hint<4, std::uint64_t> single_copies = {};  ///< items that should have two holders and have one
   Hint<4, bool> cannot_recover = {};  ///< the client may not run `gpl peers recover` on this peer
   Hint<4, HistoryLimits> history = {};
+  /// The peer has reached no leader since it started, so any job or peer may be missing here.
+  Hint<5, bool> is_incomplete = {};
+  Hint<5, bool> was_restored = {};  ///< lately, from a backup; only for administrators
 };
 struct Explained {
   Explanation explanation;
