@@ -341,6 +341,9 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.source = here;
   request.cache_folder = folders.state + "/stat-cache";
   request.follows_links = asked.options.has("follow-links");
+  request.typed_outputs = asked.options.all("out");
+  for (const OptionOrigin& each : asked.origins)
+    if (each.is_default && each.option == "out") std::erase(request.typed_outputs, each.value);
   if (!asked.options.has("no-git")) request.git_folder = folders.state + "/git";
   return request;
 }

@@ -316,6 +316,7 @@ int run(Call& call) {
         "this command has no terminal and its standard input is empty. For an interactive session, "
         "use 'gpl run -t'");
   client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
+  attachment.typed_outputs = request.value().typed_outputs;
   if (const auto rows = asked.attachments.find(attempt::grid_path); rows != asked.attachments.end())
     if (Status loaded = client::decode_grid_rows(rows->second, *attachment.targets.grid);
         !loaded.ok())

@@ -30,8 +30,9 @@ struct Attachment {
   Instant taken_at;                         ///< its files, from `target_folder`
   std::function<void(JobId)> on_submitted;  ///< may be empty
   bool follows_links = false;
-  bool cancels_on_interrupt = false;  ///< instead of passing SIGINT and SIGTERM to the job
-  bool is_own = true;                 ///< this user chose its --out patterns
+  bool cancels_on_interrupt = false;       ///< instead of passing SIGINT and SIGTERM to the job
+  bool is_own = true;                      ///< this user chose its --out patterns
+  std::vector<std::string> typed_outputs;  ///< see SubmissionRequest
 
   /// Else nobody follows what it writes: only its end is waited for.
   bool takes_output() const { return !shows_progress || !targets.task_folder.empty(); }

@@ -51,7 +51,8 @@ struct SubmissionRequest {
   std::optional<net::PeerAddress> forward;  ///< the local address of --forward
   /// The command line up to its --, without --environment. Empty if it cannot be repeated that way.
   std::vector<std::string> invocation;
-  bool follows_links = false;  ///< when a local run delivers its --out files
+  bool follows_links = false;              ///< when a local run delivers its --out files
+  std::vector<std::string> typed_outputs;  ///< the --out patterns that are not defaults
   /// For each dependency on job 0, in order: a name, a glob of names, or "last".
   std::vector<std::string> after_names;
   /// A rerun with the original files: only `data`, `attachments` and `python` are uploaded.

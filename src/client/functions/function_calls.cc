@@ -406,6 +406,8 @@ Result<bool> FunctionCalls::go_on() {
     attachment.spec = request_.job.spec;
     attachment.target_folder = request_.source;
     attachment.taken_at = taken_at_;
+    attachment.follows_links = request_.follows_links;
+    attachment.typed_outputs = request_.typed_outputs;
     if (!settle_files(*session_, report, attachment, nullptr, voice_).complete)
       note_failed_download();
   }
