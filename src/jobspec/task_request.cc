@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/out_of_memory.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/user_files.h"
@@ -107,7 +108,7 @@ void pass_array_step(std::string_view range, JobSpec& spec) {
 Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
   pass_array_step(options.last("array"), asked.job.spec);
   if (options.has("grid") || options.has("grid-file"))
-    return read_grid_tasks(options, asked, faulty);
+    return unless_out_of_memory([&] { return read_grid_tasks(options, asked, faulty); });
   if (options.has("each-line")) return read_line_tasks(options, asked, faulty);
   if (!options.has("array")) return success();
   faulty = "array";
