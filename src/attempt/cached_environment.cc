@@ -18,6 +18,7 @@
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/job_files.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/write_errors.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/toml_table.h"
 
@@ -184,6 +185,8 @@ Status CachedEnvironment::seal(int directory) const {
     if (!at->is_symlink(error) && at->is_directory(error)) ::chmod(at->path().c_str(), 0555);
   ::chmod(root_.c_str(), 0555);
   if (!posix::sync_file_system(directory)) return posix::io_error("cannot sync " + directory_);
+  if (Status written = posix::check_written(directory, ".", posix::SyncDepth::tree); !written.ok())
+    return written;
   return posix::replace_file_at(directory, built_marker,
                                 std::filesystem::canonical(root_ + "/bin/python", error).string(),
                                 posix::Durability::synced);

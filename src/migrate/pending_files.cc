@@ -13,6 +13,7 @@
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/write_errors.h"
 
 namespace gpl::migrate {
 
@@ -65,6 +66,9 @@ Status sync_file_systems(const std::vector<std::string>& directories) {
     if (::fstat(opened.value().get(), &status) != 0 ||
         (synced.insert(status.st_dev).second && !posix::sync_file_system(opened.value().get())))
       return posix::io_error("cannot sync " + directory);
+    if (Status written = posix::check_written(AT_FDCWD, directory + "/.", posix::SyncDepth::tree);
+        !written.ok())
+      return written;
   }
   return success();
 }

@@ -23,9 +23,11 @@ class SyncBatch {
 
  private:
   bool is_large() const;
+  bool needs_paths() const;
+  Status sync_together() const;
 
   std::set<std::string> roots_;
-  std::set<std::string> files_;  ///< this and the next stop growing once the batch is large
+  std::set<std::string> files_;  ///< this and the next grow only while `needs_paths`
   std::set<std::string> directories_;
 };
 

@@ -12,6 +12,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/write_errors.h"
 
 namespace gpl::artifact {
 namespace {
@@ -44,21 +45,33 @@ Status sync_file_systems(const std::set<std::string>& roots) {
 
 bool SyncBatch::is_large() const { return files_.size() + directories_.size() > max_single_syncs; }
 
+bool SyncBatch::needs_paths() const {
+  return !is_large() || !posix::file_system_sync_reports_errors();
+}
+
+Status SyncBatch::sync_together() const {
+  Status synced = sync_file_systems(roots_);
+  for (const auto* paths : {&files_, &directories_})
+    for (const std::string& path : *paths)
+      if (synced.ok()) synced = posix::check_written(AT_FDCWD, path, posix::SyncDepth::path);
+  return synced;
+}
+
 void SyncBatch::add_file(const std::string& root, const std::string& path) {
   add_name(root, path);
-  if (!is_large()) files_.insert(root + "/" + path);
+  if (needs_paths()) files_.insert(root + "/" + path);
 }
 
 void SyncBatch::add_name(const std::string& root, const std::string& path) {
   roots_.insert(root);
   directories_.insert(root);
-  for (std::size_t end = path.find('/'); end != std::string::npos && !is_large();
+  for (std::size_t end = path.find('/'); end != std::string::npos && needs_paths();
        end = path.find('/', end + 1))
     directories_.insert(root + "/" + path.substr(0, end));
 }
 
 Status SyncBatch::sync() const {
-  if (is_large()) return sync_file_systems(roots_);
+  if (is_large()) return sync_together();
   std::vector<std::pair<const std::string*, posix::Fd>> opened;
   for (const auto* paths : {&files_, &directories_}) {
     const int flags = paths == &files_ ? O_NOFOLLOW | O_NONBLOCK : O_DIRECTORY;
@@ -66,7 +79,7 @@ Status SyncBatch::sync() const {
       posix::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | flags));
       if (!file.valid() && (errno == ENOENT || errno == ELOOP)) continue;
       // A file without read permission can be synced only with its file system.
-      if (!file.valid()) return sync_file_systems(roots_);
+      if (!file.valid()) return sync_together();
       if (paths == &files_) posix::start_writeback(file.get());
       opened.emplace_back(&path, std::move(file));
     }

@@ -22,8 +22,10 @@ void BackgroundSync::step(bool is_needed) {
     syncing_.clear();
   }
   if (is_busy() || !(has_new_markers || (is_needed && !waiting_.empty()))) return;
-  process_.request({SyncRequest::Kind::file_system, {}});
   syncing_ = std::exchange(waiting_, {});
+  SyncRequest request{SyncRequest::Kind::file_system, {}};
+  for (const Fence& attempt : syncing_) request.paths.push_back(AttemptFolder::name_of(attempt));
+  process_.request(request);
 }
 
 bool BackgroundSync::create_markers() const {

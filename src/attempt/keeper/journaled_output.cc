@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "gpl/attempt/attempt_folder.h"
 #include "gpl/core/bytes.h"
 #include "gpl/posix/file.h"
 
@@ -76,7 +77,11 @@ void JournaledOutput::step() {
     return;
   for (const auto& [attempt, packed] : journal_.outputs())
     if (!unrestored_.contains(attempt)) syncing_.push_back(attempt);
-  if (!syncing_.empty()) process_.request({SyncRequest::Kind::file_system, {}});
+  SyncRequest request{SyncRequest::Kind::file_system, {}};
+  for (const Fence& attempt : syncing_)
+    for (const char* name : packed_files)
+      request.paths.push_back(AttemptFolder::name_of(attempt) + "/" + name);
+  if (!syncing_.empty()) process_.request(request);
 }
 
 }  // namespace gpl::attempt

@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
@@ -15,6 +16,7 @@
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/packet_socket.h"
 #include "gpl/posix/spawn.h"
+#include "gpl/posix/write_errors.h"
 
 namespace gpl::attempt {
 namespace {
@@ -93,11 +95,16 @@ SyncResult perform_sync(int attempts, const SyncRequest& request) {
     case SyncRequest::Kind::attempts:
       return sync_attempts(attempts, request.paths);
     case SyncRequest::Kind::file_system:
+      // syncfs reports only the errors since its descriptor was opened, so this uses the keeper's.
+      if (!posix::sync_file_system(attempts)) return {posix::io_error("cannot sync attempts")};
+      break;
+    case SyncRequest::Kind::more_trees:
       break;
   }
-  // syncfs reports only the errors since its descriptor was opened, so this uses the keeper's.
-  return {posix::sync_file_system(attempts) ? success()
-                                            : Status(posix::io_error("cannot sync attempts"))};
+  Status written = posix::check_written(attempts, ".", posix::SyncDepth::path);
+  for (const std::string& path : request.paths)
+    if (written.ok()) written = posix::check_written(attempts, path, posix::SyncDepth::tree);
+  return {written};
 }
 
 SyncProcess::~SyncProcess() {
@@ -129,8 +136,20 @@ Status SyncProcess::start() {
 
 void SyncProcess::request(const SyncRequest& request) {
   is_busy_ = true;
-  std::string packet(1, static_cast<char>(request.kind));
-  for (const std::string& path : request.paths) packet.append(1, '\0').append(path);
+  unsent_ = request.paths;
+  if (request.kind == SyncRequest::Kind::file_system && posix::file_system_sync_reports_errors())
+    unsent_.clear();
+  send_part(request.kind);
+}
+
+void SyncProcess::send_part(SyncRequest::Kind kind) {
+  const bool splits =
+      kind == SyncRequest::Kind::file_system || kind == SyncRequest::Kind::more_trees;
+  const std::size_t left =
+      splits ? unsent_.size() - std::min(unsent_.size(), SyncRequest::max_paths) : 0;
+  std::string packet(1, static_cast<char>(kind));
+  for (std::size_t i = left; i < unsent_.size(); ++i) packet.append(1, '\0').append(unsent_[i]);
+  unsent_.resize(left);
   const auto send = [&] { return posix::send_packet(socket_.get(), packet, posix::Blocking::no); };
   if (socket_.valid() && send()) return;
   Status sent = start();
@@ -149,6 +168,8 @@ void SyncProcess::receive() {
     // It may have consumed the kernel's report of a write error, so a second sync proves nothing.
     return finish({Error{Code::io, "the process that syncs attempt outcomes was killed"}});
   }
+  if (buffer[0] == sync_succeeded && !unsent_.empty())
+    return send_part(SyncRequest::Kind::more_trees);
   std::string message(buffer.data() + 1, packet.size - 1);
   finish(buffer[0] == sync_succeeded ? SyncResult{success(), std::move(message)}
                                      : SyncResult{Error{Code::io, std::move(message)}});

@@ -18,7 +18,11 @@ struct SyncRequest {
     /// The streams and the record of an interrupted save in each attempt directory, and the names
     /// that lead to them.
     attempts = 'a',
+    /// The whole file system. Any number of paths name the trees whose write errors must be
+    /// noticed.
     file_system = 's',
+    /// The paths of such a request that did not fit into its first packet.
+    more_trees = 't',
   };
   Kind kind = Kind::data;
   std::vector<std::string> paths;  ///< relative to STATE/attempts
@@ -53,6 +57,7 @@ class SyncProcess {
   bool is_busy() const { return is_busy_; }
 
  private:
+  void send_part(SyncRequest::Kind kind);
   void receive();
   void finish(SyncResult result);
 
@@ -62,6 +67,7 @@ class SyncProcess {
   posix::Fd socket_;
   posix::Watch watch_;
   posix::Timer failure_;
+  std::vector<std::string> unsent_;
   bool is_busy_ = false;
   std::optional<SyncResult> result_;
 };

@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <cstdio>
 
+#include "gpl/posix/write_errors.h"
 #include "posix/portable/preallocate.h"
 
 namespace gpl::posix {
@@ -36,6 +37,8 @@ bool sync_file_system(int directory) {
   if (error > 0) errno = error;
   return error == 0;
 }
+
+bool file_system_sync_reports_errors() { return true; }
 
 // fcntl(2): a hole must be aligned to the file system's blocks.
 bool punch_hole(int file, std::uint64_t offset, std::uint64_t size_bytes) {

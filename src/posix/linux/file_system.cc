@@ -17,7 +17,9 @@
 #include <cstdio>
 #include <string_view>
 
+#include "gpl/posix/write_errors.h"
 #include "posix/directory_entries.h"
+#include "posix/linux/kernel_version.h"
 
 namespace gpl::posix {
 namespace {
@@ -69,6 +71,11 @@ bool sync_data(int file) {
 bool sync_file_system(int directory) {
   SyncRule::check();
   return ::syncfs(directory) == 0;
+}
+
+bool file_system_sync_reports_errors() {
+  static const bool reports = is_kernel_at_least(5, 8);
+  return reports;
 }
 
 void start_writeback(int file, std::uint64_t offset, std::uint64_t size_bytes) {

@@ -9,7 +9,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <sys/utsname.h>
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -20,6 +19,7 @@
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/privileges.h"
+#include "posix/linux/kernel_version.h"
 
 namespace gpl::posix {
 namespace {
@@ -130,13 +130,7 @@ std::optional<std::uint64_t> socket_inode_at(const std::string& path) {
 }
 
 /// Earlier kernels report user 0 for a socket that its program has closed.
-bool keeps_owner_after_close() {
-  utsname system{};
-  if (::uname(&system) != 0) return false;
-  const std::vector<std::string_view> parts = split(system.release, '.');
-  return parts.size() >= 2 && std::pair(number_in<int>(parts[0]).value_or(0),
-                                        number_in<int>(parts[1]).value_or(0)) >= std::pair(6, 17);
-}
+bool keeps_owner_after_close() { return is_kernel_at_least(6, 17); }
 
 /// A closed socket keeps its owner until its FIN is acknowledged, which Linux delays by 40 ms.
 bool names_owner(const inet_diag_msg& row, bool counts_closed) {

@@ -9,6 +9,7 @@
 
 #include "gpl/core/text.h"
 #include "gpl/posix/random.h"
+#include "gpl/posix/write_errors.h"
 #include "posix/portable/preallocate.h"
 
 namespace gpl::posix {
@@ -31,6 +32,8 @@ bool sync_file_system(int directory) {
   ::sync();
   return sync_file(directory);
 }
+
+bool file_system_sync_reports_errors() { return false; }
 
 bool punch_hole(int, std::uint64_t, std::uint64_t) {
   errno = ENOTSUP;

@@ -1,0 +1,50 @@
+"""Before Linux 5.8, only fsync reports that a file could not be written."""
+import subprocess
+
+import pytest
+from capabilities import needs
+from conftest import Peer, eventually
+from gates import Gate
+from members import ok
+from released_state import unpack
+
+pytestmark = [pytest.mark.keeps_files, needs("ptrace")]
+OLD_KERNEL = ["setarch", "--uname-2.6"]
+
+
+def failing(run, path):
+    return ["strace", "-f", "-o", run.base / "trace", "-P", path, "-e", "trace=fsync", "-e", "inject=fsync:error=EIO"]
+
+
+def test_a_download_of_many_files_fails(run):
+    ok(run, "run", "--", "sh", "-c", "echo 1 | tee $(seq 100)")
+    done = run.command(*OLD_KERNEL, *failing(run, run.work / "99"), run.gpl, "get", "last")
+    assert done.returncode == 1 and b"Input/output error" in done.stderr
+
+
+def test_a_migration_fails(run):
+    path = next(unpack(run, "78f5371").glob("attempts/*/stdout"))
+    done = run.command(*OLD_KERNEL, *failing(run, path), run.gpl, "worker", "--log", run.work)
+    assert b"Input/output error" in done.stderr
+
+
+@needs("ptrace_attach")
+@pytest.mark.parametrize("damaged", ["model", "other"])
+def test_the_keeper_marks_only_written_files_as_synced(run, damaged):
+    peer, gate = Peer(run).start(before=OLD_KERNEL), Gate(run)
+    try:
+        ok(run, "submit", "--", "sh", "-c", f"echo 1 > model; {gate.wait}")
+        [model] = eventually(lambda: list(peer.state().glob("attempts/*/work/model")))
+        keeper = peer.keeper()
+        peer.stop()
+        command = [*failing(run, model.with_name(damaged)), f"-p{keeper}"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE) as tracer:
+            try:
+                assert b"attached" in tracer.stderr.readline()
+                gate.open()
+                tracer.wait(timeout=60)
+            finally:
+                tracer.kill()
+        assert model.parent.with_name("synced").exists() == (damaged == "other")
+    finally:
+        peer.end()
