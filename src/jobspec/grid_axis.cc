@@ -151,12 +151,35 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
   const std::string prefix = (path == "-" ? "standard input" : printable(path)) + ": ";
   Result<std::string> text = read_text_file(path, max_file_bytes);
   if (!text.ok()) return text.error();
-  Result<views::Table> table = views::read_table(std::move(text).value(), {.flattens = false});
+  GridAxis axis;
+  std::string problem;
+  std::vector<std::size_t> with_empty;
+  std::vector<std::size_t> with_other_encoding;
+  const std::size_t max_values = text.value().size();
+  const auto add_row = [&](const views::Table& whole, views::TableRecord& record) {
+    if (!problem.empty()) return;
+    problem = problem_of_row(record, whole.columns);
+    if (!problem.empty()) {
+      problem.insert(0, format_line_numbers({record.line}) + " ");
+      return;
+    }
+    if (std::ranges::any_of(record.fields, [](const views::TableField& field) {
+          return field.is_null && field.text.empty();
+        }))
+      with_empty.push_back(record.line);
+    if (std::ranges::any_of(record.fields, has_invalid_utf8, &views::TableField::text))
+      with_other_encoding.push_back(record.line);
+    axis.values.reserve(std::min(whole.record_count * whole.columns.size(), max_values));
+    for (views::TableField& field : record.fields) axis.values.push_back(std::move(field.text));
+  };
+  const Result<views::Table> table = views::read_table(
+      std::move(text).value(),
+      {.flattens = false, .max_columns = Grid::max_parameters, .max_records = most_tasks}, add_row);
   if (!table.ok()) return Error{Code::invalid, prefix + table.error().message};
-  if (table.value().records.empty())
+  if (table.value().record_count == 0)
     return Error{Code::invalid,
                  prefix + "there are no rows of values, so there are no tasks to run"};
-  GridAxis axis{table.value().columns};
+  axis.names = table.value().columns;
   const auto is_used = [&](const std::string& name) {
     return !name.empty() && !is_digit(name[0]) && has_placeholder(command, name);
   };
@@ -166,22 +189,7 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
     return Error{Code::invalid,
                  prefix + "the header with " + in_quotes(*name) +
                      " does not match the rows below it. Quote values that contain the delimiter"};
-  std::vector<std::size_t> with_empty;
-  std::vector<std::size_t> with_other_encoding;
-  for (views::TableRecord& record : table.value().records) {
-    if (const std::string problem = problem_of_row(record, axis.names); !problem.empty())
-      return Error{Code::invalid, std::string(prefix)
-                                      .append(format_line_numbers({record.line}))
-                                      .append(" ")
-                                      .append(problem)};
-    if (std::ranges::any_of(record.fields, [](const views::TableField& field) {
-          return field.is_null && field.text.empty();
-        }))
-      with_empty.push_back(record.line);
-    if (std::ranges::any_of(record.fields, has_invalid_utf8, &views::TableField::text))
-      with_other_encoding.push_back(record.line);
-    for (views::TableField& field : record.fields) axis.values.push_back(std::move(field.text));
-  }
+  if (!problem.empty()) return Error{Code::invalid, prefix + problem};
   for (const std::string& note : table.value().notes) warnings.push_back(prefix + note);
   if (!with_empty.empty())
     warnings.push_back(prefix + "empty cells are passed as empty text (" +

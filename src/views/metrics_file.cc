@@ -9,6 +9,7 @@
 
 #include "gpl/artifact/extendable_file.h"
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/core/out_of_memory.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/views/table_reader.h"
@@ -25,7 +26,21 @@ constexpr std::size_t max_merged_records = 8;
 constexpr std::size_t max_sparse_records = 1000;
 constexpr std::ptrdiff_t max_metrics_notes = 3;
 
-const TableField* find_step(const Table& table, const TableRecord& record) {
+using MetricTexts = std::map<std::size_t, std::string>;  ///< by column
+
+/// The parts of a table that a request needs.
+struct MetricsTable : Table {
+  std::vector<TableRecord> records;  ///< the first one, and the last ones
+  std::vector<MetricTexts> points;
+};
+
+/// A later value replaces an earlier one. One byte beyond the limit shows that a text was cut.
+void merge_record(const TableRecord& record, MetricTexts& texts) {
+  for (const TableField& field : record.fields)
+    if (!field.is_null) texts[field.column].assign(field.text, 0, max_metric_text_bytes + 1);
+}
+
+const TableField* find_step(const MetricsTable& table, const TableRecord& record) {
   for (const TableField& field : record.fields)
     if (!field.is_null && table.columns[field.column] == "step") return &field;
   return nullptr;
@@ -33,7 +48,7 @@ const TableField* find_step(const Table& table, const TableRecord& record) {
 
 /// Loggers such as Lightning's write the training and validation metrics of one step as separate
 /// records. Returns the position of the first record of the last step. Requires a record.
-std::size_t start_of_last_step(const Table& table) {
+std::size_t start_of_last_step(const MetricsTable& table) {
   std::size_t first = table.records.size() - 1;
   const TableField* step = find_step(table, table.records.back());
   for (; step != nullptr && first > 0 && table.records.size() - first < max_merged_records;
@@ -52,7 +67,7 @@ struct EarlierValues {
 /// Lightning's CSV has rows for training, validation and testing, each with the others' cells
 /// empty. Finds values for the empty cells of the last step in the newest row of each other kind.
 /// Requires a record.
-EarlierValues find_earlier_values(const Table& table) {
+EarlierValues find_earlier_values(const MetricsTable& table) {
   const std::size_t last_step = start_of_last_step(table);
   EarlierValues found{.first_searched = last_step};
   if (find_step(table, table.records.back()) == nullptr) return found;
@@ -80,7 +95,7 @@ EarlierValues find_earlier_values(const Table& table) {
 }
 
 /// Fills the last record's empty cells, and adds a note. Requires a record.
-void add_earlier_values(Table& table) {
+void add_earlier_values(MetricsTable& table) {
   const EarlierValues earlier = find_earlier_values(table);
   if (earlier.fields.empty()) return;
   // A CSV record has a field for each column up to its last one.
@@ -91,7 +106,7 @@ void add_earlier_values(Table& table) {
 }
 
 /// Whether there are two columns, of which the first has no numbers.
-bool has_name_value_rows(const Table& table) {
+bool has_name_value_rows(const MetricsTable& table) {
   return table.columns.size() == 2 &&
          std::ranges::none_of(table.records, [](const TableRecord& record) {
            return record.fields.empty() || record.fields[0].is_null ||
@@ -100,7 +115,7 @@ bool has_name_value_rows(const Table& table) {
 }
 
 /// Whether a row such as "loss,0.25" was taken for the header.
-bool lacks_metrics_header(const Table& table) {
+bool lacks_metrics_header(const MetricsTable& table) {
   if (!has_name_value_rows(table)) return false;
   std::string value = table.columns[1];
   std::ranges::replace(value, ',', '.');
@@ -114,7 +129,7 @@ bool is_summary_label(std::string text) {
 }
 
 /// Adds notes on a title or a summary that has as many cells as a record. Requires a record.
-void note_doubtful_rows(Table& table) {
+void note_doubtful_rows(MetricsTable& table) {
   if (table.records.size() < 2) return;
   const auto is_number = [](const TableField& field) {
     return table_number(field.text).has_value();
@@ -152,19 +167,42 @@ std::string_view after_first_line_end(std::string_view text) {
 bool has_one_record_per_line(std::string_view text) {
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   if (is_utf16(text) || trimmed(text).starts_with('[')) return false;
-  return std::ranges::all_of(split_lines(through_last_line_end(text)), [](std::string_view line) {
-    line = trimmed(line);
-    return line.starts_with('{') ? line.ends_with('}') : std::ranges::count(line, '"') % 2 == 0;
-  });
+  for (text = through_last_line_end(text); !text.empty(); text = after_first_line_end(text)) {
+    const std::string_view line = trimmed(text.substr(0, text.find('\n')));
+    if (line.starts_with('{') ? !line.ends_with('}') : std::ranges::count(line, '"') % 2 != 0)
+      return false;
+  }
+  return true;
 }
 
-TableOptions metrics_table_options(const MetricsSource& source) {
-  return {.allows_cut_end = true, .is_growing = source.is_growing};
+Result<MetricsTable> read_metrics_table(std::string text, const MetricsSource& source,
+                                        std::uint32_t points) {
+  MetricsTable kept;
+  std::size_t seen = 0;
+  std::size_t tail = max_sparse_records;
+  const auto keep = [&](const Table& table, TableRecord& record) {
+    const std::size_t total = table.record_count;
+    // Only `find_earlier_values` and `has_name_value_rows` look far back.
+    if (seen == 0 && table.columns.size() > 2 && std::ranges::count(table.columns, "step") == 0)
+      tail = 1;
+    if (points > 0) {
+      // Each point merges its share of the records, so that a rarely logged metric is not skipped.
+      if (seen == total * kept.points.size() / std::min<std::size_t>(points, total))
+        kept.points.emplace_back();
+      merge_record(record, kept.points.back());
+    }
+    if (++seen == 1 || total - seen <= tail) kept.records.push_back(std::move(record));
+  };
+  Result<Table> read =
+      read_table(std::move(text), {.allows_cut_end = true, .is_growing = source.is_growing}, keep);
+  if (!read.ok()) return std::move(read).error();
+  static_cast<Table&>(kept) = std::move(read).value();
+  return kept;
 }
 
 /// Returns the distinct lines after `offset` that name one of the columns and have no number.
 Result<std::string> find_later_headers(const MetricsSource& source, std::uint64_t offset,
-                                       const Table& head) {
+                                       const MetricsTable& head) {
   constexpr std::size_t max_lines = 64;
   const auto names_a_column = [&](std::string_view line) {
     return std::ranges::any_of(
@@ -190,8 +228,9 @@ Result<std::string> find_later_headers(const MetricsSource& source, std::uint64_
 
 /// Parses the lines in evenly spaced windows, of which the first and the last are at the ends of
 /// the file. Returns nothing if they do not certainly have the header and the last step.
-std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t count,
-                                  std::uint64_t window_bytes) {
+std::optional<MetricsTable> read_windows(const MetricsSource& source, std::uint32_t points,
+                                         std::uint64_t window_bytes) {
+  const std::uint64_t count = std::max(points, 2U);
   const std::uint64_t last_offset = source.size_bytes - window_bytes;
   std::string text;
   for (std::uint64_t i = 0; i + 1 < count; ++i) {
@@ -199,7 +238,7 @@ std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t cou
     if (!bytes.ok()) return std::nullopt;
     text += through_last_line_end(i == 0 ? bytes.value() : after_first_line_end(bytes.value()));
     if (i > 0) continue;
-    const Result<Table> head = read_table(text, metrics_table_options(source));
+    const Result<MetricsTable> head = read_metrics_table(text, source, 0);
     if (!head.ok() || head.value().records.size() < 2) return std::nullopt;
     if (trimmed(text).starts_with('{') || text.starts_with("\xEF\xBB\xBF{")) continue;
     const Result<std::string> headers = find_later_headers(source, text.size(), head.value());
@@ -211,9 +250,9 @@ std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t cou
   if (!tail.ok()) return std::nullopt;
   text += after_first_line_end(tail.value());
   if (!has_one_record_per_line(text)) return std::nullopt;
-  Result<Table> read = read_table(std::move(text), metrics_table_options(source));
+  Result<MetricsTable> read = read_metrics_table(std::move(text), source, points);
   if (!read.ok() || read.value().records.empty()) return std::nullopt;
-  Table& table = read.value();
+  MetricsTable& table = read.value();
   const std::size_t first = start_of_last_step(table);
   if (first == 0 || table.records[first - 1].line <= lines_before_tail) return std::nullopt;
   if (count == 2 &&
@@ -228,32 +267,28 @@ std::optional<Table> read_windows(const MetricsSource& source, std::uint64_t cou
   return std::move(table);
 }
 
-Result<Table> read_needed_records(const MetricsSource& source, std::uint32_t points) {
+Result<MetricsTable> read_needed_records(const MetricsSource& source, std::uint32_t points) {
   const std::uint64_t count = std::max(points, 2U);
   for (std::uint64_t bytes = first_window_bytes;
        bytes <= max_window_bytes &&
        2 * count * bytes < std::min(source.size_bytes, 2 * max_whole_file_bytes);
        bytes *= 8)
-    if (std::optional<Table> table = read_windows(source, count, bytes)) return *std::move(table);
+    if (std::optional<MetricsTable> table = read_windows(source, points, bytes))
+      return *std::move(table);
   if (source.size_bytes > max_whole_file_bytes)
     return Error{Code::too_large,
                  "a file over 16 MiB must be readable UTF-8 with one valid record on each line"};
   Result<std::string> bytes = source.read(0, source.size_bytes);
   if (!bytes.ok()) return std::move(bytes).error();
-  return read_table(std::move(bytes).value(), metrics_table_options(source));
+  return read_metrics_table(std::move(bytes).value(), source, points);
 }
 
-/// Combines the records from `first` to before `end`. A later value replaces an earlier one.
-Result<wire::MetricRecord> merge_records(const Table& table, std::size_t first, std::size_t end) {
-  std::map<std::size_t, std::string_view> texts;
-  for (std::size_t i = first; i < end; ++i)
-    for (const TableField& field : table.records[i].fields)
-      if (!field.is_null) texts[field.column] = field.text;
+Result<wire::MetricRecord> make_metric_record(const Table& table, const MetricTexts& texts) {
   wire::MetricRecord record;
   record.reserve(texts.size());
   std::size_t bytes = 0;
   for (const auto& [column, text] : texts) {
-    record.push_back({table.columns[column], std::string(text.substr(0, max_metric_text_bytes))});
+    record.push_back({table.columns[column], text.substr(0, max_metric_text_bytes)});
     if (text.size() > max_metric_text_bytes) record.back().text += "...";
     bytes += record.back().name.size() + record.back().text.size();
   }
@@ -275,9 +310,10 @@ wire::TaskMetrics unreadable_metrics(const MetricsSource& source, const std::str
 }  // namespace
 
 wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points) {
-  Result<Table> read = read_needed_records(source, points);
+  Result<MetricsTable> read =
+      unless_out_of_memory([&] { return read_needed_records(source, points); });
   if (!read.ok()) return unreadable_metrics(source, read.error().message);
-  Table& table = read.value();
+  MetricsTable& table = read.value();
   if (lacks_metrics_header(table))
     return unreadable_metrics(source,
                               "it has name,value rows and no header. Write the names in one row "
@@ -285,6 +321,9 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
   if (points == 0 && !table.records.empty()) {
     add_earlier_values(table);
     note_doubtful_rows(table);
+    MetricTexts& last = table.points.emplace_back();
+    for (std::size_t i = start_of_last_step(table); i < table.records.size(); ++i)
+      merge_record(table.records[i], last);
   }
   wire::TaskMetrics metrics{.path = source.path};
   if (!table.records.empty() && ends_inside_number(source))
@@ -293,13 +332,8 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
   if (shown > 0)
     metrics.note =
         source.path + ": " + joined({table.notes.end() - shown, table.notes.end()}, "; ");
-  const std::size_t total = table.records.size();
-  const std::size_t count = std::min<std::size_t>(std::max(points, 1U), total);
-  for (std::size_t i = 0; i < count; ++i) {
-    // Each point merges its share of the records, so that a rarely logged metric is not skipped.
-    Result<wire::MetricRecord> record =
-        merge_records(table, points == 0 ? start_of_last_step(table) : total * i / count,
-                      total * (i + 1) / count);
+  for (const MetricTexts& texts : table.points) {
+    Result<wire::MetricRecord> record = make_metric_record(table, texts);
     if (!record.ok()) return unreadable_metrics(source, record.error().message);
     if (points > 0)
       std::erase_if(record.value(),

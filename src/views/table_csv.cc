@@ -164,79 +164,77 @@ CsvLayout detect_csv_layout(std::string_view text) {
   return best;
 }
 
-/// Beside decimal commas, "10.000" may mean ten thousand.
-void note_thousands_separators(Table& table) {
-  std::set<std::size_t> noted;
-  for (const TableRecord& record : table.records)
-    for (const auto& [column, text, is_null] : record.fields)
-      if (text.size() > 4 && text[text.size() - 4] == '.' && !text.starts_with('0') &&
-          text.find_first_not_of("-0123456789.") == std::string::npos &&
-          noted.insert(column).second)
-        table.notes.push_back("column " + in_quotes(table.columns[column]) +
-                              " may have thousands separators, but " + in_quotes(text) +
-                              " was kept as written");
+bool is_csv_number(const std::string& text) {
+  return table_number(text) || with_decimal_point(text);
 }
 
-/// Drops rows such as "#0.1,adam" and "# too slow" if the first column has only numbers otherwise.
-void drop_comment_rows(Table& table) {
-  const auto is_number = [](const std::string& text) {
-    return table_number(text) || with_decimal_point(text);
-  };
-  const auto is_comment = [&](const TableRecord& record) {
-    const std::string& text = record.fields.front().text;
-    return text.starts_with("# ") || (text.starts_with('#') && is_number(text.substr(1)));
-  };
-  const auto fits = [&](const TableRecord& record) {
-    return is_comment(record) || is_number(record.fields.front().text);
-  };
-  const auto first = std::ranges::find_if(table.records, is_comment);
-  if (first == table.records.end() || std::ranges::all_of(table.records, is_comment) ||
-      !std::ranges::all_of(table.records, fits))
-    return;
-  table.notes.push_back(at_table_line(first->line, "starts with #. Such rows were skipped"));
-  std::erase_if(table.records, is_comment);
+/// Rows such as "#0.1,adam" and "# too slow" are comments if the first column has only numbers
+/// otherwise.
+bool resembles_comment(const TableRecord& record) {
+  const std::string& text = record.fields.front().text;
+  return text.starts_with("# ") || (text.starts_with('#') && is_csv_number(text.substr(1)));
 }
 
 /// "64,128" may be a list. It counts as a number if semicolons delimit the cells, or if the file
 /// has a number such as "0,5" and none with a point.
-void convert_decimal_commas(Table& table, char delimiter) {
-  std::map<std::size_t, std::string> examples;
-  std::set<std::size_t> lists;
-  bool has_point = false;
-  bool has_fraction = false;
-  for (const TableRecord& record : table.records) {
+class DecimalCommas {
+ public:
+  void observe(const TableRecord& record) {
     for (const auto& [column, text, is_null] : record.fields) {
       if (with_decimal_point(text)) {
-        examples.try_emplace(column, text);
-        has_fraction = has_fraction || text.starts_with("0,") || text.starts_with("-0,") ||
-                       text.find_first_of("eE") != std::string::npos;
+        examples_.try_emplace(column, text);
+        has_fraction_ = has_fraction_ || text.starts_with("0,") || text.starts_with("-0,") ||
+                        text.find_first_of("eE") != std::string::npos;
       } else if (text.find(',') != std::string::npos) {
-        lists.insert(column);
-      } else if (!has_point && text.find('.') != std::string::npos) {
-        has_point = table_number(text).has_value();
+        lists_.insert(column);
+      } else if (!has_point_ && text.find('.') != std::string::npos) {
+        has_point_ = table_number(text).has_value();
       }
     }
   }
-  for (const std::size_t column : lists) examples.erase(column);
-  const bool converts = delimiter == ';' || (has_fraction && !has_point);
-  if (examples.empty() || (!converts && has_point)) return;
-  for (const auto& [column, text] : examples)
-    table.notes.push_back(
-        "column " + in_quotes(table.columns[column]) +
-        (converts ? " has decimal commas: " + in_quotes(text) + " was read as " +
-                        with_decimal_point(text).value_or("")
-                  : " may have decimal commas, but " + in_quotes(text) + " was kept as text"));
-  if (!converts) return;
-  note_thousands_separators(table);
-  for (TableRecord& record : table.records)
-    for (TableField& field : record.fields)
-      if (examples.contains(field.column))
-        field.text = with_decimal_point(field.text).value_or(field.text);
-}
 
-Status name_csv_columns(const CsvRow& header, Table& table) {
-  if (header.extent > Table::max_columns)
-    return table_error(header.line, "has more than " + counted(Table::max_columns, "column"));
+  /// Call this once all records have been observed.
+  void decide(Table& table, char delimiter) {
+    for (const std::size_t column : lists_) examples_.erase(column);
+    converts_ = !examples_.empty() && (delimiter == ';' || (has_fraction_ && !has_point_));
+    if (!converts_ && has_point_) return;
+    for (const auto& [column, text] : examples_)
+      table.notes.push_back(
+          "column " + in_quotes(table.columns[column]) +
+          (converts_ ? " has decimal commas: " + in_quotes(text) + " was read as " +
+                           with_decimal_point(text).value_or("")
+                     : " may have decimal commas, but " + in_quotes(text) + " was kept as text"));
+  }
+
+  void convert(Table& table, TableRecord& record) {
+    if (!converts_) return;
+    for (auto& [column, text, is_null] : record.fields) {
+      // Beside decimal commas, "10.000" may mean ten thousand.
+      if (text.size() > 4 && text[text.size() - 4] == '.' && !text.starts_with('0') &&
+          text.find_first_not_of("-0123456789.") == std::string::npos &&
+          noted_.insert(column).second)
+        table.notes.push_back("column " + in_quotes(table.columns[column]) +
+                              " may have thousands separators, but " + in_quotes(text) +
+                              " was kept as written");
+      if (examples_.contains(column)) text = with_decimal_point(text).value_or(text);
+    }
+  }
+
+ private:
+  std::map<std::size_t, std::string> examples_;
+  std::set<std::size_t> lists_;
+  std::set<std::size_t> noted_;
+  bool has_point_ = false;
+  bool has_fraction_ = false;
+  bool converts_ = false;
+};
+
+Status name_csv_columns(const CsvRow& header, std::size_t max_columns, Table& table) {
+  if (header.extent > Table::max_columns || header.filled > max_columns)
+    return table_error(header.line, "has more than " + counted(header.extent > Table::max_columns
+                                                                   ? Table::max_columns
+                                                                   : max_columns,
+                                                               "column"));
   if (count_numbers(header) == header.filled)
     return table_error(header.line, "has only numbers. Add a header row that names the columns");
   std::set<std::string> seen;
@@ -252,25 +250,24 @@ Status name_csv_columns(const CsvRow& header, Table& table) {
 }
 
 /// Whether the row has no numbers, and repeats the name of a column whose last value is one.
-bool is_another_csv_header(const CsvRow& row, const Table& table) {
-  if (table.records.empty() || row.filled < 2 || count_numbers(row) > 0) return false;
+bool is_another_csv_header(const CsvRow& row, const Table& table, const TableRecord& last) {
+  if (row.filled < 2 || std::ranges::any_of(row.cells, is_csv_number)) return false;
   const std::set<std::string_view> cells(row.cells.begin(), row.cells.end());
-  return std::ranges::any_of(table.records.back().fields, [&](const TableField& field) {
-    return cells.contains(table.columns[field.column]) &&
-           (table_number(field.text) || with_decimal_point(field.text));
+  return std::ranges::any_of(last.fields, [&](const TableField& field) {
+    return cells.contains(table.columns[field.column]) && is_csv_number(field.text);
   });
 }
 
 /// Adds the positions of filled cells without a column name to `unnamed`.
-Status add_csv_record(CsvRow& row, const CsvRow& header, Table& table,
-                      std::set<std::size_t>& unnamed) {
+Status fill_csv_record(CsvRow& row, const CsvRow& header, TableRecord& record,
+                       std::set<std::size_t>& unnamed) {
   if (row.extent > header.cells.size())
     return table_error(
         row.line, "has " + counted(row.extent, "cell") + ", but the header in line " +
                       std::to_string(header.line) + " has " + std::to_string(header.cells.size()) +
                       ". Quote values that contain the delimiter or a decimal comma");
-  TableRecord record{row.line, {}};
-  record.fields.reserve(std::min(row.cells.size(), table.columns.size()));
+  record.line = row.line;
+  record.fields.clear();
   for (std::size_t i = 0; i < std::min(row.cells.size(), header.cells.size()); ++i) {
     const bool is_empty = row.cells[i].empty();
     if (!header.cells[i].empty())
@@ -278,21 +275,20 @@ Status add_csv_record(CsvRow& row, const CsvRow& header, Table& table,
     else if (!is_empty)
       unnamed.insert(i + 1);
   }
-  if (!std::ranges::all_of(record.fields, &TableField::is_null))
-    table.records.push_back(std::move(record));
   return success();
 }
 
-}  // namespace
-
-Result<Table> read_csv_table(std::string_view text, const TableOptions& options) {
-  const CsvLayout layout = detect_csv_layout(text);
+/// One pass over the text.
+Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const TableOptions& options,
+                       const std::function<void(const TableRecord&)>& on_record) {
   CsvRows rows(text, layout.delimiter);
   Table table;
   for (std::size_t i = 0; i < layout.header; ++i)
     if (const std::optional<CsvRow> title = rows.next())
       table.title_cells.insert(table.title_cells.end(), title->cells.begin(), title->cells.end());
   CsvRow header;
+  TableRecord record;
+  TableRecord last;
   std::set<std::size_t> unnamed;
   while (std::optional<CsvRow> row = rows.next()) {
     // Such a quote has swallowed later rows.
@@ -305,22 +301,67 @@ Result<Table> read_csv_table(std::string_view text, const TableOptions& options)
       table.notes.push_back(at_table_line(row->line, "is incomplete, and was skipped"));
     } else if (header.cells.empty()) {
       header = *std::move(row);
-      if (Status named = name_csv_columns(header, table); !named.ok()) return named.error();
+      if (Status named = name_csv_columns(header, options.max_columns, table); !named.ok())
+        return named.error();
       if (layout.header > 0)
         table.notes.push_back(at_table_line(header.line, "is the header. Skipped the text above"));
     } else if (row->cells == header.cells && header.filled > 1) {
       continue;  // a program that resumes may write its header again
-    } else if (is_another_csv_header(*row, table)) {
+    } else if (is_another_csv_header(*row, table, last)) {
       return table_error(row->line, "is a second header with other columns. Use one file for each");
-    } else if (Status added = add_csv_record(*row, header, table, unnamed); !added.ok()) {
-      return added.error();
+    } else if (Status filled = fill_csv_record(*row, header, record, unnamed); !filled.ok()) {
+      return filled.error();
+    } else if (!std::ranges::all_of(record.fields, &TableField::is_null)) {
+      if (++table.record_count > options.max_records)
+        return table_error(row->line, format_record_limit(options));
+      on_record(record);
+      std::swap(record, last);
     }
   }
   for (const std::size_t position : unnamed)
     table.notes.push_back("column " + std::to_string(position) + " has no name, and was skipped");
-  drop_comment_rows(table);
-  convert_decimal_commas(table, layout.delimiter);
   return table;
+}
+
+}  // namespace
+
+Result<Table> read_csv_table(std::string_view text, const TableOptions& options,
+                             const RecordSink& sink) {
+  const CsvLayout layout = detect_csv_layout(text);
+  DecimalCommas with_comments;
+  DecimalCommas without_comments;
+  std::size_t comments = 0;
+  std::size_t first_comment_line = 0;
+  bool starts_with_numbers = text.find('#') != std::string_view::npos;  // else it does not matter
+  Result<Table> read = scan_csv(text, layout, options, [&](const TableRecord& record) {
+    with_comments.observe(record);
+    if (!starts_with_numbers) return;
+    if (resembles_comment(record)) {
+      if (comments++ == 0) first_comment_line = record.line;
+      return;
+    }
+    without_comments.observe(record);
+    starts_with_numbers = is_csv_number(record.fields.front().text);
+  });
+  if (!read.ok()) return read;
+  Table& table = read.value();
+  const bool has_comments = starts_with_numbers && comments > 0 && comments < table.record_count;
+  if (has_comments) {
+    table.notes.push_back(
+        at_table_line(first_comment_line, "starts with #. Such rows were skipped"));
+    table.record_count -= comments;
+  }
+  DecimalCommas& commas = has_comments ? without_comments : with_comments;
+  commas.decide(table, layout.delimiter);
+  TableRecord converted;
+  // The first pass has found any error.
+  (void)scan_csv(text, layout, options, [&](const TableRecord& record) {
+    if (has_comments && resembles_comment(record)) return;
+    converted = record;
+    commas.convert(table, converted);
+    sink(table, converted);
+  });
+  return read;
 }
 
 }  // namespace gpl::views

@@ -15,8 +15,11 @@ namespace {
 /// Reads a sequence of objects, or of arrays of objects. A method returns false after an error.
 class JsonTableReader {
  public:
-  JsonTableReader(std::string_view text, const TableOptions& options)
-      : cursor_(text.substr(0, text.find_last_not_of(" \t\n") + 1)), options_(options) {}
+  JsonTableReader(std::string_view text, const TableOptions& options,
+                  std::function<void(TableRecord&)> on_record)
+      : cursor_(text.substr(0, text.find_last_not_of(" \t\n") + 1)),
+        options_(options),
+        on_record_(std::move(on_record)) {}
 
   Result<Table> read(std::size_t start) {
     const std::string_view title = cursor_.text().substr(0, start);
@@ -83,8 +86,12 @@ class JsonTableReader {
       cursor_ = TextCursor(cursor_.text());  // so that this is not taken for a cut end
       return fail("has the key " + in_quotes(table_.columns[twice->column]) + " twice");
     }
-    if (!record_.fields.empty())
-      table_.records.push_back({record_.line, std::exchange(record_.fields, {})});
+    if (record_.fields.empty()) return true;
+    if (++table_.record_count > options_.max_records) {
+      cursor_ = TextCursor(cursor_.text());
+      return fail(format_record_limit(options_));
+    }
+    on_record_(record_);
     complete_columns_ = table_.columns.size();
     return true;
   }
@@ -147,14 +154,17 @@ class JsonTableReader {
   bool store(const std::string& key, std::string_view text, bool is_null) {
     const auto [entry, is_new] = columns_.try_emplace(key, table_.columns.size());
     if (is_new) table_.columns.push_back(key);
-    if (table_.columns.size() > Table::max_columns)
-      return fail("exceeds the limit of " + counted(Table::max_columns, "different key"));
-    record_.fields.push_back({entry->second, std::string(text), is_null});
+    if (table_.columns.size() > options_.max_columns)
+      return fail("exceeds the limit of " + counted(options_.max_columns, "different key"));
+    // A longer record already repeats a key, which is reported at its end.
+    if (record_.fields.size() <= options_.max_columns)
+      record_.fields.push_back({entry->second, std::string(text), is_null});
     return true;
   }
 
   TextCursor cursor_;
   TableOptions options_;
+  std::function<void(TableRecord&)> on_record_;
   Table table_;
   TableRecord record_;
   std::map<std::string, std::size_t> columns_;
@@ -166,9 +176,12 @@ class JsonTableReader {
 
 }  // namespace
 
-Result<Table> read_json_table(std::string_view text, std::size_t start,
-                              const TableOptions& options) {
-  return JsonTableReader(text, options).read(start);
+Result<Table> read_json_table(std::string_view text, std::size_t start, const TableOptions& options,
+                              const RecordSink& sink) {
+  Result<Table> table = JsonTableReader(text, options, [](TableRecord&) {}).read(start);
+  if (!table.ok()) return table;
+  return JsonTableReader(text, options, [&](TableRecord& record) { sink(table.value(), record); })
+      .read(start);
 }
 
 }  // namespace gpl::views

@@ -41,7 +41,7 @@ std::optional<double> table_number(std::string_view text) {
   return number;
 }
 
-Result<Table> read_table(std::string bytes, const TableOptions& options) {
+Result<Table> read_table(std::string bytes, const TableOptions& options, const RecordSink& sink) {
   if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xd0\xcf\x11\xe0"))
     return Error{Code::invalid, "the file is a workbook or an archive. Save it as CSV"};
   const Result<std::string> decoded = decode_text(std::move(bytes));
@@ -53,7 +53,7 @@ Result<Table> read_table(std::string bytes, const TableOptions& options) {
   TableOptions implied = options;
   implied.allows_cut_end = options.allows_cut_end || options.is_growing;
   const std::optional<std::size_t> start = find_json_start(text);
-  return start ? read_json_table(text, *start, implied) : read_csv_table(text, implied);
+  return start ? read_json_table(text, *start, implied, sink) : read_csv_table(text, implied, sink);
 }
 
 }  // namespace gpl::views

@@ -17,12 +17,13 @@ void require(bool holds) {
 void check_table(const gpl::views::Table& table) {
   require(table.columns.size() <= gpl::views::Table::max_columns);
   require(std::set(table.columns.begin(), table.columns.end()).size() == table.columns.size());
-  for (const gpl::views::TableRecord& record : table.records) {
-    require(record.line > 0 && !record.fields.empty());
-    require(record.fields.back().column < table.columns.size());
-    for (std::size_t i = 1; i < record.fields.size(); ++i)
-      require(record.fields[i - 1].column < record.fields[i].column);
-  }
+}
+
+void check_record(const gpl::views::Table& table, const gpl::views::TableRecord& record) {
+  require(record.line > 0 && !record.fields.empty());
+  require(record.fields.back().column < table.columns.size());
+  for (std::size_t i = 1; i < record.fields.size(); ++i)
+    require(record.fields[i - 1].column < record.fields[i].column);
 }
 
 void check_grid(const gpl::Grid& grid, const std::string& script) {
@@ -38,7 +39,8 @@ void check_grid(const gpl::Grid& grid, const std::string& script) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string text(reinterpret_cast<const char*>(data), size);
   for (const bool is_metrics : {false, true})
-    if (const auto table = gpl::views::read_table(text, {is_metrics, is_metrics, is_metrics});
+    if (const auto table =
+            gpl::views::read_table(text, {is_metrics, is_metrics, is_metrics}, check_record);
         table.ok())
       check_table(table.value());
   std::vector<std::string> warnings;

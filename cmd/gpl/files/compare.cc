@@ -6,6 +6,7 @@
 #include "gpl/client/compared_runs.h"
 #include "gpl/client/comparison.h"
 #include "gpl/client/source_diff.h"
+#include "gpl/core/out_of_memory.h"
 #include "gpl/views/metrics_file.h"
 
 namespace gpl::cmd {
@@ -104,7 +105,7 @@ Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobsAndR
   return runs;
 }
 
-int compare_jobs(Call& call) {
+int print_comparison(Call& call) {
   const ParsedOptions& options = call.options;
   const Result<JobsAndRuns> selected =
       choose_jobs_and_runs(call, options.rest, {.details = true, .records = true});
@@ -128,6 +129,12 @@ int compare_jobs(Call& call) {
   if (table.problems.empty()) return status;
   if (options.has("sort")) call.voice.complain("the first row may not be the best run");
   return 1;
+}
+
+int compare_jobs(Call& call) {
+  const Result<int> status =
+      unless_out_of_memory([&]() -> Result<int> { return print_comparison(call); });
+  return status.ok() ? status.value() : complain_for("compare", status.error(), 1);
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,7 +30,7 @@ struct TableRecord {
 struct Table {
   static constexpr std::size_t max_columns = 4096;
   std::vector<std::string> columns;  ///< unique, in the order of their first appearance
-  std::vector<TableRecord> records;
+  std::size_t record_count = 0;
   std::vector<std::string> notes;  ///< on text that was skipped or changed; each follows "FILE: "
   std::vector<std::string> title_cells;  ///< of the CSV rows above the header
 };
@@ -41,12 +43,19 @@ struct TableOptions {
   bool is_growing = false;
   /// {"val": {"loss": 1}} has the column val.loss. Otherwise a nested object is its source text.
   bool flattens = true;
+  std::size_t max_columns = Table::max_columns;
+  std::size_t max_records = std::numeric_limits<std::size_t>::max();
 };
 
+/// Receives each record in order, and may move from it. Only the table's notes are still
+/// incomplete.
+using RecordSink = std::function<void(const Table&, TableRecord&)>;
+
 /// Detects the format and the encoding from the bytes. An empty file has no records. Returns
-/// Code::invalid with a message that follows "FILE: " and names the line. Time and memory are
-/// linear in the input, which the caller must limit.
-Result<Table> read_table(std::string bytes, const TableOptions& options = {});
+/// Code::invalid with a message that follows "FILE: " and names the line. The whole text is checked
+/// before `sink` gets the first record. The reader keeps no records, and its time is linear in the
+/// input.
+Result<Table> read_table(std::string bytes, const TableOptions& options, const RecordSink& sink);
 
 /// The decimal number that the whole text is. NaN, Inf and Infinity count, in any case.
 std::optional<double> table_number(std::string_view text);

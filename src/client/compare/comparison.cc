@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "client/compare/run_columns.h"
+#include "gpl/core/out_of_memory.h"
 #include "gpl/views/table_reader.h"
 
 namespace gpl::client {
@@ -133,7 +134,8 @@ std::string format_unknown_column(const Comparison& table, const ComparisonOptio
 }  // namespace
 
 Result<Comparison> compare_runs(std::vector<ComparedRun> runs, const ComparisonOptions& options) {
-  Result<std::vector<ComparisonColumn>> columns = make_run_columns(runs, options);
+  Result<std::vector<ComparisonColumn>> columns =
+      unless_out_of_memory([&] { return make_run_columns(runs, options); });
   if (!columns.ok()) return std::move(columns).error();
   Comparison table{std::move(runs), std::move(columns).value()};
   table.order.resize(table.runs.size());

@@ -1,21 +1,25 @@
 #include "gpl/client/job_grid.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "gpl/attempt/attachments.h"
 #include "gpl/client/fetch_attachment.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/core/bytes.h"
+#include "gpl/core/out_of_memory.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
+namespace {
 
-Status decode_grid_rows(std::string_view bytes, Grid& grid) {
+Status decode_attached_rows(std::string_view bytes, Grid& grid) {
   constexpr std::size_t offset_bytes = attempt::line_offset_bytes;
   const Error damaged{Code::invalid, "the job's --grid-file data is damaged"};
   GridAxis& axis = grid.axes.front();
   if (bytes.size() / offset_bytes <= axis.attached_rows) return damaged;
   std::vector<std::string> values;
+  values.reserve(std::min<std::uint64_t>(axis.attached_rows * axis.names.size(), bytes.size()));
   for (std::uint64_t row = 0; row < axis.attached_rows; ++row) {
     const std::uint64_t start = read_u64(bytes, row * offset_bytes);
     const std::uint64_t end = read_u64(bytes, (row + 1) * offset_bytes);
@@ -26,6 +30,12 @@ Status decode_grid_rows(std::string_view bytes, Grid& grid) {
   }
   axis.values = std::move(values);
   return success();
+}
+
+}  // namespace
+
+Status decode_grid_rows(std::string_view bytes, Grid& grid) {
+  return unless_out_of_memory([&] { return decode_attached_rows(bytes, grid); });
 }
 
 Status load_grid_rows(Session& session, wire::JobSummary& job) {
