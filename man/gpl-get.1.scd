@@ -49,6 +49,14 @@ version is saved beside it as _NAME.gpl-JOB_, and the exit code is 1. A file tha
 downloaded earlier, even while the job was running, counts as unchanged. Each file is
 replaced atomically, unless *--in-place* extends it.
 
+A file from a running job is never replaced by an older version, such as that of a checkpoint
+after the machine was lost. *gpl get* reports that it kept the file. *--force* without
+*--follow* replaces it.
+
+If an array or a grid replaces files that were downloaded from another one, *gpl* prints the
+command that downloads them again. A file that the cluster no longer has is kept as
+_NAME.gpl-JOB_, with the earlier job's number.
+
 A resumed attempt finds only its *--checkpoint* directory, so a log outside it starts again.
 *gpl get* warns if an earlier attempt's version of such a file is known. It recognizes
 logs by their names: _.csv_, _.tsv_, _.jsonl_, _.ndjson_ and _.log_ files, and _.txt_ files
@@ -104,6 +112,30 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 
+# GIT REPOSITORIES
+
+Every download, including that of *--out*, leaves out the following. Symbolic links are
+resolved first, and _.git_ counts in any letter case and at any depth.
+
+- Changes to an existing repository: a _.git_ directory, file or link, the directory to which
+  it points, or a bare repository.
+- Hooks and configuration that a repository above the file keeps elsewhere, by a link,
+  *core.hooksPath* or an include, and your global git configuration.
+- In a new repository: hooks other than samples, symbolic links, pointers to existing
+  repositories, the commands of an unfinished rebase, and a configuration with more than the
+  basic settings of a clone. The repository works without them.
+
+One line names these paths, and the command that downloads them into a separate directory.
+They do not affect the exit status.
+
+To write them in place, give a pattern that contains the name _.git_, as in
+*gpl get 12 sub/.git*. Hooks and configuration outside _.git_, and a bare _NAME.git_, need
+their own path instead. The pattern must be in the downloading command, its job file or its
+Python call. A project default does not count, nor does the *--out* of an earlier command, nor
+*--force*.
+
+*--follow* downloads a new repository when the job has ended.
+
 # FOLLOWING
 
 *--follow* waits for a queued job, and continues through retries and lost connections. It
@@ -116,8 +148,9 @@ A file that the job is writing may be incomplete until then. A rewritten file is
 transferred whole each time, so use a _PATTERN_ to leave out large checkpoints.
 
 If the job deletes or renames a file, its local copy is deleted too, provided that this
-command created it and you have not changed it. Nothing is deleted for an attempt that
-has no files left, or while some files cannot be listed.
+command created it and you have not changed it. The deletion waits until all other changes
+are on disk. Nothing is deleted for an attempt that was restarted or has no files left, or
+while some files cannot be listed.
 
 A local run or a job with *--no-stage* cannot be followed. Peers older than 0.3.0 send
 whole files.

@@ -1,12 +1,14 @@
 #include "gpl/dev/sync_record.h"
 
 #include <fcntl.h>
+#include <sys/file.h>
 
 #include <algorithm>
 #include <filesystem>
 
 #include "dev/small_files.h"
 #include "dev/sync_protocol.h"
+#include "gpl/client/run_report.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -23,6 +25,7 @@ constexpr std::uint64_t max_editable_bytes = std::uint64_t{16} << 20U;
 SyncRecord::SyncRecord(const std::string& state_directory, const wire::JobSummary& job)
     : directory_(state_directory + "/sessions/" + std::to_string(job.id.value) + "-" +
                  std::to_string(job.submitted_at.since_epoch_ms)),
+      job_(job.id),
       submitted_at_(job.submitted_at) {}
 
 bool SyncRecord::load() {
@@ -135,6 +138,36 @@ std::string SyncRecord::finish_backup() {
   return "";
 }
 
+posix::Fd SyncRecord::announce_download(const std::string& directory,
+                                        const std::vector<artifact::Entry>& outputs) const {
+  if (!is_root(directory)) return posix::Fd();
+  posix::Fd file(
+      ::open((directory_ + "/fetching").c_str(), O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  // Concurrent downloads share the list, and the first one empties it.
+  if (::flock(file.get(), LOCK_EX | LOCK_NB) == 0 && ::ftruncate(file.get(), 0) != 0)
+    return posix::Fd();
+  std::string text;
+  for (const artifact::Entry& output : outputs) append_fields(text, {output.path});
+  if (::flock(file.get(), LOCK_SH) != 0 || !posix::write_all(file.get(), text).ok()) file.reset();
+  return file;
+}
+
+std::set<std::string> SyncRecord::read_announced() const {
+  std::set<std::string> paths;
+  const posix::Fd file(::open((directory_ + "/fetching").c_str(), O_RDWR | O_CLOEXEC));
+  if (file.valid() && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0)
+    for (FieldReader input(file.get()); input.ok();) paths.insert(input.field());
+  return paths;
+}
+
+bool SyncRecord::is_provisional(const artifact::Entry& local) const {
+  return client::sparing_of(job_, {}).provisional(local.mtime_ns) == local.mtime_ns;
+}
+
+std::string SyncRecord::large_file_stamp(const artifact::Entry& local) {
+  return std::to_string(local.size_bytes) + "@" + std::to_string(local.mtime_ns);
+}
+
 Status SyncRecord::add_fetched(const std::string& directory,
                                const std::vector<artifact::Entry>& outputs) const {
   if (!is_root(directory)) return success();
@@ -142,6 +175,8 @@ Status SyncRecord::add_fetched(const std::string& directory,
   for (const artifact::Entry& output : outputs)
     if (output.size_bytes <= max_editable_bytes)
       fetched[output.path] = content_at(AT_FDCWD, root + "/" + output.path).value_or("");
+    else if (struct stat status{}; ::lstat((root + "/" + output.path).c_str(), &status) == 0)
+      fetched[output.path] = large_file_stamp(artifact::entry_of("", status));
   std::string text;
   for (const auto& [path, content] : fetched) append_fields(text, {path, content});
   const Result<posix::Fd> own = posix::open_folder(directory_);

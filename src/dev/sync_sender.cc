@@ -9,6 +9,16 @@
 #include "gpl/posix/file.h"
 
 namespace gpl::dev {
+namespace {
+
+bool has_changed_since_scan(const std::string& root, const artifact::Entry& entry) {
+  struct stat status {};
+  return entry.type == artifact::EntryType::file &&
+         (::lstat(local_path_of(root, entry).c_str(), &status) != 0 ||
+          posix::mtime_ns(status) != entry.mtime_ns || posix::ctime_ns(status) != entry.ctime_ns);
+}
+
+}  // namespace
 
 std::string stamp_of(const artifact::Entry& entry) {
   // A second change within the file system's resolution of time would leave the same status.
@@ -44,7 +54,7 @@ std::vector<SyncSender::Offer> SyncSender::find_deletions(
 
 void SyncSender::add_changes(const std::vector<artifact::Entry>& entries,
                              std::vector<Offer>& offers) {
-  std::map<std::string, std::string> fetched = record_.read_fetched();
+  std::vector<Offer> changes;
   for (const artifact::Entry& entry : entries) {
     SyncRecord::File& file = record_.files[entry.path];
     Offer offer{entry.path, &entry, stamp_of(entry), ""};
@@ -66,12 +76,28 @@ void SyncSender::add_changes(const std::vector<artifact::Entry>& entries,
       file.stamp = offer.stamp;
       continue;
     }
-    // A downloaded log need not go back to the program that is still writing it.
-    if (offer.content == fetched[entry.path] && (file.content.empty() || !file.is_from_here)) {
-      file = {offer.stamp, offer.content, "", "", false};
+    changes.push_back(std::move(offer));
+  }
+  // In this order, a download that wrote any of these contents is either announced or recorded.
+  const std::set<std::string> announced = record_.read_announced();
+  std::map<std::string, std::string> fetched = record_.read_fetched();
+  for (Offer& offer : changes) {
+    SyncRecord::File& file = record_.files[offer.path];
+    const std::string& last = fetched[offer.path];
+    const bool is_from_here = file.is_from_here && !file.content.empty();
+    if (announced.contains(offer.path) ||
+        (!last.empty() && has_changed_since_scan(record_.root, *offer.entry))) {
+      if (file.content.empty() && file.offered.empty()) record_.files.erase(offer.path);
       continue;
     }
-    offer.replaces = file.content + file.offered + " " + fetched[entry.path];
+    // A downloaded log need not go back to the program that is still writing it. After a synced
+    // edit, the same content means that the user has undone the edit.
+    if ((offer.content == last || SyncRecord::large_file_stamp(*offer.entry) == last) &&
+        (!is_from_here || record_.is_provisional(*offer.entry))) {
+      file = {offer.stamp, offer.content, "", "", is_from_here};
+      continue;
+    }
+    offer.replaces = file.content + file.offered + " " + last;
     offers.push_back(std::move(offer));
   }
 }

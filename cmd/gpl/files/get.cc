@@ -16,6 +16,7 @@
 #include "gpl/artifact/delivery.h"
 #include "gpl/artifact/entry.h"
 #include "gpl/artifact/unnamed_environments.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_mirror.h"
 #include "gpl/client/job_source.h"
@@ -163,6 +164,8 @@ class Getting {
     if (is_source()) sparing.suffix += "-source";
     sparing.is_provisional = runs;
     sparing.extends = extends();
+    if (follows()) sparing.keeps_newer_since = taken_at;
+    sparing.gate.typed_patterns = patterns_;
     sparing.links = {options_.has("follow-links"), patterns_, "add --follow-links"};
     std::ranges::copy(own_outputs, std::back_inserter(sparing.links.own_patterns));
     return sparing;
@@ -185,7 +188,7 @@ class Getting {
 
   /// What was written, as --json wants it. Returns the exit code.
   int finish() const {
-    if (written_ == 0 && !failed_) {
+    if (written_ == 0 && !failed_ && !has_withheld_) {
       complain(std::string(patterns_.empty() ? "get: no" : "get: no matching") +
                " output files for " + (jobs_.size() == 1 ? "job " + last_ : "these jobs") +
                (some_runs_             ? " yet. A job that has not ended may still create them"
@@ -218,6 +221,9 @@ class Getting {
       fail({Code::busy,
             (is_source() ? kept_beside(path, beside) : client::spared_words(path, beside)) +
                 ". Use --force to overwrite the local file"});
+    client::report_withheld(delivered.value().withheld, job.name, client::Voice(quiet()),
+                            is_source());
+    has_withheld_ = has_withheld_ || !delivered.value().withheld.empty();
     return std::move(delivered.value().done);
   }
 
@@ -226,6 +232,7 @@ class Getting {
   Json jobs_ = Json::array();
   std::size_t written_ = 0;
   bool failed_ = false;
+  bool has_withheld_ = false;
   bool some_runs_ = false;
   bool has_environment_ = false;
   std::string last_;                    ///< job
@@ -250,6 +257,28 @@ std::optional<JobSpec> find_job_spec(client::Session& session, JobId job) {
 dev::SyncRecord sync_record_of(const wire::JobSummary& job) {
   static const std::string state = config::user_folders().value_or({}).state;
   return {state, job};
+}
+
+/// Downloads files, and keeps the record of a development session up to date.
+Result<artifact::Delivered> download_beside_sync(const wire::JobSummary& job,
+                                                 client::JobFiles& files,
+                                                 const std::vector<artifact::Entry>& wanted,
+                                                 const std::string& target,
+                                                 artifact::Sparing sparing,
+                                                 const client::Voice& voice, bool shows_progress) {
+  dev::SyncRecord synced = sync_record_of(job);
+  if (!synced.load()) return files.bring(wanted, target, shows_progress, sparing);
+  const posix::Fd announcement = synced.announce_download(target, wanted);
+  sparing.replaceable_at = posix::wall_clock();
+  const Status saved = synced.back_up(target, wanted);
+  sparing.replaceable = synced.replaceable();
+  auto delivered =
+      saved.ok() ? files.bring(wanted, target, shows_progress, sparing) : saved.error();
+  if (const std::string backup = synced.finish_backup(); !backup.empty())
+    voice.say("your previous versions of the replaced files are in " + backup);
+  // Without the record, a later --sync reports a conflict, and loses nothing.
+  if (delivered.ok()) (void)synced.add_fetched(target, delivered.value().done);
+  return delivered;
 }
 
 /// One round trip lists the files of all jobs, and finds the descriptions that some of them need.
@@ -314,16 +343,10 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
     std::erase_if(entries,
                   [&](const artifact::Entry& file) { return synced.is_synced_copy(file); });
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
-  const auto bring = [&](const auto& wanted, const std::string& target, artifact::Sparing sparing) {
-    const Status saved = synced.back_up(target, wanted);
-    sparing.replaceable = synced.replaceable();
-    auto delivered =
-        saved.ok() ? listed.files.value().bring(wanted, target, shows, sparing) : saved.error();
-    if (const std::string backup = synced.finish_backup(); !backup.empty() && !getting.quiet())
-      complain("your previous versions of the replaced files are in " + backup);
-    // Without the record, a later --sync reports a conflict, and loses nothing.
-    if (delivered.ok()) (void)synced.add_fetched(target, delivered.value().done);
-    return delivered;
+  const auto bring = [&](const auto& wanted, const std::string& target,
+                         const artifact::Sparing& sparing) {
+    return download_beside_sync(job, listed.files.value(), wanted, target, sparing,
+                                client::Voice(getting.quiet()), shows);
   };
   getting.get(
       {job.id, client::selector_of({chosen}), !job.ended_at, job.command, synced.selected_at(),
@@ -372,13 +395,18 @@ void get_source(client::Session& session, const wire::JobSummary& job, bool seve
                          const artifact::Sparing& sparing) {
     auto delivered = source.files.bring(wanted, target, voice.shows_progress(), sparing);
     artifact::DestinationLinks links(target, sparing.links);
-    for (const std::string& path : source.files.directories()) {
-      if (!lies_in_a_folder(path) || !source.selects(getting.patterns(), path) ||
-          links.on_way_to(path + "/"))
-        continue;
-      if (Status made = posix::make_folders(joined({target, path}, "/"), 0777); !made.ok())
-        getting.fail(made.error());
-    }
+    std::vector<artifact::Entry> directories;
+    for (const std::string& path : source.files.directories())
+      if (source.selects(getting.patterns(), path) && !links.on_way_to(path + "/"))
+        directories.emplace_back().path = path;
+    const auto create = [&](const std::vector<artifact::Entry>& admitted) {
+      for (const artifact::Entry& each : admitted)
+        if (Status made = posix::make_folders(joined({target, each.path}, "/"), 0777); !made.ok())
+          getting.fail(made.error());
+      return artifact::Delivered();
+    };
+    // Directories have no content to inspect.
+    (void)artifact::WriteGate(target, sparing.gate).pass("/dev/null", directories, create);
     return delivered;
   };
   // Every existing file counts as the user's, however old it is.
@@ -413,10 +441,16 @@ Result<int> follow_files(Call& call, std::vector<client::ChosenJob>& jobs, bool 
       std::set<std::string> omitted;
       return getting.select(files, omitted);
     };
+    const auto download = [&job, &call](client::JobFiles& files, const std::string& target,
+                                        artifact::Sparing sparing) {
+      sparing.gate.postpones_repositories = true;
+      return download_beside_sync(job, files, files.entries(), target, std::move(sparing),
+                                  call.voice, false);
+    };
     mirrored.push_back({chosen, getting.target_of(client::selector_of({chosen}), several),
                         getting.sparing_for(job.id, sync_record_of(job).selected_at(), true,
                                             job.is_own ? spec.outputs : std::vector<std::string>()),
-                        getting.is_per_task(), select});
+                        getting.is_per_task(), select, download});
     job.ended_at = posix::wall_clock();
   }
   if (mirrored.empty()) return 0;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "commands.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/job_choice.h"
@@ -265,6 +266,16 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
   return report;
 }
 
+Status make_output_directory(const std::string& path, const jobspec::JobRequest& request) {
+  const bool is_typed = std::ranges::none_of(request.origins, [](const auto& each) {
+    return each.is_default && each.option == "output-dir";
+  });
+  if (!(is_typed && artifact::names_git(path)) && !artifact::WriteGate(".").allows(path + "/"))
+    return Error{Code::denied, "--output-dir: " + in_quotes(path) +
+                                   " leads into git's own files. Choose another directory"};
+  return posix::make_folders(path, 0777);
+}
+
 int run(Call& call) {
   if (call.options.has("trust-project")) {
     if (Status saved = jobspec::trust_project(call.voice); !saved.ok())
@@ -322,7 +333,7 @@ int run(Call& call) {
         !loaded.ok())
       return complain_of(loaded.error(), exit_failed);
   if (const std::string& folder = attachment.targets.task_folder; !folder.empty())
-    if (Status made = posix::make_folders(folder, 0777); !made.ok())
+    if (Status made = make_output_directory(folder, asked); !made.ok())
       return complain_of(made.error(), exit_failed);
   return finish_attached(
       session, asked.job.spec,

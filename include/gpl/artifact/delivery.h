@@ -23,10 +23,25 @@ struct Undelivered {
   std::string reason;           ///< follows the path in a sentence: "cannot be written: ..."
   bool is_behind_link = false;  ///< LinkRules did not allow it
 };
+/// An entry that the WriteGate left out.
+struct Withheld {
+  Entry entry;
+  std::string pattern;  ///< selects it in `gpl get`, with the others that have the same cause
+};
 struct Delivered {
   std::vector<Entry> done;
   std::vector<Undelivered> failed;
   std::vector<std::pair<std::string, std::string>> spared = {};  ///< paths, and what is beside them
+  std::vector<Withheld> withheld = {};
+};
+
+/// The settings of a WriteGate.
+struct GateRules {
+  std::vector<std::string> typed_patterns = {};  ///< never a default, or text from a peer
+  bool has_task_directories = false;  ///< patterns do not include the first name of a path
+  /// More files will follow. Half of a new repository would by then count as an existing one.
+  bool postpones_repositories = false;
+  bool is_private_target = false;  ///< a temporary directory of gpl's own
 };
 
 /// A file that was changed since then is not replaced by another content: that gets its name and
@@ -44,15 +59,24 @@ struct Sparing {
   std::vector<std::string> replaceable = {};
   /// A file that is a prefix of its new version is extended instead of replaced (ExtendableFile).
   bool extends = false;
+  Instant replaceable_at = {};  ///< a later change protects a path in `replaceable` again
+  /// A version of the job's file that was downloaded after this time is not replaced by an older
+  /// one.
+  Instant keeps_newer_since = since;
+  GateRules gate = {};
 
   /// Whether the local file at `path` counts as changed by the user.
   bool protects(const std::string& path, const Entry& local) const;
 };
 
+/// Whether both paths are regular files with the same bytes.
+bool has_same_content(const std::string& one, const std::string& other);
+
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,
 /// making folders as needed and replacing files that are there, each in one step. Never writes
 /// outside `to`, unless `sparing.links` allows a link that leads out. With `Durability::synced`,
-/// the delivered files survive a power loss, and a moved file is never lost by one.
+/// the delivered files survive a power loss, and a moved file is never lost by one. A client must
+/// pass the entries through a WriteGate first.
 Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& entries,
                           const std::string& to, Handover handover, const Sparing& sparing = {},
                           posix::Durability durability = posix::Durability::synced,

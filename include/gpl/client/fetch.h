@@ -20,6 +20,8 @@
 
 namespace gpl::client {
 
+class DownloadRecord;
+
 /// Sends what JobFiles::take_reports has returned, many at a time.
 Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports);
 
@@ -61,16 +63,21 @@ class JobFiles {
   /// appears in one step, and is on disk when this returns. Files that were not downloaded are
   /// returned with the reason, also after SIGINT, SIGTERM or SIGHUP. Fails only if nothing can be
   /// written to `target`. `wanted` has paths in the job's directory, and the result has local
-  /// paths.
+  /// paths. Files pass a WriteGate. One whose local copy is newer stays, and counts as downloaded.
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
-                                    const std::string& target, bool shows_progress = false,
-                                    const artifact::Sparing& sparing = {});
+                                    const std::string& target, bool shows_progress,
+                                    const artifact::Sparing& sparing);
+  /// The same for a temporary directory of gpl's own, in which nothing needs protection.
+  Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
+                                    const std::string& target);
 
   /// Returns and clears the warnings of earlier downloads.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
-  /// The last download's warning about logs that a later attempt started again, or "".
-  const std::string& restart_warning() const { return restart_warning_; }
+  /// Those of the last download's warnings that a later download does not resolve, by their cause.
+  const std::map<std::string, std::string>& notices() const { return notices_; }
+  static constexpr const char* restart_cause = "restart";
+  static constexpr const char* newer_cause = "newer";
   /// The signal that interrupted a download, or 0.
   int caught_signal() const { return caught_signal_; }
 
@@ -95,8 +102,14 @@ class JobFiles {
 
   Selection select(const std::vector<artifact::Entry>& wanted) const;
   void warn_of_restarted_logs(const Selection& selection);
-  void record_downloaded(const Selection& selection, const artifact::Delivered& delivered);
-  void remove_damaged(const std::string& target, const std::vector<artifact::Entry>& arrived);
+  std::vector<artifact::Entry> take_outdated(Selection& selection, const DownloadRecord& record,
+                                             const artifact::Sparing& sparing);
+  Result<artifact::Delivered> download(const Selection& selection, const std::string& target,
+                                       bool shows_progress, artifact::Sparing sparing,
+                                       const DownloadRecord& record);
+  void record_downloaded(const Selection& selection, const artifact::Delivered& delivered,
+                         DownloadRecord* origins);
+  void allow_replacing_damaged(const std::string& target, artifact::Sparing& sparing) const;
 
   Session& session_;
   JobId job_;
@@ -104,7 +117,8 @@ class JobFiles {
   bool is_source_ = false;
   std::vector<std::string> directories_;
   int caught_signal_ = 0;
-  std::string restart_warning_;
+  bool is_array_ = false;
+  std::map<std::string, std::string> notices_;
   std::map<std::string, FileId> damaged_;  ///< delivered files that may be overwritten
   std::vector<Downloaded> downloaded_;
   std::vector<std::string> warnings_;

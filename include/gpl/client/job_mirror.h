@@ -17,6 +17,10 @@ struct MirroredJob {
   bool separates_tasks = false;
   /// Returns the wanted ones among all listed files.
   std::function<std::vector<artifact::Entry>(std::vector<artifact::Entry>)> select;
+  /// Downloads the listed files, as JobFiles::bring does.
+  std::function<Result<artifact::Delivered>(JobFiles&, const std::string& target,
+                                            const artifact::Sparing&)>
+      download;
 };
 
 /// Downloads the changes to the jobs' files until all have ended, and reconnects without a time

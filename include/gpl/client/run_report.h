@@ -26,6 +26,7 @@ struct Results {
   std::set<std::string> environments =
       {};                           ///< that the job built; they are stored, but not in `kept`
   bool needs_follow_links = false;  ///< to download some of `kept`
+  std::vector<artifact::Withheld> withheld = {};  ///< they are also in `kept`
 };
 
 /// How a run went, by whomever it was run.
@@ -74,7 +75,11 @@ std::string name_some(const std::vector<artifact::Entry>& files);
 artifact::Sparing sparing_of(JobId job, Instant taken_at);
 /// The same for `--out`. `selector` names the job for `gpl get`.
 artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
-                                  bool follows_links, std::vector<std::string> own_patterns);
+                                  bool follows_links, std::vector<std::string> own_patterns,
+                                  std::vector<std::string> typed_patterns);
+/// Prints what the write gate has left out, and how to download it.
+void report_withheld(const std::vector<artifact::Withheld>& files, const std::string& selector,
+                     const Voice& voice, bool is_source = false);
 /// Prints how to download the environments that the job has built.
 void report_environments(const std::set<std::string>& roots, const std::string& selector,
                          const Voice& voice);

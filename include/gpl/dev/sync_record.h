@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,15 @@ class SyncRecord {
   /// Records downloads into `directory`, so that local edits of them may replace the session's.
   Status add_fetched(const std::string& directory,
                      const std::vector<artifact::Entry>& outputs) const;
+  /// Keeps a sync from taking these files for local edits, for as long as the result is open.
+  posix::Fd announce_download(const std::string& directory,
+                              const std::vector<artifact::Entry>& outputs) const;
+  /// Returns the paths of the downloads in progress.
+  std::set<std::string> read_announced() const;
+  /// Whether the local file still has the time that a download from the session gave it.
+  bool is_provisional(const artifact::Entry& local) const;
+  /// Stands for the content of a fetched file that is too large to hash.
+  static std::string large_file_stamp(const artifact::Entry& local);
   /// Returns the last fetched content, by path.
   std::map<std::string, std::string> read_fetched() const;
 
@@ -59,6 +69,7 @@ class SyncRecord {
   bool is_root(const std::string& directory) const;
 
   std::string directory_;
+  JobId job_;
   Instant submitted_at_;
   std::string backup_directory_;
   std::vector<std::string> backed_up_;

@@ -59,11 +59,12 @@ posix::Fd open_parent(int root, const std::string& path) {
 
 std::string last_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
-bool has_same_content(int folder, int other_folder, const std::string& path) {
+bool has_same_content_at(int folder, const std::string& path, int other_folder,
+                         const std::string& other_path) {
   constexpr int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
   constexpr std::size_t piece_bytes = std::size_t{1} << 20U;
   const posix::Fd one(::openat(folder, path.c_str(), flags));
-  const posix::Fd other(::openat(other_folder, path.c_str(), flags));
+  const posix::Fd other(::openat(other_folder, other_path.c_str(), flags));
   for (;;) {
     const std::optional<std::string> piece = posix::read_bytes(one.get(), piece_bytes);
     if (!piece || piece != posix::read_bytes(other.get(), piece_bytes)) return false;
@@ -91,7 +92,7 @@ class Delivery {
     Entry local = entry_of("", status);
     local.ctime_ns = posix::ctime_ns(status);
     return sparing.protects(entry.path, local) &&
-           !has_same_content(from_.get(), to_.get(), entry.path);
+           !has_same_content_at(from_.get(), entry.path, to_.get(), entry.path);
   }
 
   void set_time(const std::string& path, std::int64_t mtime_ns) const {
@@ -278,10 +279,15 @@ void add_below(const std::string& link, Delivered part, Delivered& all) {
 
 }  // namespace
 
+bool has_same_content(const std::string& one, const std::string& other) {
+  return has_same_content_at(AT_FDCWD, one, AT_FDCWD, other);
+}
+
 bool Sparing::protects(const std::string& path, const Entry& local) const {
   return !suffix.empty() && local.ctime_ns / 1'000'000 > since.since_epoch_ms &&
          local.mtime_ns != provisional(local.mtime_ns) &&
-         !std::ranges::binary_search(replaceable, path);
+         (local.ctime_ns / 1'000'000 > replaceable_at.since_epoch_ms ||
+          !std::ranges::binary_search(replaceable, path));
 }
 
 std::int64_t Sparing::provisional(std::int64_t mtime_ns) const {

@@ -20,6 +20,7 @@
 #include "client/run/locked_python.h"
 #include "client/services/local_forward.h"
 #include "gpl/artifact/materialise.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/left_behind.h"
@@ -353,10 +354,10 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     Result<std::vector<artifact::Entry>> files = run.folder.files();
     if (!files.ok()) return fail(files.error());
     const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-      return artifact::deliver(run.folder.files_path(), wanted, request.source,
-                               artifact::Handover::move,
-                               sparing_for_out(run.job, local_name(run.job), taken_at,
-                                               request.follows_links, spec.outputs));
+      return artifact::deliver_through_gate(
+          run.folder.files_path(), wanted, request.source, artifact::Handover::move,
+          sparing_for_out(run.job, local_name(run.job), taken_at, request.follows_links,
+                          spec.outputs, request.typed_outputs));
     };
     const Result<std::vector<std::string>> left_out = run.folder.left_out();
     if (!left_out.ok()) return fail(left_out.error());
@@ -378,7 +379,8 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
   if (Status kept = runs.commit_files(run, outcome_word(outcome)); !kept.ok())
     voice.complain(kept.error().message);
   report_environments(results.environments, local_name(run.job), voice);
-  if (results.kept.empty()) return results;
+  report_withheld(results.withheld, local_name(run.job), voice);
+  if (results.kept.size() == results.withheld.size()) return results;
   words += results.kept.size() == 1 ? " was kept (" : " were kept (";
   const char* advice = spec.outputs.empty() && made > 0 ? ", or pass --out next time" : "";
   voice.say(words + name_some(results.kept) + "). Fetch with 'gpl get " + local_name(run.job) +

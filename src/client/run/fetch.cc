@@ -13,12 +13,15 @@
 #include <variant>
 
 #include "client/run/chunk_download.h"
+#include "client/run/download_record.h"
 #include "client/run/landing.h"
 #include "client/run/piece_download.h"
+#include "client/run/replaced_downloads.h"
 #include "client/run/tail_download.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
@@ -109,6 +112,9 @@ Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
   results->files = std::move(files);
   JobFiles listing(session, request.job, std::move(*results));
   listing.is_source_ = *request.source;
+  listing.is_array_ = std::ranges::any_of(listing.listed(), [](const wire::ResultFile& file) {
+    return file.task != TaskId{} || !file.directory->empty();
+  });
   listing.directories_ = std::move(directories);
   return listing;
 }
@@ -209,23 +215,75 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
 }
 
 /// Otherwise a damaged file would be taken for the user's edit, and be spared.
-void JobFiles::remove_damaged(const std::string& target,
-                              const std::vector<artifact::Entry>& arrived) {
-  for (const artifact::Entry& entry : arrived) {
-    const auto damaged = damaged_.find(entry.path);
-    if (damaged == damaged_.end()) continue;
-    const std::string path = target + "/" + entry.path;
-    struct stat status = {};
-    if (::lstat(path.c_str(), &status) == 0 &&
-        damaged->second == FileId(status.st_dev, status.st_ino))
-      ::unlink(path.c_str());
-  }
+void JobFiles::allow_replacing_damaged(const std::string& target,
+                                       artifact::Sparing& sparing) const {
+  if (sparing.replaceable.empty()) sparing.replaceable_at = posix::wall_clock();
+  for (const auto& [path, id] : damaged_)
+    if (struct stat status{}; ::lstat(joined({target, path}, "/").c_str(), &status) == 0 &&
+                              id == FileId(status.st_dev, status.st_ino))
+      sparing.replaceable.push_back(path);
+  std::ranges::sort(sparing.replaceable);
+}
+
+/// Removes and returns the files whose local copies are newer.
+std::vector<artifact::Entry> JobFiles::take_outdated(Selection& selection,
+                                                     const DownloadRecord& record,
+                                                     const artifact::Sparing& sparing) {
+  std::vector<artifact::Entry> outdated;
+  std::erase_if(selection.files, [&](const WantedFile& file) {
+    if (is_source_ || !record.has_newer(job_, file, sparing)) return false;
+    outdated.push_back(entry_of(*file.listed, file.path));
+    if (const auto origin = record.origin_of(file.path))
+      outdated.back().size_bytes = origin->size_bytes;
+    return true;
+  });
+  if (!outdated.empty())
+    notices_[newer_cause] =
+        "kept the newer local copy of " + printable(outdated.front().path) +
+        (outdated.size() > 1 ? " and " + counted(outdated.size() - 1, "other file") : "") +
+        ". The cluster has only an older version. To download that, run 'gpl get " +
+        std::to_string(job_.value) + " --into DIR'";
+  return outdated;
+}
+
+Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& wanted,
+                                            const std::string& target) {
+  artifact::Sparing sparing;
+  sparing.gate.is_private_target = true;
+  return bring(wanted, target, false, sparing);
 }
 
 Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& wanted,
                                             const std::string& target, bool shows_progress,
                                             const artifact::Sparing& sparing) {
+  notices_.clear();
   Selection selection = select(wanted);
+  DownloadRecord record(target);
+  const std::vector<artifact::Entry> outdated = take_outdated(selection, record, sparing);
+  Result<artifact::Delivered> delivered =
+      download(selection, target, shows_progress, sparing, record);
+  if (delivered.ok()) {
+    const bool needs_record =
+        (is_array_ || sparing.is_provisional) && !sparing.gate.is_private_target;
+    record_downloaded(selection, delivered.value(), needs_record ? &record : nullptr);
+    warn_of_restarted_logs(selection);
+    std::ranges::copy(outdated, std::back_inserter(delivered.value().done));
+    std::ranges::stable_sort(delivered.value().done, {}, &artifact::Entry::path);
+  }
+  for (const auto& notice : notices_) warnings_.push_back(notice.second);
+  return delivered;
+}
+
+Result<artifact::Delivered> JobFiles::download(const Selection& selection,
+                                               const std::string& target, bool shows_progress,
+                                               artifact::Sparing sparing,
+                                               const DownloadRecord& record) {
+  // The peer chooses these names, so a pattern must not extend to whatever they contain.
+  sparing.gate.has_task_directories =
+      std::ranges::all_of(selection.files, [](const WantedFile& file) {
+        return !file.listed->directory->empty() && is_digit(file.path.front());
+      });
+  allow_replacing_damaged(target, sparing);
   bool interrupted = false;
   const Result<posix::Signals> signals =
       posix::Signals::create(session_.loop(), {SIGINT, SIGTERM, SIGHUP}, [&](int number) {
@@ -239,13 +297,14 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   Result<Landing> landing = Landing::open(target, job_, paths, sparing.links);
   if (!landing.ok()) return std::move(landing).error();
 
+  artifact::WriteGate tail_gate(target, sparing.gate);
   TransferLine line(shows_progress);
   std::vector<WantedFile> files = selection.files;
   const Result<std::vector<WantedFile>> extended =
-      sparing.extends
-          ? download_tails(
-                {session_, job_, target, landing.value().path(), sparing, line, interrupted}, files)
-          : std::vector<WantedFile>();
+      sparing.extends ? download_tails({session_, job_, target, landing.value().path(), sparing,
+                                        tail_gate, line, interrupted},
+                                       files)
+                      : std::vector<WantedFile>();
   if (!extended.ok()) return extended.error();
   const auto first_unverified = std::stable_partition(
       files.begin(), files.end(),
@@ -263,8 +322,7 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   }
 
   std::vector<artifact::Entry> arrived;
-  std::vector<std::string> failed_paths;
-  std::vector<artifact::Undelivered> failed = std::move(selection.conflicts);
+  std::vector<artifact::Undelivered> failed = selection.conflicts;
   bool may_resume = false;
   for (std::size_t i = 0; i < files.size(); ++i) {
     const artifact::Entry file = entry_of(*files[i].listed, files[i].path);
@@ -273,17 +331,25 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
       continue;
     }
     failed.push_back({file, failures[i]->message});
-    failed_paths.push_back(file.path);
     may_resume = may_resume || failures[i]->code == Code::busy;
   }
-  remove_damaged(target, arrived);
-  Result<artifact::Delivered> delivered = landing.value().deliver(arrived, failed_paths, sparing);
+  const std::string& from = landing.value().path();
+  const auto write = [&](const std::vector<artifact::Entry>& admitted) {
+    const Status ready =
+        is_array_ ? prepare_replacement(session_, record, {job_, from, target, admitted, sparing},
+                                        notices_)
+                  : success();
+    return ready.ok() ? landing.value().deliver(admitted, sparing) : ready.error();
+  };
+  if (interrupted) sparing.gate.postpones_repositories = true;
+  Result<artifact::Delivered> delivered =
+      artifact::WriteGate(target, sparing.gate).pass(from, arrived, write);
   if (!delivered.ok()) return delivered;
   for (const WantedFile& file : extended.value())
     delivered.value().done.push_back(entry_of(*file.listed, file.path));
-  std::ranges::stable_sort(delivered.value().done, {}, &artifact::Entry::path);
-  record_downloaded(selection, delivered.value());
-  warn_of_restarted_logs(selection);
+  for (const artifact::Withheld& file : delivered.value().withheld)
+    ::unlink((from + "/" + file.entry.path).c_str());
+  if (interrupted) delivered.value().withheld.clear();
   std::ranges::move(failed, std::back_inserter(delivered.value().failed));
   if (may_resume && landing.value().keep_for_resuming())
     warnings_.push_back("the partial download is kept in " + landing.value().path() +
@@ -299,17 +365,16 @@ void JobFiles::warn_of_restarted_logs(const Selection& selection) {
   for (const WantedFile& file : selection.files)
     if (*file.listed->was_restarted && is_named_like_a_log(file.path))
       logs.insert(file.listed->path);
-  restart_warning_.clear();
   if (logs.empty()) return;
-  restart_warning_ =
+  notices_[restart_cause] =
       "warning: " + *logs.begin() +
       (logs.size() == 1 ? " has" : " and " + counted(logs.size() - 1, "other file") + " have") +
       " only what the last attempt wrote. To append across attempts, keep a log inside the "
       "--checkpoint directory";
-  warnings_.push_back(restart_warning_);
 }
 
-void JobFiles::record_downloaded(const Selection& selection, const artifact::Delivered& delivered) {
+void JobFiles::record_downloaded(const Selection& selection, const artifact::Delivered& delivered,
+                                 DownloadRecord* origins) {
   std::set<std::string> in_place;
   for (const artifact::Entry& entry : delivered.done) in_place.insert(entry.path);
   for (const auto& [path, beside] : delivered.spared) in_place.erase(beside);
@@ -320,6 +385,11 @@ void JobFiles::record_downloaded(const Selection& selection, const artifact::Del
   };
   for (const WantedFile& file : selection.files) record(*file.listed);
   for (const auto& [path, file] : selection.duplicates) record(*file);
+  if (origins == nullptr) return;
+  std::vector<WantedFile> written = selection.files;
+  std::erase_if(written, [&](const WantedFile& file) { return !in_place.contains(file.path); });
+  // Without the record, later downloads fall back on the files' times.
+  (void)origins->add(job_, written);
 }
 
 std::optional<wire::FetchChunks> JobFiles::sole_request(

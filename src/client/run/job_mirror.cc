@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdio>
 #include <list>
 #include <map>
 #include <optional>
@@ -13,6 +14,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/artifact/write_gate.h"
 #include "gpl/client/run_report.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -50,9 +52,11 @@ class JobMirror {
     JobFiles& files = listing.value();
     listed_files_ = files.listed().size();
     if (job_.separates_tasks) files.separate_tasks();
-    remove_deleted(files);
-    keep_changed(files);
-    if (!files.listed().empty()) download(files);
+    std::set<std::string> deleted = find_deleted(files);
+    const bool has_postponed = keep_changed(files);
+    move_obstacles(deleted, files);
+    // Any changed file may be the successor of a deleted one.
+    if ((files.listed().empty() || download(files)) && !has_postponed) remove(deleted);
     return files.caught_signal();
   }
 
@@ -65,6 +69,7 @@ class JobMirror {
     std::optional<artifact::Entry> local = {};  ///< as the download left it
     unsigned failures = 0;                      ///< in a row
     std::uint64_t next_poll = 0;
+    bool is_spared = false;  ///< the last download was saved beside a local edit
   };
 
   static Version version_of(const wire::ResultFile& file) {
@@ -99,29 +104,82 @@ class JobMirror {
     for (const std::string_view line : split(message, '\n')) voice_.complain(line);
   }
 
-  /// A file that is missing with its whole attempt may be lost, and this may be its only copy.
-  void remove_deleted(const JobFiles& files) {
-    if (!files.missing().empty() || !files.lacking().empty()) return;
+  /// Returns the copies whose originals their own attempt has deleted. A file that is missing with
+  /// its whole attempt, or after a restart, may be lost, and this may be its only copy.
+  std::set<std::string> find_deleted(const JobFiles& files) {
+    std::set<std::string> deleted;
+    if (!files.missing().empty() || !files.lacking().empty()) return deleted;
     std::set<std::string> paths;
-    std::set<Fence> attempts;
+    std::map<TaskId, std::pair<Fence, bool>> newest;  // with whether it lists its own files
     for (const wire::ResultFile& file : files.listed()) {
       paths.insert(file.local_path());
-      if (!is_from_checkpoint(file)) attempts.insert(file.attempt);
+      auto& known = newest[file.attempt.task];
+      known = std::max(known, std::pair(file.attempt, !is_from_checkpoint(file)));
     }
     std::erase_if(copies_, [&](const auto& each) {
       const auto& [path, copy] = each;
-      if (paths.contains(path) || (copy.local && !attempts.contains(copy.attempt))) return false;
-      if (created_.erase(path) == 0 || !is_untouched(path, copy)) return true;
-      ::unlink(in_target(path).c_str());
-      for (std::string above = parent_of(path);
-           created_.contains(above) && ::rmdir(in_target(above).c_str()) == 0;
-           above = parent_of(above))
-        created_.erase(above);
-      return true;
+      if (paths.contains(path) ||
+          (copy.local && newest[copy.attempt.task] != std::pair(copy.attempt, true)))
+        return false;
+      if (created_.contains(path) && is_untouched(path, copy))
+        deleted.insert(path);
+      else
+        created_.erase(path);
+      return !deleted.contains(path);
     });
+    return deleted;
   }
 
-  void keep_changed(JobFiles& files) {
+  /// Renames the deleted files that are in the way, because a file became a directory or the
+  /// reverse.
+  void move_obstacles(std::set<std::string>& deleted, const JobFiles& files) {
+    if (deleted.empty()) return;
+    std::map<std::string, std::string> obstacles;  // with the name that each one blocks
+    for (const wire::ResultFile& file : files.listed()) {
+      const std::string path = file.local_path();
+      for (std::string above = parent_of(path); !above.empty(); above = parent_of(above))
+        if (deleted.contains(above)) obstacles[above] = above;
+      for (auto below = deleted.lower_bound(path + "/");
+           below != deleted.end() && below->starts_with(path + "/"); ++below)
+        obstacles[*below] = path;
+    }
+    artifact::WriteGate gate(job_.target, job_.sparing.gate);
+    for (const auto& [path, blocked] : obstacles) {
+      const std::string aside = blocked + job_.sparing.suffix + "-" + std::to_string(++moved_);
+      if (!gate.allows(path) || local_entry(aside) ||
+          ::rename(in_target(path).c_str(), in_target(aside).c_str()) != 0)
+        continue;
+      copies_[aside] = {.attempt = copies_[path].attempt, .local = local_entry(aside)};
+      created_.insert(aside);
+      deleted.insert(aside);
+      deleted.erase(path);
+      forget(path);
+    }
+  }
+
+  void remove(const std::set<std::string>& deleted) {
+    if (deleted.empty()) return;
+    artifact::WriteGate gate(job_.target, job_.sparing.gate);
+    for (const std::string& path : deleted) {
+      if (!is_untouched(path, copies_[path]) || !gate.allows(path)) continue;
+      ::unlink(in_target(path).c_str());
+      forget(path);
+    }
+  }
+
+  /// Also removes the directories that were created for the file, if they are empty.
+  void forget(const std::string& path) {
+    copies_.erase(path);
+    created_.erase(path);
+    for (std::string above = parent_of(path);
+         created_.contains(above) && ::rmdir(in_target(above).c_str()) == 0;
+         above = parent_of(above))
+      created_.erase(above);
+  }
+
+  /// Returns true if a file waits for another try after a failed download.
+  bool keep_changed(JobFiles& files) {
+    bool has_postponed = false;
     std::set<std::string> wanted;
     for (artifact::Entry& entry : job_.select(files.entries()))
       wanted.insert(std::move(entry.path));
@@ -136,24 +194,36 @@ class JobMirror {
         return false;
       }
       const Copy& copy = copies_[path];
-      if (polls_ < copy.next_poll) return false;
+      if (polls_ < copy.next_poll && !has_ended_) {
+        has_postponed = has_postponed || !copy.is_spared;
+        return false;
+      }
       // While a worker is unreachable, the listing has older versions of its files.
       if (file.attempt != copy.attempt) return copy.attempt < file.attempt;
       return copy.version != version_of(file) && !(copy.is_live && is_from_checkpoint(file));
     });
+    return has_postponed;
   }
 
-  void download(JobFiles& files) {
+  /// Returns true if all files are on disk.
+  bool download(JobFiles& files) {
     for (const wire::ResultFile& file : files.listed())
       for (std::string path = file.local_path(); !path.empty() && !local_entry(path);
            path = parent_of(path))
         created_.insert(path);
     const Status made = posix::make_folders(job_.target, 0777);
     const Result<artifact::Delivered> delivered =
-        made.ok() ? files.bring(files.entries(), job_.target, false, job_.sparing) : made.error();
-    if (files.caught_signal() != 0) return;
-    if (!delivered.ok()) return warn_once(delivered.error().message);
-    warn_once(files.restart_warning());
+        made.ok() ? job_.download(files, job_.target, job_.sparing) : made.error();
+    // The caller's download cannot know what the last poll has replaced.
+    for (const auto& [cause, message] : files.notices())
+      if (!(has_ended_ && (cause == JobFiles::restart_cause || cause == JobFiles::newer_cause)) &&
+          warnings_.insert(cause).second)
+        voice_.complain(message);
+    if (files.caught_signal() != 0) return false;
+    if (!delivered.ok()) {
+      warn_once(delivered.error().message);
+      return false;
+    }
     std::map<std::string, std::string> problems;
     for (const artifact::Undelivered& failed : delivered.value().failed)
       problems[failed.entry.path] = failed.entry.path + " " + failed.reason;
@@ -166,10 +236,13 @@ class JobMirror {
       else
         copies_[path] = {file.attempt, version_of(file), !*file.stored, local_entry(path)};
     }
+    for (const auto& spared : delivered.value().spared) copies_[spared.first].is_spared = true;
+    return delivered.value().failed.empty();
   }
 
   void postpone(Copy& copy, const std::string& problem) {
     constexpr unsigned max_doublings = 6;
+    copy.is_spared = false;
     // One failure is normal for a temporary file.
     if (copy.failures > 0) warn_once(problem);
     copy.next_poll = polls_ + (std::uint64_t{1} << std::min(copy.failures++, max_doublings));
@@ -182,6 +255,7 @@ class JobMirror {
   std::set<std::string> created_;       ///< files and directories that did not exist before
   std::set<std::string> warnings_;
   std::uint64_t polls_ = 0;
+  std::uint64_t moved_ = 0;
   std::size_t listed_files_ = 0;
   bool has_ended_ = false;
   std::optional<Error> refusal_;

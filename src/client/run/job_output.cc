@@ -9,6 +9,8 @@
 #include <csignal>
 #include <utility>
 
+#include "gpl/artifact/folder.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/fd.h"
@@ -166,6 +168,10 @@ std::string JobOutput::sort_ranks(std::string_view lines) {
 /// Both streams in one, as they come. What an earlier run has left there goes.
 void JobOutput::add_to_file(const std::string& tag, std::string_view data) {
   const std::string path = path_of(tag);
+  // The directory has passed the gate, but a link in it can lead anywhere.
+  if (!in_files_.contains(tag) && artifact::read_link(AT_FDCWD, path.c_str()) &&
+      !artifact::WriteGate(".").allows(path + "/"))
+    return told_.file_failed(path, EPERM);
   const bool is_first = in_files_.insert(tag).second;
   const posix::Fd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | (is_first ? O_TRUNC : O_APPEND), 0666));
@@ -175,8 +181,9 @@ void JobOutput::add_to_file(const std::string& tag, std::string_view data) {
 void JobOutput::add_empty_files(TaskRange tasks) {
   for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
     const std::string tag = std::to_string(task.value);
-    if (!in_files_.contains(tag) && !posix::Fd(::creat(path_of(tag).c_str(), 0666)).valid())
-      return told_.file_failed(path_of(tag), errno);
+    if (in_files_.contains(tag)) continue;
+    add_to_file(tag, "");
+    in_files_.erase(tag);
   }
 }
 

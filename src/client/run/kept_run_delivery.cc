@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/posix/file.h"
 
 namespace gpl::client {
@@ -47,9 +48,9 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
       intact.push_back(file);
   }
   Result<artifact::Delivered> delivered =
-      intact.empty()
-          ? artifact::Delivered()
-          : artifact::deliver(run.files_path, intact, target, artifact::Handover::copy, sparing);
+      intact.empty() ? artifact::Delivered()
+                     : artifact::deliver_through_gate(run.files_path, intact, target,
+                                                      artifact::Handover::copy, sparing);
   if (delivered.ok())
     for (artifact::Undelivered& each : failed) delivered.value().failed.push_back(std::move(each));
   return delivered;

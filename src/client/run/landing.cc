@@ -17,6 +17,7 @@
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/name_collisions.h"
 #include "gpl/artifact/sync_batch.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -51,7 +52,9 @@ std::string landing_place(const std::string& target, const std::set<std::string>
   if (!link || !link->refusal.empty() || !paths.rbegin()->starts_with(link->path + "/"))
     return target;
   const std::string place = target + "/" + link->path;
-  return ::access(place.c_str(), W_OK) == 0 ? place : target;
+  return ::access(place.c_str(), W_OK) == 0 && artifact::WriteGate(target).allows(link->path + "/")
+             ? place
+             : target;
 }
 
 }  // namespace
@@ -67,7 +70,7 @@ Result<Landing> Landing::open(const std::string& target, JobId job,
   std::string path = prefix + "job" + std::to_string(job.value);
   const bool is_new = ::mkdir(path.c_str(), 0700) == 0;
   if (posix::Fd directory = lock_own_directory(path); directory.valid()) {
-    Landing landing(target, path, std::move(directory));
+    Landing landing(target, path, std::move(directory), paths);
     landing.has_job_name_ = true;
     landing.is_resumed_ = !is_new;
     if (Status distinct = check_names(landing); !distinct.ok()) return std::move(distinct).error();
@@ -86,7 +89,7 @@ Result<Landing> Landing::open(const std::string& target, JobId job,
     return posix::io_error("cannot write to directory " + target);
   Result<posix::Fd> directory = posix::open_folder(path);
   if (!directory.ok()) return std::move(directory).error();
-  Landing landing(target, path, std::move(directory).value());
+  Landing landing(target, path, std::move(directory).value(), paths);
   if (Status distinct = check_names(landing); !distinct.ok()) return std::move(distinct).error();
   return landing;
 }
@@ -96,12 +99,16 @@ Landing::~Landing() {
 }
 
 /// A directory that the target lacks moves with one rename, however many files it has.
-std::set<std::string> Landing::move_new_directories(const std::vector<artifact::Entry>& entries,
-                                                    const std::vector<std::string>& failed) const {
+std::set<std::string> Landing::move_new_directories(
+    const std::vector<artifact::Entry>& entries) const {
   std::set<std::string> names;
-  for (const artifact::Entry& entry : entries)
+  std::set<std::string_view> staying(paths_.begin(), paths_.end());
+  for (const artifact::Entry& entry : entries) {
+    staying.erase(entry.path);
     if (auto name = top_directory(entry.path)) names.insert(*std::move(name));
-  for (const std::string& path : failed) names.erase(top_directory(path).value_or(path));
+  }
+  for (const std::string_view path : staying)
+    names.erase(std::string(path.substr(0, path.find('/'))));
   std::erase_if(names, [&](const std::string& name) {
     return !posix::rename_directory_exclusively(directory_.get(), name.c_str(), AT_FDCWD,
                                                 (target_ + "/" + name).c_str());
@@ -110,7 +117,7 @@ std::set<std::string> Landing::move_new_directories(const std::vector<artifact::
 }
 
 Result<artifact::Delivered> Landing::deliver(const std::vector<artifact::Entry>& entries,
-                                             const std::vector<std::string>& failed,
+
                                              const artifact::Sparing& sparing) const {
   for (const artifact::Entry& entry : entries)
     if (entry.type == artifact::EntryType::symlink)
@@ -121,7 +128,7 @@ Result<artifact::Delivered> Landing::deliver(const std::vector<artifact::Entry>&
     for (const artifact::Entry& entry : entries)
       if (top_directory(entry.path)) content.add_file(path_, entry.path);
     if (Status synced = content.sync(); !synced.ok()) return std::move(synced).error();
-    moved = move_new_directories(entries, failed);
+    moved = move_new_directories(entries);
   }
   std::vector<artifact::Entry> in_place;
   std::vector<artifact::Entry> rest;

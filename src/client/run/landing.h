@@ -30,10 +30,9 @@ class Landing {
   const std::string& path() const { return path_; }
   bool is_resumed() const { return is_resumed_; }
 
-  /// Syncs the entries, moves them into the target and syncs their names. `failed` are the paths
-  /// that were being written here too, and must not move.
+  /// Syncs the entries, moves them into the target and syncs their names. Other files stay here.
   Result<artifact::Delivered> deliver(const std::vector<artifact::Entry>& entries,
-                                      const std::vector<std::string>& failed,
+
                                       const artifact::Sparing& sparing) const;
 
   /// Keeps the directory if it holds enough data to be worth resuming from, and returns whether it
@@ -41,15 +40,18 @@ class Landing {
   bool keep_for_resuming();
 
  private:
-  Landing(std::string target, std::string path, posix::Fd directory)
-      : target_(std::move(target)), path_(std::move(path)), directory_(std::move(directory)) {}
+  Landing(std::string target, std::string path, posix::Fd directory, std::set<std::string> paths)
+      : target_(std::move(target)),
+        path_(std::move(path)),
+        directory_(std::move(directory)),
+        paths_(std::move(paths)) {}
 
-  std::set<std::string> move_new_directories(const std::vector<artifact::Entry>& entries,
-                                             const std::vector<std::string>& failed) const;
+  std::set<std::string> move_new_directories(const std::vector<artifact::Entry>& entries) const;
 
   std::string target_;
   std::string path_;
-  posix::Fd directory_;        ///< locked, if it has the job's name
+  posix::Fd directory_;  ///< locked, if it has the job's name
+  std::set<std::string> paths_;
   bool has_job_name_ = false;  ///< otherwise a later download cannot find it
   bool is_resumed_ = false;
   bool is_kept_ = false;

@@ -600,7 +600,8 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
         wanted, attachment.target_folder, attachment.on_terminal,
         sparing_for_out(report.job, std::to_string(report.job.value), attachment.taken_at,
                         attachment.follows_links,
-                        attachment.is_own ? spec.outputs : std::vector<std::string>()));
+                        attachment.is_own ? spec.outputs : std::vector<std::string>(),
+                        attachment.typed_outputs));
     for (const std::string& warning : made.value().take_warnings()) voice.complain(warning);
     if (attachment.only_looks) return brought;
     if (const Status reported = made.value().report_use(wire::FileUse::delivered); !reported.ok())
@@ -624,7 +625,8 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     results.complete = results.complete && spec.outputs.empty();
   }
   report_environments(results.environments, std::to_string(report.job.value), voice);
-  if (results.kept.empty()) return results;
+  report_withheld(results.withheld, std::to_string(report.job.value), voice);
+  if (results.kept.size() == results.withheld.size()) return results;
   std::string words =
       count_kept(results.kept, staged) + (results.kept.size() == 1 ? " was kept" : " were kept");
   if (!report.peer.empty()) words += " on " + report.peer;

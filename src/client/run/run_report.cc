@@ -45,6 +45,7 @@ void wait_for_space(artifact::Delivered& delivered, const Bring& bring, const Vo
     if (!more.ok()) return;
     delivered.failed.erase(first, delivered.failed.end());
     for (artifact::Entry& done : more.value().done) delivered.done.push_back(std::move(done));
+    for (auto& file : more.value().withheld) delivered.withheld.push_back(std::move(file));
     for (auto& spared : more.value().spared) delivered.spared.push_back(std::move(spared));
     for (artifact::Undelivered& failed : more.value().failed)
       delivered.failed.push_back(std::move(failed));
@@ -94,6 +95,8 @@ Results bring_results(
   }
   for (const auto& [path, beside] : delivered.value().spared)
     voice.complain(spared_words(path, beside));
+  results.withheld = std::move(delivered.value().withheld);
+  for (const artifact::Withheld& file : results.withheld) results.kept.push_back(file.entry);
   results.brought = std::move(delivered.value().done);
   return results;
 }
@@ -130,11 +133,35 @@ artifact::Sparing sparing_of(JobId job, Instant taken_at) {
 }
 
 artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
-                                  bool follows_links, std::vector<std::string> own_patterns) {
+                                  bool follows_links, std::vector<std::string> own_patterns,
+                                  std::vector<std::string> typed_patterns) {
   artifact::Sparing sparing = sparing_of(job, taken_at);
   sparing.links = {follows_links, std::move(own_patterns),
                    "run 'gpl get " + selector + " --follow-links'"};
+  sparing.gate.typed_patterns = std::move(typed_patterns);
   return sparing;
+}
+
+void report_withheld(const std::vector<artifact::Withheld>& files, const std::string& selector,
+                     const Voice& voice, bool is_source) {
+  if (files.empty()) return;
+  std::set<std::string> paths;
+  for (const artifact::Withheld& file : files) paths.insert(file.pattern);
+  std::set<std::string> patterns;
+  for (const std::string& path : paths) {
+    const bool is_abridged =
+        paths.size() > max_named || path.find_first_of("*?[\\") != std::string::npos;
+    patterns.insert(is_abridged && matches_any({"**/.git"}, path) ? "**/.git" : "./" + path);
+  }
+  std::vector<std::string> command = {"gpl", "get", selector};
+  if (is_source) command.emplace_back("--source");
+  command.insert(command.end(), patterns.begin(), patterns.end());
+  command.insert(command.end(), {"--into", "job-" + selector});
+  voice.complain("left out " + printable(*paths.begin()) +
+                 (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other path") : "") +
+                 ", which would change a git repository or could make git run programs. For a "
+                 "separate copy, run: " +
+                 printable(shell_words(command)));
 }
 
 void report_environments(const std::set<std::string>& roots, const std::string& selector,

@@ -38,6 +38,7 @@ std::optional<Extension> open_extension(const TailDownload& download, const Want
   if (!local || local->entry().size_bytes == 0 ||
       local->entry().size_bytes > file.listed->size_bytes)
     return std::nullopt;
+  if (!download.gate.allows(file.path)) return std::nullopt;
   Extension extension{file, *std::move(local)};
   if (extension.grows() && download.sparing.protects(file.path, extension.local.entry()))
     return std::nullopt;

@@ -5,6 +5,7 @@
 
 #include "client/run/wanted_file.h"
 #include "gpl/artifact/delivery.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/client/session.h"
 
@@ -16,6 +17,7 @@ struct TailDownload {
   const std::string& target;
   const std::string& scratch;  ///< a private directory for the new bytes
   const artifact::Sparing& sparing;
+  artifact::WriteGate& gate;
   TransferLine& line;
   const bool& interrupted;
 };
