@@ -10,9 +10,11 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/attempt/lent_work.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/random.h"
 
 namespace gpl::attempt {
 namespace {
@@ -109,6 +111,18 @@ std::optional<AttemptFolder> AttemptFolders::take_spare() {
   AttemptFolder taken = std::move(spares_.back());
   spares_.pop_back();
   return taken;
+}
+
+std::optional<AttemptFolder> AttemptFolders::take_for_interpreter() {
+  // The name is short, because programs create Unix sockets below it.
+  constexpr unsigned name_count = 100'000;
+  std::string name;
+  while (name.empty() || trace_exists(folder_.get(), name))
+    name = std::string(interpreter_prefix) + std::to_string(posix::some_number() % name_count);
+  std::optional<AttemptFolder> spare = take_spare();
+  if (!spare || rename(*spare, name)) return spare;
+  put_spare(std::move(*spare));
+  return std::nullopt;
 }
 
 std::vector<AttemptFolder> AttemptFolders::put_aside() {

@@ -44,6 +44,8 @@ class AttemptFolders {
   void make_ahead();
   /// A folder as `make` returns, of no attempt. Nothing when none can be made.
   std::optional<AttemptFolder> take_spare();
+  /// The same under a new name that is not among the `leftovers`, because it will hold jobs' files.
+  std::optional<AttemptFolder> take_for_interpreter();
   void put_spare(AttemptFolder folder) { spares_.push_back(std::move(folder)); }
 
   std::string path_of(const std::string& name) const { return path_ + "/" + name; }

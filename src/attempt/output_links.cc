@@ -14,6 +14,7 @@
 #include "gpl/artifact/folder.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/artifact/path_patterns.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -35,7 +36,10 @@ PathParts path_parts(std::string_view path) {
 /// of its interpreter, which is a hidden sibling of the attempt's.
 std::optional<PathParts> parts_below_work(std::string_view attempt_path, std::string_view target) {
   const PathParts attempt = path_parts(attempt_path);
-  const PathParts parts = path_parts(target);
+  PathParts parts = path_parts(target);
+  if (!attempt.empty() && parts.size() > attempt.size() && parts[attempt.size()] == "call" &&
+      parts[attempt.size() - 1].starts_with(interpreter_prefix))
+    parts.erase(parts.begin() + std::ssize(attempt));
   if (attempt.empty() || parts.size() <= attempt.size() || parts[attempt.size()] != "work" ||
       !std::equal(attempt.begin(), attempt.end() - 1, parts.begin()))
     return std::nullopt;

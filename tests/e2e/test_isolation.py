@@ -306,3 +306,18 @@ def test_with_the_capabilities_of_an_older_unit_the_worker_forks_the_helper_and_
     assert output(system, job("id -un")).startswith("gpl-")
     sets = system.output("for pid in $(pgrep -U gpl); do grep -h '^Cap[IPEA]' /proc/$pid/status || true; done").split()
     assert len(sets) >= 16 and set(sets[1::2]) == {"0" * 16}
+
+
+def test_the_files_of_an_isolated_call_are_visible_and_survive_a_killed_keeper(system):
+    program = """import gpulayer, os
+call = gpulayer.function(os.system).spawn
+call("touch earlier").result()
+print(call("echo weights > model.pt; sleep 600").id)"""
+    number = output(system, f"gpl python --install >&2; python3 -c {shlex.quote(program)}").strip()
+    poll(lambda: "model.pt" in system.run(f"gpl ls {number}", "ana")[1], "the call's file")
+    assert output(system, f"gpl exec {number} ls").split() == ["model.pt"]
+    fetch = f"gpl get --quiet {number}; cat model.pt"
+    assert output(system, fetch) == "weights\n"
+    system.output("kill -9 $(pgrep -o -u gpl -x gpl-keeper)")
+    system.run(f"gpl wait {number}", "ana")
+    assert output(system, fetch) == "weights\n"

@@ -11,6 +11,7 @@
 #include "attempt/attempt_launch.h"
 #include "attempt/guard.h"
 #include "attempt/isolation/errands.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -86,11 +87,15 @@ bool swap_folders(const std::string& one, const std::string& other) {
 /// Its guard ends it when this goes.
 struct Interpreters::Interpreter {
   Interpreter(AttemptSite& on, int in, AttemptFolder own)
-      : site(on), parent(in), folder(std::move(own)), guard(on.family) {}
+      : site(on),
+        parent(in),
+        folder(std::move(own)),
+        work(call_path(folder.path())),
+        guard(on.family) {}
   ~Interpreter() {
     if (!temp_folder.empty() && !space) site.removal.remove_temp_folder(temp_folder);
     if (space && !temp_folder.empty()) remove_temp_folder_in(*space, temp_folder);
-    site.removal.remove_tree(parent, folder.path());
+    if (!has_borrowed_work(folder.path())) site.removal.remove_tree(parent, folder.path());
   }
 
   /// With what the first call was to run with.
@@ -118,15 +123,15 @@ struct Interpreters::Interpreter {
     socket.reset(ends[0]);
     const posix::Fd its(ends[1]);
     launch.command.argv.emplace_back("--warm");
-    const std::string first_path = std::exchange(launch.command.working_folder, folder.work_path());
+    const std::string first_path = std::exchange(launch.command.working_folder, work);
     std::erase_if(launch.command.environment, is_of_task);
     for (std::string& variable : launch.command.environment) {
       if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
-      if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + folder.work_path();
+      if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + work;
       if (!variable.starts_with("PYTHONPATH=") && !variable.starts_with("PATH=")) continue;
       for (std::size_t at = 0; (at = variable.find(first_path + "/", at)) != variable.npos;
-           at += folder.work_path().size())
-        variable.replace(at, first_path.size(), folder.work_path());
+           at += work.size())
+        variable.replace(at, first_path.size(), work);
     }
     launch.stdio = {its.get(), launch.stdio.err, launch.stdio.err};
     launch.locks.erase(launch.locks.begin());
@@ -140,7 +145,7 @@ struct Interpreters::Interpreter {
   /// of the current call there.
   Status show_files(const Launch& launch) {
     std::vector<posix::JobMount> wanted = launch.mounts;
-    wanted.front().path = wanted.front().source = folder.work_path();
+    wanted.front().path = work;
     // Its PATH names the `bin` of its first call.
     const auto is_bin = [](const posix::JobMount& each) { return each.path.ends_with("/bin"); };
     if (!space) {
@@ -157,8 +162,9 @@ struct Interpreters::Interpreter {
   }
 
   AttemptSite& site;
-  int parent;            ///< of its folder
-  AttemptFolder folder;  ///< a spare one
+  int parent;  ///< of its folder
+  AttemptFolder folder;
+  std::string work;  ///< where it sees the files of each call
   GuardRunner guard;
   std::string key;
   std::string temp_folder;
@@ -189,21 +195,19 @@ class Interpreters::CallRunner : public Runner {
   Status start(const Launch& launch) override {
     const bool is_new = !interpreter_;
     if (is_new) {
-      std::optional<AttemptFolder> folder = all_.folders_.take_spare();
+      std::optional<AttemptFolder> folder = all_.folders_.take_for_interpreter();
       if (!folder) return Error{Code::io, "cannot create a directory for a Python interpreter"};
       interpreter_ =
           std::make_unique<Interpreter>(all_.site_, all_.folders_.descriptor(), std::move(*folder));
       interpreter_->key = key_;
       interpreter_->devices = devices_;
+      if (Status made = make_call_path(interpreter_->folder.path()); !made.ok()) return made;
     }
     if (Status marked = posix::write_all(launch.mark_to, launch.mark); !marked.ok()) return marked;
-    work_ = launch.command.working_folder;
-    if (!swap_work())
-      return posix::io_error("cannot hand over " + work_ + " to a Python interpreter");
-    Status started = launch.space ? interpreter_->show_files(launch) : success();
+    Status started = launch.space ? interpreter_->show_files(launch) : borrow_work(launch);
     if (started.ok() && is_new) started = interpreter_->start(launch);
     if (!started.ok()) {
-      swap_work();
+      return_work();
       return started;
     }
     if (!is_new && launch.lease.kill_at_ms != 0) renew(launch.lease);
@@ -246,7 +250,7 @@ class Interpreters::CallRunner : public Runner {
         const bool is_alive = take_limit_events(events);
         events.emplace_back(FirstProcessEnded{W_EXITCODE(said.rest() == "0" ? 0 : 1, 0)});
         events.emplace_back(AllGone{});
-        if (swap_work() && is_alive) all_.keep(std::move(interpreter_));
+        if (return_work() && is_alive) all_.keep(std::move(interpreter_));
         return events;
       } else {
         ends_ = true;
@@ -259,7 +263,7 @@ class Interpreters::CallRunner : public Runner {
       if (!std::holds_alternative<FirstProcessEnded>(event) &&
           !std::holds_alternative<LimitExceeded>(event) &&
           !std::holds_alternative<LeaseExpired>(event))
-        swap_work();
+        return_work();
     }
     return events;
   }
@@ -276,7 +280,14 @@ class Interpreters::CallRunner : public Runner {
     return is_alive;
   }
 
-  bool swap_work() const { return swap_folders(work_, interpreter_->folder.work_path()); }
+  Status borrow_work(const Launch& launch) {
+    const std::string& work = launch.command.working_folder;
+    lender_ = work.substr(0, work.rfind('/'));
+    return lend_work(lender_, interpreter_->folder.path());
+  }
+
+  /// After a failure, the peer tries again when it collects the files.
+  bool return_work() { return lender_.empty() || reclaim_work(std::exchange(lender_, {})).ok(); }
 
   Interpreters& all_;
   std::string key_;
@@ -284,8 +295,8 @@ class Interpreters::CallRunner : public Runner {
   std::vector<DeviceClaim> devices_;
   bool streams_;
   std::unique_ptr<Interpreter> interpreter_;
-  std::string work_;   ///< the attempt's
-  bool ends_ = false;  ///< the interpreter
+  std::string lender_;  ///< the attempt's directory, while the interpreter has its files
+  bool ends_ = false;   ///< the interpreter
   bool has_lease_ = false;
 };
 

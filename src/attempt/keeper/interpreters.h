@@ -12,7 +12,7 @@ namespace gpl::attempt {
 /// A keeper's Python interpreters that stay between the calls of functions, so that what they have
 /// imported and loaded does. Each has a guard, and the devices of its first call. It serves one
 /// submitter, and calls with the same directory, Python, variables and devices: for each, the
-/// attempt's private copy is moved to where the interpreter knows it, and back. The interpreter
+/// attempt's private copy is mounted or lent (lent_work.h) at the same path. The interpreter
 /// restarts itself if a file that it has imported differs in that copy.
 class Interpreters {
  public:

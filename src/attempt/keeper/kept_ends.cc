@@ -1,7 +1,9 @@
 #include <utility>
 
 #include "attempt/keeper/kept_ends.h"
+#include "attempt/keeper/recovered_files.h"
 #include "attempt/keeper/surviving_processes.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/machine_info.h"
@@ -29,6 +31,8 @@ Status KeptEnds::take_over() {
   // The keeper is still small, and a job may later use up the limit on processes.
   (void)syncs_.start();
   remove_leftovers();
+  former_interpreters_ = list_interpreters(keeper_.beginning.folders);
+  retire_interpreters(former_interpreters_, keeper_.beginning.folders, keeper_.removal);
   return restore();
 }
 
@@ -126,7 +130,8 @@ Status KeptEnds::restore(const Fence& fence) {
                   "the launch spec belongs to an earlier attempt that used this directory"};
   const auto failed_as = [&](Code code) { return !order.ok() && order.error().code == code; };
   if (failed_as(Code::io) || failed_as(Code::denied)) return order.error();
-  const AttemptTrace trace = folder.value().read_trace();
+  AttemptTrace trace = folder.value().read_trace();
+  if (!order.ok()) trace.started_at.reset();
   // Nothing of it can have run, and it is ordered again. After a power failure what says that it
   // has may be what is missing, but not the mark.
   const auto& marks = keeper_.beginning.journal.marks();
@@ -134,9 +139,12 @@ Status KeptEnds::restore(const Fence& fence) {
   const auto mark =
       marks.find(slot != AttemptId{} ? PlacingName{fence.epoch, slot} : fence.placing());
   const TaskId position = slot != AttemptId{} ? TaskId{fence.attempt.value} : fence.task;
-  if (failed_as(Code::not_found) ||
-      (mark != marks.end() && position >= mark->second && !trace.started_at) ||
-      (!keeper_.beginning.restarted && (!order.ok() || !trace.started_at))) {
+  const bool is_past_mark = mark != marks.end() && position >= mark->second;
+  const bool seems_unstarted = failed_as(Code::not_found) || (is_past_mark && !trace.started_at) ||
+                               (!keeper_.beginning.restarted && (!order.ok() || !trace.started_at));
+  // The launch spec is never synced, so a power cut can take it and leave files that the job
+  // synced.
+  if (seems_unstarted && (is_past_mark || !has_job_files(folder.value()))) {
     keeper_.removal.remove_temp_folder(trace.temp_folder);
     discard(fence);
     return success();
@@ -292,7 +300,11 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
     kept.out_bytes = folder.output_bytes("stdout");
     kept.err_bytes = folder.output_bytes("stderr");
     keeper_.removal.remove_temp_folder(folder.read_trace().temp_folder);
+    // The peer reports a failure, when it tries again to collect the files.
+    (void)reclaim_work(folder.path());
     inherited_.erase(found);
+    if (inherited_.empty())
+      retire_interpreters(former_interpreters_, keeper_.beginning.folders, keeper_.removal);
   }
   kept_.insert_or_assign(fence, std::move(kept));
   take_out(fence);

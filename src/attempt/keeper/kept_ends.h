@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -140,6 +141,7 @@ class KeptEnds {
   std::optional<Batch> batch_;
   bool has_finished_batch_ = false;  ///< in the last step
   std::map<Fence, Inherited> inherited_;
+  std::set<std::string> former_interpreters_;  ///< the directories of earlier keepers' ones
   std::map<Fence, Kept> kept_;
   std::map<Fence, wire::from_keeper::FinalUsage> usage_;  ///< until the end is first reported
   std::vector<KeeperJournal::Exit> ended_;                ///< to be kept

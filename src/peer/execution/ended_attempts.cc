@@ -15,6 +15,17 @@ namespace {
 
 constexpr std::size_t attempts_a_turn = 100;  // each may cost some system calls
 
+/// Returns the job that the attempt belongs to, or JobId{}. It may search the whole history.
+JobId find_job_of(const ClusterState& state, const ResultStore& results, const Fence& attempt) {
+  if (const PlacedTasks* placed = state.find_under_way(attempt)) return placed->job;
+  for (const JobId job : results.jobs())
+    if (results.find(job, attempt) != nullptr) return job;
+  for (const auto& [number, job] : state.ends())
+    for (const StoredTasks& row : state.stored(job, TaskRange{attempt.task, attempt.task}))
+      if (row.placing == attempt.placing()) return job;
+  return {};
+}
+
 }  // namespace
 
 EndedAttempts::EndedAttempts(const Dependencies& deps, ClusterEvents& events,
@@ -57,6 +68,11 @@ void EndedAttempts::look_at(const Fence& fence) {
   if (state == nullptr || !deps_.attempts.complete()) {
     later_.insert(fence);
     return;
+  }
+  // A power cut has taken its launch spec, so the keeper does not know the job.
+  if (attempt->job == JobId{}) {
+    if (fence.attempt >= state->next_attempt()) return static_cast<void>(later_.insert(fence));
+    deps_.attempts.identify(fence, find_job_of(*state, deps_.results, fence));
   }
   const bool is_copy = attempt->ran_on != PeerId{};
   if (is_forgotten(*state, attempt->job)) {
@@ -172,7 +188,8 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
     return deps_.attempts.collected(fence);
   const StagingMode mode = description.spec.staging;
   // Keepers of earlier releases do not record a sync, so their files are trusted as they were.
-  const bool is_checked = mode != StagingMode::none && attempt.started_at &&
+  const bool is_checked = mode != StagingMode::none &&
+                          (attempt.started_at || std::holds_alternative<Lost>(*attempt.outcome)) &&
                           job.feature_level() >= StoredPart::added_in;
   std::string doubt = is_checked ? doubt_about(attempt) : "";
   // A power cut can take the names of the files too. For a lost attempt, its outcome says enough.

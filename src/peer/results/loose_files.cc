@@ -10,6 +10,7 @@
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/attempt/attachments.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -187,7 +188,8 @@ void read_job_file(const LooseFileSources& sources, const wire::FetchFile& asked
       asker,
       [folder, asked,
        is_sealed = sources.results.newest_with(asked.job, asked.task, asked.path) != nullptr] {
-        Result<wire::FilePiece> piece = read_in_work(folder + "/work", asked);
+        Result<wire::FilePiece> piece = attempt::read_work(
+            folder, [&](const std::string& work) { return read_in_work(work, asked); });
         // It may have been collected since it was listed.
         return piece.ok() || is_sealed || piece.error().code != Code::not_found
                    ? piece

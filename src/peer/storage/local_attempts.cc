@@ -89,6 +89,17 @@ void LocalAttempts::misses(const Fence& fence, Missing what) {
   changed_(entry->second.job);
 }
 
+void LocalAttempts::identify(const Fence& fence, JobId job) {
+  LocalAttempt& attempt = attempts_.at(fence);
+  by_job_.erase({attempt.job, fence});
+  by_age_.erase({attempt.job, attempt.serial});
+  attempt.job = job;
+  attempt.task = fence.task;
+  by_job_.emplace(std::pair(job, fence), fence.task);
+  by_age_.emplace(std::pair(job, attempt.serial), fence);
+  changed_(job);
+}
+
 void LocalAttempts::not_collected(const Fence& fence, const Error& why) {
   const auto entry = attempts_.find(fence);
   if (entry == attempts_.end()) return;

@@ -75,6 +75,8 @@ class LocalAttempts {
                    bool is_adopted = false);
   void misses(const Fence& fence, Missing what);
 
+  /// Sets the job of an attempt that the keeper has reported without one.
+  void identify(const Fence& fence, JobId job);
   void collected(const Fence& fence, bool made_nothing = false);
   void outcome_taken(const Fence& fence);
   void not_collected(const Fence& fence, const Error& why);

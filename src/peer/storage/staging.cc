@@ -15,6 +15,7 @@
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -193,6 +194,7 @@ Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
   const Result<std::optional<attempt::CollectedMark>> collected = attempt.collected();
   if (!collected.ok()) return collected.error();
   if (!collected.value()) {
+    if (Status back = attempt::reclaim_work(subject.path); !back.ok()) return back.error();
     Result<std::optional<attempt::StagedMark>> mark = attempt.staged();
     if (!mark.ok()) return mark.error();
     if (!mark.value() && without_tree) mark = std::optional(attempt::StagedMark{ContentId(), 0});
@@ -239,7 +241,9 @@ Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& st
   const attempt::StagedMark began = mark.value().value_or(attempt::StagedMark());
   const std::vector<artifact::Entry> staged =
       entries_of(manifest_of(store, began.tree).value_or(artifact::Manifest()));
-  const auto made = artifact::made_files(folder.value().work_path(), {began.changed_ns, &staged});
+  const auto made = attempt::read_work(path, [&](const std::string& work) {
+    return artifact::made_files(work, {began.changed_ns, &staged});
+  });
   if (!made.ok()) return made.error();
   std::vector<wire::ResultFile> files;
   for (const artifact::Entry& entry : made.value().files) files.push_back(result_file(entry, task));
