@@ -90,6 +90,23 @@ where that stays for at least 90 days. Among ended sessions, a name means the ne
 Commits that you make in the session do not come back. After *--from*, it keeps
 the local files that have changed since the original job was submitted.
 
+# SECOND COPY
+
+New and changed files in the session's directory are copied to another machine every 3
+seconds, and when the session ends. The interval grows to a minute in a very large
+directory. Until all machines run gpl 0.4.0, the copy is made only after the end.
+A session with *--no-stage* has none.
+
+The copy holds files of up to 16 MiB, and 64 MiB in total. A file counts as at least 4 KiB.
+Beyond the total, the top-level directories get equal shares, and their smallest files come
+first. Python environments are left out.
+
+If the session's machine is lost, *gpl-get*(1) downloads the copy. It fails for the files
+that exceeded the limits, and names up to 100 of them if the session was running.
+
+A new session prints a notice if one of the last three with its name has files that were
+not downloaded.
+
 # FILES
 
 ~/.config/gpl/ssh

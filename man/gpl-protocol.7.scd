@@ -1372,6 +1372,8 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	are used only in snapshots. With _has only outputs_, the task is a node that still
 	starts with the checkpoint of node 0. From level 4, a machine with the role worker may
 	propose only a tree that the job already has. It sends *record checkpoint* first.
+	A session that was submitted at level 5 also saves its edits with this command. With
+	_has only outputs_, its tree holds nothing else, and it needs no checkpoint wish.
 
 *18 give up peer* (peer, at)
 	Records a user's request to remove a peer. It is refused unless the peer is down.

@@ -17,9 +17,9 @@ std::optional<Error> check_listing(const wire::ResultFile& file) {
   const std::optional<wire::StoredFile>& stored = *file.stored;
   const std::uint64_t hash_bytes =
       artifact::chunk_count(file.size_bytes) * artifact::Digest::size_bytes;
+  if (stored && stored->holders.empty()) return Error{Code::not_found, stored->unavailable};
   if (!stored || (!file.is_link && stored->content.size() != hash_bytes))
     return Error{Code::not_found, "cannot be downloaded: the peer sent an invalid manifest"};
-  if (stored->holders.empty()) return Error{Code::not_found, stored->unavailable};
   return std::nullopt;
 }
 

@@ -4,6 +4,7 @@
 #include "commands.h"
 #include "gpl/client/job_words.h"
 #include "gpl/config/project_file.h"
+#include "gpl/dev/earlier_edits.h"
 #include "gpl/dev/project_sync.h"
 #include "gpl/dev/session_client.h"
 #include "gpl/dev/session_host.h"
@@ -185,6 +186,8 @@ int develop(Call& call) {
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   lock.value().reset();
 
+  if (is_new)
+    dev::mention_earlier_edits(*call.session, name, around.value().folders.state, call.voice);
   call.session->set_job(job.value().id);
   const Result<dev::SessionLogin> login =
       dev::await_session(*call.session, job.value().id, key.value(), call.voice);

@@ -17,6 +17,7 @@
 #include "core/state/service_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -484,7 +485,7 @@ Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect
   if (placed == nullptr || !has_task(placed->tasks, task))
     return not_under_way(checkpoint.attempt.placing(), {task, task});
   const JobRecord& job = *state.jobs.find(placed->job);
-  if (!job.description->checkpoint || checkpoint.tree.size() != 32 || checkpoint.holders.empty())
+  if (!may_record(job, checkpoint) || checkpoint.tree.size() != 32 || checkpoint.holders.empty())
     return Error{Code::invalid, "invalid checkpoint for " + name_of_job(job.id)};
   const command::Checkpoint* latest = job.latest_save_of(task);
   effect.changed =

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -22,6 +23,7 @@ Status inherit_checkpoints(const State& state, JobRecord& job) {
         earlier != nullptr ? earlier->description->checkpoint.get() : nullptr;
     if (its == nullptr || its->folder != wish->folder) break;
     for (const command::Checkpoint& saved : earlier->checkpoints) {
+      if (has_only_edits(*earlier, saved)) continue;
       const TaskId task = saved.attempt.task;
       if (tasks_among(job.description->shape, {task, task}).empty() || !found.insert(task).second)
         continue;

@@ -14,6 +14,7 @@
 #include "core/state/stored_tasks.h"
 #include "gpl/core/command.h"
 #include "gpl/core/levels.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -332,7 +333,7 @@ Status audit_fenced(const State& state) {
 Status audit(const State& state) {
   for (const JobRecord* job = state.jobs.first(); job != nullptr; job = state.jobs.after(job->id))
     for (const command::Checkpoint& saved : job->checkpoints)
-      if (!job->description || !job->description->checkpoint || saved.holders.empty())
+      if (!job->description || !may_record(*job, saved) || saved.holders.empty())
         return wrong(name_of_job(job->id) + " has an invalid checkpoint");
   Status counters = audit_counters(state.counters);
   if (!counters.ok()) return counters;

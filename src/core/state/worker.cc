@@ -8,6 +8,7 @@
 #include "core/place/card_fitness.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/upgrade.h"
 
 namespace gpl {
@@ -287,7 +288,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
     // Until the offer is recorded as closed, the scheduler would send the tasks here again.
     row.is_returned = row.is_returned || !view.state.find_peer(self_)->offer.closed.empty();
   }
-  const bool has_checkpoint = job.description->checkpoint.has_value();
+  const bool has_checkpoint = takes_checkpoints(job);
   const bool reports_results = job.feature_level() >= decltype(TasksEnd::results)::added_in;
   if (hand_back_ && !*placed.is_preempted && !is_service(*job.description)) {
     report(command::Preempt{placed.name, view.clocks.at});

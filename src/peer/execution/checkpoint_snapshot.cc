@@ -23,6 +23,7 @@
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
 #include "peer/storage/checkpoint_tree.h"
+#include "peer/storage/edit_selection.h"
 #include "peer/storage/tree_intake.h"
 
 namespace gpl::peer {
@@ -78,13 +79,14 @@ class CheckpointSnapshot {
                      attempt::StagedMark staged, const std::atomic<bool>& interrupted)
       : store_(store),
         order_(order),
-        wish_(*order.description->checkpoint),
+        wish_(order.description->checkpoint ? *order.description->checkpoint : CheckpointWish()),
         work_(order.attempt_folder + "/work"),
         staged_(std::move(staged)),
         interrupted_(interrupted) {}
 
   /// `was_cut_short`: the files of an unfinished save have been removed from the directory.
   Result<StoredCheckpoint> run(bool was_cut_short) {
+    if (order_.skips_directory) return save_only_edits();
     const Result<artifact::Selection> files = list();
     if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
       return save_only_outputs();
@@ -110,7 +112,20 @@ class CheckpointSnapshot {
   }
 
  private:
+  Result<StoredCheckpoint> save_only_edits() {
+    if (order_.has_resume_point) {
+      const Result<artifact::Manifest> previous = load_or_empty(store_, order_.previous);
+      if (!previous.ok()) return previous.error();
+      carried_ = saved_part_of(previous.value(), wish_);
+      for (const auto& [path, entry] : carried_)
+        if (!(path + "/").starts_with(attempt::saved_outputs_prefix)) saved_[path] = entry;
+    }
+    Result<artifact::Intake> intake = store_.intake();
+    return intake.ok() ? commit(intake.value(), !order_.has_resume_point) : intake.error();
+  }
+
   Result<StoredCheckpoint> save_only_outputs() {
+    if (order_.saves_edits) return save_only_edits();
     if (!order_.follows_first_node || !order_.saves_outputs || !order_.has_resume_point)
       return StoredCheckpoint();
     saved_.clear();
@@ -228,20 +243,42 @@ class CheckpointSnapshot {
            });
   }
 
+  void note_omitted(const artifact::Entry& file) {
+    constexpr int max_named_files = 100;
+    artifact::TreeEntry link;
+    link.path = std::string(omitted_files_prefix) + file.path;
+    link.type = artifact::EntryType::symlink;
+    link.link_target = std::to_string(file.size_bytes);
+    link.mode = 0;
+    if (link.path.size() <= artifact::max_path_bytes && ++omitted_count_ <= max_named_files)
+      place_entry(saved_, link);
+  }
+
   Status take_outputs(artifact::Intake& intake) {
     const std::vector<std::string>& patterns = order_.description->spec.outputs;
     if (!order_.saves_outputs) return success();
-    const Result<artifact::MadeFiles> made = artifact::made_files(work_, {staged_.changed_ns});
+    Result<artifact::MadeFiles> made = artifact::made_files(work_, {staged_.changed_ns});
     if (!made.ok()) return made.error();
     const artifact::PathPatterns declared(patterns);
     const artifact::UnnamedEnvironments environments(made.value().files, patterns);
+    std::erase_if(made.value().files, [&](const artifact::Entry& file) {
+      return wish_.covers(file.path) || environments.contains(file.path) ||
+             file.path.starts_with(attempt::AttemptFolder::interrupted_directory +
+                                   std::string("/")) ||
+             tree_path_of({order_.attempt, file.path}).size() > artifact::max_path_bytes;
+    });
+    const std::set<std::string> edits =
+        order_.saves_edits ? select_edits(made.value().files) : std::set<std::string>();
     std::map<std::string, artifact::Entry> wanted;
     for (const artifact::Entry& file : made.value().files) {
-      if (wish_.covers(file.path) || !declared.matches(file.path) ||
-          environments.contains(file.path) ||
-          file.path.starts_with(attempt::AttemptFolder::interrupted_directory + std::string("/")) ||
-          tree_path_of({order_.attempt, file.path}).size() > artifact::max_path_bytes)
+      if (!edits.contains(file.path) && (order_.skips_directory || !declared.matches(file.path))) {
+        const auto earlier = carried_.find(tree_path_of({order_.attempt, file.path}));
+        if (earlier != carried_.end() && declared.matches(file.path))
+          place_entry(saved_, earlier->second);
+        else if (order_.saves_edits)
+          note_omitted(file);
         continue;
+      }
       wanted[file.path] = file;
       for (std::string path = file.path; path.find('/') != std::string::npos;) {
         path.resize(path.rfind('/'));
@@ -299,8 +336,14 @@ class CheckpointSnapshot {
     const std::size_t without_outputs = saved_.size();
     if (Status taken = take_outputs(intake); !taken.ok()) return taken.error();
     if (Status kept = keep_earlier_outputs(); !kept.ok()) return kept.error();
-    if (saved_.empty()) return StoredCheckpoint();
-    const Result<artifact::Manifest> tree = with_checkpoint(store_, *order_.description, saved_);
+    const bool is_only_edits = order_.saves_edits && has_only_outputs;
+    // An empty tree records that a session has deleted all of its edits.
+    if (saved_.empty() && (!is_only_edits || order_.previous.empty())) return StoredCheckpoint();
+    // Nothing resumes from edits, so their holder does not need the job's input.
+    Result<artifact::Manifest> tree =
+        is_only_edits ? artifact::Manifest() : with_checkpoint(store_, *order_.description, saved_);
+    if (is_only_edits)
+      for (const auto& [path, entry] : saved_) tree.value().entries.push_back(entry);
     const Result<artifact::Digest> id = tree.ok() ? intake.put_tree(tree.value()) : tree.error();
     if (!id.ok()) return id.error();
     const ContentId name(id.value().bytes());
@@ -313,13 +356,15 @@ class CheckpointSnapshot {
 
   const artifact::ChunkStore& store_;
   const CheckpointOrder& order_;
-  const CheckpointWish& wish_;
+  const CheckpointWish wish_;  ///< without a directory, it covers no path
   const std::string work_;
   const attempt::StagedMark staged_;
   const std::atomic<bool>& interrupted_;
   EntriesByPath saved_;
+  EntriesByPath carried_;       ///< the previous checkpoint, if only edits are saved
   std::set<std::string> logs_;  ///< the files that the job was writing
   bool is_disturbed_ = false;
+  int omitted_count_ = 0;
 };
 
 }  // namespace

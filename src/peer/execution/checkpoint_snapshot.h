@@ -32,6 +32,9 @@ struct CheckpointOrder {
   bool has_ended = false;
   bool saves_outputs = false;
   bool has_resume_point = false;  ///< the next attempt would not start from scratch
+  bool saves_edits = false;
+  /// Saves only a session's edits, and carries on the rest of `previous`.
+  bool skips_directory = false;
 };
 
 struct StoredCheckpoint {

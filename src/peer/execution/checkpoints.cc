@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/posix/clock.h"
 #include "peer/execution/checkpoint_snapshot.h"
@@ -15,6 +16,14 @@ namespace {
 
 constexpr Duration save_again_after = seconds(1);
 constexpr int most_quick_saves = 120;
+
+/// A session with very many files spends about 5% of the time on finding its edits.
+Duration pause_between_saves(const JobRecord& job, Duration last_save) {
+  const Boxed<CheckpointWish>& wish = job.description->checkpoint;
+  if (!saves_edits(job)) return wish->every;
+  const Duration pause = std::clamp(milliseconds(20 * last_save.count_ms), seconds(3), seconds(60));
+  return wish ? std::min(pause, wish->every) : pause;
+}
 
 bool follows_first_node(const JobRecord& job, TaskId task) {
   const command::Checkpoint* latest = job.checkpoint_of(task);
@@ -46,12 +55,14 @@ void Checkpoints::look() {
     const PlacedTasks& placed = *state->find_placed(id);
     const JobRecord& job = *state->find_job(placed.job);
     const Boxed<CheckpointWish>& wish = job.description->checkpoint;
-    if (!wish || !placed.begun) continue;
+    if (!takes_checkpoints(job) || !placed.begun) continue;
     const Fence attempt = placed.attempt_at(placed.begun->task);
     // A job that takes its checkpoint from this one must find it even if this attempt is lost.
-    const bool is_urgent = *wish->is_given && job.checkpoint_of(attempt.task) == nullptr;
-    if (saving_.try_emplace(attempt, Saving{placed.job, {}}).second)
-      save_after(attempt, is_urgent ? Duration{} : wish->every);
+    const bool is_urgent = wish && *wish->is_given && job.checkpoint_of(attempt.task) == nullptr;
+    const auto [saving, is_new] = saving_.try_emplace(attempt, Saving{placed.job, {}});
+    if (!is_new) continue;
+    if (wish && !is_urgent) saving->second.directory_due = deps_.local.loop.now() + wish->every;
+    save_after(attempt, is_urgent ? Duration{} : pause_between_saves(job, {}));
   }
 }
 
@@ -84,6 +95,13 @@ void Checkpoints::take(const Fence& attempt) {
   }
   saving.is_last = saving.has_ended;
   const JobRecord& job = *state->find_job(saving.job);
+  const bool has_edits = saves_edits(job);
+  saving.started_at = deps_.local.loop.now();
+  saving.skips_directory =
+      has_edits && (!job.description->checkpoint ||
+                    (!saving.has_ended && saving.started_at < saving.directory_due));
+  // A copy of edits is of use only on another machine.
+  if (saving.skips_directory && deps_.mesh.trusted({}).empty()) return finish(attempt, success());
   const command::Checkpoint* latest = job.latest_save_of(attempt.task);
   const bool is_follower = follows_first_node(job, attempt.task);
   const CheckpointOrder order{
@@ -97,15 +115,21 @@ void Checkpoints::take(const Fence& attempt) {
       .disturbances = saving.disturbed,
       .follows_first_node = is_follower,
       .has_ended = saving.has_ended,
-      .saves_outputs = job.feature_level() >= decltype(JobRecord::earlier_attempts)::added_in &&
-                       !is_service(*job.description) && !job.description->spec.outputs.empty(),
-      .has_resume_point = latest != nullptr};
+      .saves_outputs =
+          has_edits || (job.feature_level() >= decltype(JobRecord::earlier_attempts)::added_in &&
+                        !is_service(*job.description) && !job.description->spec.outputs.empty()),
+      .has_resume_point = latest != nullptr && !has_only_edits(job, *latest),
+      .saves_edits = has_edits,
+      .skips_directory = saving.skips_directory};
   deps_.pool.ask(
       ticket_,
       [order, interrupted = interrupted_, &store = deps_.store] {
         return store_checkpoint(store, order, *interrupted);
       },
       [this, attempt](const Result<StoredCheckpoint>& stored) {
+        Saving& current = saving_.at(attempt);
+        current.scan_time =
+            current.skips_directory ? deps_.local.loop.now() - current.started_at : Duration{};
         stored.ok() ? copy(attempt, stored.value()) : finish(attempt, stored.error());
       },
       Pool::Length::lengthy);
@@ -136,6 +160,9 @@ void Checkpoints::copy(const Fence& attempt, const StoredCheckpoint& stored) {
   std::optional<PeerId> preferred;
   if (deps_.local.is_ephemeral) preferred = job->submitter.peer;
   if (before != nullptr) preferred = before->holders.back();
+  // Users see this as the age of the checkpoint directory.
+  const bool keeps_time = saving_.at(attempt).skips_directory && !stored.has_only_outputs;
+  const Instant saved_at = keeps_time && before != nullptr ? before->at : posix::wall_clock();
   deps_.copies.make_first_copy(
       {job->request, self, {tree}, {}}, preferred,
       ticket_.guard(
@@ -144,7 +171,7 @@ void Checkpoints::copy(const Fence& attempt, const StoredCheckpoint& stored) {
                                       tree,
                                       replaced,
                                       {self},
-                                      posix::wall_clock(),
+                                      saved_at,
                                       {},
                                       {},
                                       stored.has_only_outputs,
@@ -153,7 +180,7 @@ void Checkpoints::copy(const Fence& attempt, const StoredCheckpoint& stored) {
             if (kept.ok()) made.holders.push_back(kept.value());
             // While the job runs this machine has the newest anyway: the old copy elsewhere is
             // worth more.
-            const bool suffices_here = !deps_.local.is_ephemeral &&
+            const bool suffices_here = !deps_.local.is_ephemeral && !saving.skips_directory &&
                                        (!was_safe || (saving.is_last && made.tree != made.was));
             kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
           }));
@@ -222,17 +249,22 @@ void Checkpoints::finish(const Fence& attempt, const Status& how) {
   if (!how.ok() && how.error().code == Code::busy && ++saving.disturbed < most_quick_saves)
     return save_after(attempt, save_again_after);
   saving.disturbed = 0;
+  const bool is_repeated = saving.skips_directory && troubles_.contains(saving.job);
   std::erase_if(troubles_, [&](const auto& each) {
     return each.first == saving.job || deps_.replicated.known_job(each.first) == nullptr;
   });
   if (!how.ok()) troubles_[saving.job] = how.error().message;
-  if (!how.ok())
-    deps_.local.note("cannot save the checkpoint of " + name_of_job(saving.job) +
+  if (!how.ok() && !is_repeated)
+    deps_.local.note((saving.skips_directory ? "cannot save a copy of the edits of "
+                                             : "cannot save the checkpoint of ") +
+                     name_of_job(saving.job) +
                      " (the previous one is kept): " + how.error().message);
   const JobRecord* job = deps_.replicated.known_job(saving.job);
+  if (job != nullptr && !saving.skips_directory)
+    saving.directory_due = deps_.local.loop.now() + job->description->checkpoint->every;
   if (!saving.is_last)
-    return save_after(attempt,
-                      job != nullptr ? job->description->checkpoint->every : save_again_after);
+    return save_after(
+        attempt, job != nullptr ? pause_between_saves(*job, saving.scan_time) : save_again_after);
   saving_.erase(attempt);
   deps_.last_saved(attempt);
 }

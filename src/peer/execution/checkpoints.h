@@ -25,6 +25,7 @@ namespace gpl::peer {
 /// Saves the checkpoints of the attempts here, now and then and when they end. One is the job's
 /// tree with that folder as it is now: it is put into the store, fetched by a second peer, and only
 /// then named in the log, which frees the one before. A try that begins later is staged from it.
+/// A development session also saves its edits in this way, every few seconds.
 class Checkpoints {
  public:
   struct Dependencies {
@@ -69,6 +70,10 @@ class Checkpoints {
     std::shared_ptr<RewrittenFiles> rewritten = {};
     std::size_t record_requests = 0;  ///< selects the next trusted peer
     bool awaits_holder = false;       ///< the last one, on an ephemeral worker
+    Moment started_at = {};           ///< of the latest save
+    Duration scan_time = {};          ///< that it took to store edits
+    Moment directory_due = {};        ///< until then, a session saves only its edits
+    bool skips_directory = false;     ///< the latest save
   };
 
   void save_after(const Fence& attempt, Duration pause);

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/session_edits.h"
 #include "peer/base/job_news.h"
 
 namespace gpl::peer {
@@ -134,8 +135,7 @@ void EndedAttempts::drop_if_empty(const Fence& fence) {
 
 /// The checkpoint is taken from `work`. This repeats the condition under which Worker asks for one.
 bool EndedAttempts::awaits_checkpoint(const LocalAttempt& attempt, const JobRecord& job) const {
-  return job.description->checkpoint && attempt.started_at &&
-         !checkpointed_.contains(attempt.fence) &&
+  return takes_checkpoints(job) && attempt.started_at && !checkpointed_.contains(attempt.fence) &&
          deps_.replicated.known_state()->find_under_way(attempt.fence) != nullptr &&
          (!std::holds_alternative<Lost>(*attempt.outcome) || has_last_save(attempt.fence));
 }
@@ -205,7 +205,9 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
   clearing_.insert(fence);
   deps_.staging.collect(
       attempt.job, attempt.task, fence, mode,
-      [this, request = ManifestRequest{job.id, fence, description.spec.outputs, std::move(doubt)},
+      [this,
+       request = ManifestRequest{job.id, fence, description.spec.outputs, std::move(doubt),
+                                 is_dev_session(description.spec)},
        may_have_lost_all](const Result<std::vector<wire::ResultFile>>& files,
                           const ContentId& copy) {
         if (!copy.empty()) deps_.keeper.send(wire::to_keeper::TakeCopy{request.attempt, copy});

@@ -20,6 +20,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/record.h"
 #include "gpl/wire/codec.h"
+#include "peer/storage/edit_selection.h"
 #include "peer/storage/staging.h"
 
 namespace gpl::peer {
@@ -188,11 +189,14 @@ Result<AttemptResults> create_manifest(const std::string& directory, const Manif
   results.kept_until = posix::wall_clock() + min_retention;
   const artifact::PathPatterns declared(request.declared);
   const artifact::UnnamedEnvironments environments(entries.value(), request.declared);
+  const std::set<std::string> edits =
+      request.declares_edits ? select_edits(entries.value()) : std::set<std::string>();
   for (std::size_t i = 0; i < entries.value().size(); ++i) {
     const artifact::Entry& entry = entries.value()[i];
     wire::StoredFile stored;
     stored.content = std::move(hashes.value()[i]);
-    stored.is_declared = declared.matches(entry.path) && !environments.contains(entry.path);
+    stored.is_declared = edits.contains(entry.path) ||
+                         (declared.matches(entry.path) && !environments.contains(entry.path));
     results.files.push_back({task, entry.path, entry.size_bytes, entry.mode, entry.mtime_ns,
                              entry.type == artifact::EntryType::symlink, false, request.attempt,
                              std::optional(std::move(stored))});

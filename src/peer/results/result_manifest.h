@@ -57,6 +57,7 @@ struct ManifestRequest {
   std::vector<std::string> declared;  ///< the patterns of `--out`
   /// Why the files may have lost data since the attempt ended. Empty if they cannot have.
   std::string doubt;
+  bool declares_edits = false;  ///< the job is a development session
 };
 
 /// Hashes the collected files in `directory` and writes the manifest, unless it has one. Does not

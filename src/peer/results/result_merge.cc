@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 #include "peer/base/task_ranges.h"
 
@@ -73,6 +74,7 @@ class ResultMerger {
     for (const auto& [peer, listing] : listings_) add_problems(listing);
     for (const auto& [peer, listing] : listings_) add(peer, listing);
     drop_inherited();
+    drop_deleted_edits();
     has_stored_rows(query_.job) ? check_rows() : check_named_workers();
     check_earlier_attempts();
     check_saved_outputs();
@@ -103,6 +105,7 @@ class ResultMerger {
       if (!problem.attempt || !is_wanted(problem.attempt->task)) continue;
       const Fence& attempt = *problem.attempt;
       listed_attempts_.insert(attempt);
+      if (problem.cause == MissingCause::unverified) unverified_attempts_.insert(attempt);
       if (!was_redone(query_, attempt))
         missing_[{problem.cause, "", problem.message}].push_back({attempt.task, attempt.task});
       else if (problem.cause == MissingCause::unverified)
@@ -142,6 +145,29 @@ class ResultMerger {
                        : query_.job.description->spec.batch->has_value());
   }
 
+  bool is_saved_edit(const wire::ResultFile& file) const {
+    const auto& directory = query_.job.description->checkpoint;
+    return saves_edits(query_.job) && comes_from_checkpoint(file) &&
+           !(directory && directory->covers(file.path));
+  }
+
+  /// A power cut can empty or revert a file of which a checkpoint has the content.
+  bool repairs(const wire::ResultFile& saved, const wire::ResultFile& found) const {
+    return is_saved_edit(saved) && !saved.stored->value().holders.empty() &&
+           saved.attempt == found.attempt && unverified_attempts_.contains(found.attempt) &&
+           *found.stored && found.stored->value().content != saved.stored->value().content &&
+           (found.size_bytes == 0 || found.mtime_ns <= saved.mtime_ns);
+  }
+
+  /// A session has deleted the files that its checkpoint has and its own listing lacks.
+  void drop_deleted_edits() {
+    std::erase_if(files_, [this](const auto& each) {
+      const wire::ResultFile& file = each.second.file;
+      return is_saved_edit(file) && listed_attempts_.contains(file.attempt) &&
+             !unverified_attempts_.contains(file.attempt);
+    });
+  }
+
   void add(PeerId peer, const wire::ResultFile& file) {
     const auto [at, is_new] = files_.try_emplace({file.task, file.path}, Candidate{file, peer});
     if (is_new) return;
@@ -151,6 +177,7 @@ class ResultMerger {
       return std::tuple(each.attempt, !comes_from_checkpoint(each), each.mtime_ns);
     };
     if (rank(kept.file) < rank(other.file)) std::swap(kept, other);
+    if (repairs(other.file, kept.file)) std::swap(kept, other);
     std::optional<wire::StoredFile>& stored = *kept.file.stored;
     const std::optional<wire::StoredFile>& same = *other.file.stored;
     if (*other.file.was_restarted || starts_again(kept.file, other.file))
@@ -224,8 +251,9 @@ class ResultMerger {
   void check_saved_outputs() {
     for (const command::Checkpoint& saved : query_.job.checkpoints) {
       const TaskId task = saved.attempt.task;
-      const bool has_resumed = *query_.job.description->checkpoint->resumes ||
-                               query_.state.try_of(query_.job.id, task) > 1;
+      const auto& wish = query_.job.description->checkpoint;
+      const bool has_resumed =
+          (wish && *wish->resumes) || query_.state.try_of(query_.job.id, task) > 1;
       if (!*saved.has_outputs || !has_resumed || !is_wanted(task) ||
           listed_checkpoints_.contains(task))
         continue;
@@ -282,7 +310,7 @@ class ResultMerger {
     std::erase_if(rows,
                   [&](const StoredTasks& row) { return row.placing != file.attempt.placing(); });
     if (rows.empty()) rows = query_.state.stored(query_.job.id, task);
-    MissingCause cause = MissingCause::damaged;
+    MissingCause cause = is_saved_edit(file) ? MissingCause::interrupted : MissingCause::damaged;
     if (stored.unavailable.empty() && rows.empty()) {
       stored.unavailable = "is no longer stored";
     } else if (stored.unavailable.empty()) {
@@ -322,12 +350,16 @@ class ResultMerger {
     if (row.cause == MissingCause::interrupted)
       return "cannot list the output files of " + tasks + " on " + peer +
              ", which became unreachable before the end" +
-             (job.checkpoints.empty() ? "" : ". Only the job's checkpoint is available");
+             (job.checkpoints.empty() ? ""
+              : saves_edits(job) ? ". Only the second copy of the session's edits is available, "
+                                   "which may lack the latest ones"
+                                 : ". Only the job's checkpoint is available");
     const bool is_unspecific = row.tasks.empty();
     std::string text = (is_unspecific && is_spread(*job.description) ? "some" : "the") +
                        (" output files of " + tasks);
     text += " " + whereabouts(row.cause, peer, true);
-    if (row.cause != MissingCause::lost || is_unspecific) return text;
+    if (row.cause != MissingCause::lost || is_unspecific || is_dev_session(job.description->spec))
+      return text;
     const std::string number = std::to_string(job.id.value);
     if (query_.is_for_input)
       return text + ". Run 'gpl rerun " + number + "', and name the new job in --data";
@@ -339,6 +371,7 @@ class ResultMerger {
   std::map<std::pair<TaskId, std::string>, Candidate> files_;
   std::set<Fence> listed_attempts_;
   std::set<Fence> discarded_attempts_;
+  std::set<Fence> unverified_attempts_;
   std::set<TaskId> listed_checkpoints_;
   /// By cause, peer name, and the message that a manifest recorded.
   std::map<std::tuple<MissingCause, std::string, std::string>, std::vector<TaskRange>> missing_;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "peer/storage/checkpoint_tree.h"
@@ -48,6 +49,22 @@ wire::ResultFile listed_entry(const artifact::TreeEntry& entry, PeerId holder) {
   return file;
 }
 
+wire::ResultFile omitted_file(const artifact::TreeEntry& link, const Fence& attempt) {
+  wire::StoredFile stored;
+  stored.is_from_checkpoint = true;
+  stored.unavailable =
+      "exceeded the size limit for a second copy, so only the session's machine had it";
+  wire::ResultFile file{attempt.task, link.path.substr(omitted_files_prefix.size()),
+                        number_in<std::uint64_t>(link.link_target).value_or(0), 0644, 0};
+  file.attempt = attempt;
+  file.stored = std::optional(std::move(stored));
+  return file;
+}
+
+bool is_in_checkpoint_directory(const JobDescription& job, const std::string& path) {
+  return job.checkpoint && job.checkpoint->covers(path);
+}
+
 /// The saved output files, and the files in the checkpoint directory that differ from the job's
 /// input.
 std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
@@ -58,10 +75,13 @@ std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
   const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
   if (!tree.ok()) return files;  // a newer one has just replaced it
   for (const artifact::TreeEntry& entry : tree.value().entries) {
+    if (entry.type == artifact::EntryType::symlink &&
+        entry.path.starts_with(omitted_files_prefix) && !*checkpoint.is_inherited)
+      files.push_back(omitted_file(entry, checkpoint.attempt));
     const std::optional<SavedOutput> output = saved_output_at(entry.path);
     if (entry.type == artifact::EntryType::directory ||
         (output ? output->attempt.task != checkpoint.attempt.task
-                : !job.checkpoint->covers(entry.path)))
+                : !is_in_checkpoint_directory(job, entry.path)))
       continue;
     if (const artifact::TreeEntry* given = input.find(entry.path);
         given != nullptr && *given == entry)
@@ -279,7 +299,7 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
     const command::Checkpoint* saved = job != nullptr ? job->latest_save_of(attempt.task) : nullptr;
     if (saved == nullptr || *wanted->source) continue;
     source.tree = saved->tree;
-    source.is_saved_output = !job->description->checkpoint->covers(path);
+    source.is_saved_output = !is_in_checkpoint_directory(*job->description, path);
   }
   const auto reading = std::make_shared<BundleReading>(deps_.store, cached_tree_, cached_manifest_);
   deps_.pool.ask(

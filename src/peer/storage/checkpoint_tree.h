@@ -29,6 +29,10 @@ struct SavedOutput {
 std::string tree_path_of(const SavedOutput& output);
 std::optional<SavedOutput> saved_output_at(std::string_view tree_path);
 
+/// A session's checkpoint names the files that it has no room for. Each is a link at this prefix
+/// and its path, whose target is its size in bytes.
+inline constexpr std::string_view omitted_files_prefix = ".gpl/outputs/omitted/";
+
 /// Returns the job's own tree with `saved`, which replaces its checkpoint directory.
 Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
                                            const JobDescription& job, const EntriesByPath& saved);

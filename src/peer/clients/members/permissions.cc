@@ -4,6 +4,7 @@
 #include <type_traits>
 
 #include "gpl/core/environment_builds.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/worker_role.h"
 
 namespace gpl::peer {
@@ -121,7 +122,7 @@ bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::
     return secrets->request == job.request ||
            secrets->request == source_of_secrets(state, job).request;
   if (const auto* copy = std::get_if<wire::KeepCopy>(&request))
-    return copy->request == job.request && job.description->checkpoint && copy->secrets.empty();
+    return copy->request == job.request && takes_checkpoints(job) && copy->secrets.empty();
   const auto* key = std::get_if<wire::AskGangKey>(&request);
   return key != nullptr && job.gang && job.gang->name == key->gang;
 }

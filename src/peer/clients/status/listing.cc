@@ -19,6 +19,7 @@
 #include "gpl/core/fair_share.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/requeue.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 #include "gpl/peer/offer.h"
 #include "gpl/wire/status_fields.h"
@@ -419,13 +420,14 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   if (job->failed_count > 0)
     tell_failed_tasks(state, context.whole ? most_failed_in_detail : most_failed_told, summary);
   if (job->description->checkpoint) {
-    const bool is_saved = !job->checkpoints.empty();
+    const bool is_saved =
+        !job->checkpoints.empty() && !has_only_edits(*job, job->checkpoints.back());
     summary.status->checkpoint = is_saved ? CheckpointState::saved : CheckpointState::not_saved;
     summary.checkpoint = is_saved ? std::string(wire::checkpoint_saved_prefix) + " " +
                                         checkpoint_words(state, job->checkpoints.back(), now)
                                   : "not saved";
   }
-  if (!notes.unsaved.empty())
+  if (job->description->checkpoint && !notes.unsaved.empty())
     summary.checkpoint += "; the last attempt to save it failed: " + notes.unsaved;
   if (job->has_ended())
     tell_end(state, *job, notes, summary);

@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "gpl/core/job.h"
+#include "gpl/core/session_edits.h"
 
 namespace gpl::peer {
 
@@ -25,7 +26,7 @@ std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& 
                       std::holds_alternative<Signalled>(*attempt->outcome);
   const bool again = is_service(description) ||
                      (description.retries > 0 && *attempt->outcome != Outcome{Exited{0}});
-  if (!alone || !exited || again || description.on_loss == OnLoss::retry || description.checkpoint)
+  if (!alone || !exited || again || description.on_loss == OnLoss::retry || takes_checkpoints(job))
     return std::nullopt;
   return attempt->outcome;
 }

@@ -1,0 +1,84 @@
+"""The edits in a development session have a second copy."""
+import pytest
+from cluster import Cluster
+from conftest import eventually
+from members import ok, refused
+from sessions import Session
+
+
+@pytest.fixture
+def lab(gpl, tmp_path):
+    with Cluster(gpl, tmp_path, 2) as cluster:
+        home, worker = cluster.nodes
+        eventually(lambda: home.status()["feature_level"] >= 5)
+        (home.place.work / "train.py").write_text("old\n")
+        yield home, worker
+
+
+def await_copy(home):
+    """The edit must be the last change, so that the checkpoint with it has the others too."""
+    def has_edit():
+        return home.place.command("grep", "-rq", "edited", home.state()).returncode == 0
+    eventually(has_edit)
+
+
+def lose(home, worker):
+    worker.lose()
+    eventually(lambda: home.peers()["lab2"]["state"] != "up")
+
+
+@pytest.mark.parametrize("has_ended", [False, True], ids=["running", "ended"])
+def test_edits_outlive_their_machine_and_a_large_file_is_named(lab, has_ended):
+    home, worker = lab
+    session = Session(home.place, "--on", "lab2")
+    before = home.job(session.job)
+    session("truncate -s 17M model.pt; echo edited > train.py")
+    if has_ended:
+        ok(home.place, "cancel", "--wait", session.job)
+    await_copy(home)
+    after = home.job(session.job)
+    assert all(after[key] == before[key] for key in before if "checkpoint" in key)
+    lose(home, worker)
+    message = refused(home.place, "get", "dev")
+    print(message)
+    assert "model.pt" in message and "rerun" not in message
+    assert (home.place.work / "train.py").read_text() == "edited\n"
+
+
+def test_a_deleted_edit_does_not_return_from_its_copy(lab):
+    home, _ = lab
+    with Session(home.place, "--on", "lab2", "--checkpoint", "ckpt") as session:
+        session("echo edited > scratch")
+        await_copy(home)
+        session("mv scratch kept")
+        assert "scratch" not in ok(home.place, "ls", "dev")
+        session("rm kept")
+    assert ok(home.place, "ls", "dev") == ""
+    assert home.job(session.job)["checkpoint_state"] == "not_saved"
+
+
+def test_edits_are_saved_between_checkpoints_and_keep_the_checkpoint(lab):
+    home, worker = lab
+    job = ok(home.place, "submit", "--checkpoint", "ckpt", "--", "sh", "-c", "mkdir ckpt; echo 7 > ckpt/step; false")
+    refused(home.place, "wait", job)
+    session = Session(home.place, "--from", job, "--on", "lab2")
+    session("echo edited > train.py")
+    await_copy(home)
+    assert home.job(session.job)["checkpoint_state"] == "saved"
+    lose(home, worker)
+    ok(home.place, "get", session.job)
+    assert [(home.place.work / name).read_text() for name in ("train.py", "ckpt/step")] == ["edited\n", "7\n"]
+
+
+def test_a_new_session_mentions_only_edits_that_were_not_downloaded(lab):
+    place = lab[0].place
+    with Session(place) as session:
+        session("echo early > fetched.py")
+        ok(place, "get", "dev")
+        session("echo edited > train.py")
+    message = place("dev", text=True).stderr
+    assert "not downloaded: train.py. " in message and f"'gpl get {session.job}'" in message
+    ok(place, "cancel", "--wait", "dev")
+    ok(place, "get", session.job, "--into", "elsewhere")
+    assert "earlier session" not in place("dev", text=True).stderr
+    ok(place, "cancel", "--wait", "dev")
