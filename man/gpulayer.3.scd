@@ -27,7 +27,7 @@ if __name__ == "__main__":
 
 # DESCRIPTION
 
-The package supports Python 3.8 to 3.13. Install it with pip or *gpl-python*(1).
+The package supports Python 3.8 to 3.15. Install it with pip or *gpl-python*(1).
 
 Each call of a function is a job, and is recorded in the cluster's log before it runs. It gets a
 copy of the current directory as it was at the time of the call. If the script is outside

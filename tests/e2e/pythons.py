@@ -8,10 +8,10 @@ MINOR = "%d.%d" % sys.version_info[:2]
 
 
 def installed_pythons():
-    """One interpreter for each minor version from 3.8 to 3.13: this one, GPL_TEST_PYTHONS, Debian's and pyenv's."""
+    """One interpreter for each minor version from 3.8 to 3.15: this one, GPL_TEST_PYTHONS, Debian's and pyenv's."""
     found = {MINOR: sys.executable}
     pyenv = pathlib.Path(os.environ.get("PYENV_ROOT", pathlib.Path.home() / ".pyenv"))
-    for minor in (f"3.{number}" for number in range(8, 14)):
+    for minor in (f"3.{number}" for number in range(8, 16)):
         paths = [*map(pathlib.Path, os.environ.get("GPL_TEST_PYTHONS", "").split()), pathlib.Path(f"/usr/bin/python{minor}"),
                  *pyenv.glob(f"versions/{minor}.*/bin/python{minor}")]
         for path in paths:

@@ -342,7 +342,7 @@ def test_values_and_errors_cross_between_two_environments_of_one_python(pair):
 
 
 def check_all_pairs(pair, pythons):
-    """Calls from each interpreter into a virtual environment of each. The stage `functions` passes six versions."""
+    """Calls from each interpreter into a virtual environment of each. The stage `functions` passes eight versions."""
     laptop, box = pair
     there = [Venv(box.home / str(number), python).root for number, python in enumerate(pythons)]
     for python, environment in itertools.product(pythons, there):

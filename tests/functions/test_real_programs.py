@@ -150,5 +150,5 @@ def test_calls_from_the_workers_of_joblib_dask_and_a_data_loader(lab):
 
 def test_all_pairs_of_python_versions(pair):  # noqa: F811
     pythons = installed_pythons()
-    assert len(pythons) == 6, f"needs Python 3.8 to 3.13, and found only {pythons}"
+    assert len(pythons) == 8, f"needs Python 3.8 to 3.15, and found only {pythons}"
     check_all_pairs(pair, pythons)

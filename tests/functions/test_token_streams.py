@@ -48,7 +48,7 @@ def test_a_torch_model_on_another_host_streams_to_eight_callers_at_once(lab):  #
             assert model.status.remote() == ("two", 0)""", PYTHON)
 
 
-@pytest.mark.parametrize("minor", ["3.8", "3.13"])
+@pytest.mark.parametrize("minor", ["3.8", "3.15"])
 @pytest.mark.parametrize("check", [check_async_actor, check_method_streams])
 def test_streams_and_event_loops_work_in_this_python(run, check, minor):
     check(with_package(run), f"{os.environ['GPL_FUNCTIONS_ENV']}-{minor}/bin/python{minor}")

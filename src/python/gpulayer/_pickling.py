@@ -15,6 +15,7 @@ from ._errors import SerializationError
 
 PROTOCOL = 4  # for all but out-of-band buffers, which need 5
 MOST_CAPTURED_BYTES = 64 << 20
+_VARIADICS = [getattr(typing, name) for name in ("ParamSpec", "TypeVarTuple") if hasattr(typing, name)]
 reducers = {}  # for this package's own types, which other picklers treat differently
 _thread = threading.local()
 _rebuilt: "dict[str, object]" = {}  # from other programs' main modules, by name
@@ -155,6 +156,8 @@ class _Pickler(pickle.Pickler):
             return importlib.import_module, (thing.__name__,)
         if isinstance(thing, typing.TypeVar):
             return typing.TypeVar, (thing.__name__,)
+        if type(thing) in _VARIADICS:
+            return type(thing), (thing.__name__,)
         if not isinstance(thing, (type, types.FunctionType, _Cached)) or thing.__module__ == "builtins":
             return NotImplemented
         if is_bound(thing) if self.goes_back else has_name(thing):

@@ -2,10 +2,12 @@
 import __future__
 
 import ast
+import contextlib
 import dis
 import enum
 import functools
 import importlib
+import itertools
 import linecache
 import sys
 import types
@@ -68,11 +70,18 @@ def _globals_of(code):
                    if step.opname in ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")})
 
 
+def _resolved(value: object) -> object:
+    """Complete a lazy import (PEP 810), whose placeholder stays in the globals until its first use."""
+    return getattr(value, "resolve")() if type(value) is getattr(types, "LazyImportType", None) else value
+
+
 def captured_by(function):
     """The values that it takes from around it, by name."""
     code = function.__code__
-    found = {name: function.__globals__[name] for name in _globals_of(code) if name in function.__globals__}
-    found.update({name: cell.cell_contents for name, cell in zip(code.co_freevars, function.__closure__ or ())})
+    found = {name: _resolved(function.__globals__[name]) for name in _globals_of(code) if name in function.__globals__}
+    for name, cell in zip(code.co_freevars, function.__closure__ or ()):
+        with contextlib.suppress(ValueError):  # A lazy annotation may name a variable that is not assigned.
+            found[name] = cell.cell_contents
     return found
 
 
@@ -111,6 +120,11 @@ def _remember(source, file):
     linecache.cache[file] = (0, None, lines, file)
 
 
+def _child_code(code: types.CodeType, name: str) -> types.CodeType:
+    """Select by name, because the compiler adds functions of its own, such as __annotate__ (PEP 649)."""
+    return next(each for each in reversed(code.co_consts) if isinstance(each, types.CodeType) and each.co_name == name)
+
+
 def _make_function(source, file, name, free, names):
     _remember(source, file)
     node = ast.parse(source, file).body[0]
@@ -122,7 +136,8 @@ def _make_function(source, file, name, free, names):
     own = "pass" if inner is not node or node.name in free else f"global {node.name}"
     around = ast.parse(f"def around({', '.join(free)}): {own}")
     around.body[0].body.append(node)
-    code = list(_codes(compile(around, file, "exec", __future__.annotations.compiler_flag)))[2]
+    module = compile(around, file, "exec", __future__.annotations.compiler_flag)
+    code = _child_code(_child_code(module, "around"), getattr(inner, "name", "<lambda>"))
     names["__name__"], names["__builtins__"] = "__main__", __builtins__
     function = types.FunctionType(code, names, closure=tuple(types.CellType() for _ in code.co_freevars))
     function.__qualname__ = name
@@ -143,7 +158,8 @@ def _fill_function(function, state):
     for name in modules:
         importlib.import_module(name)
     for name, cell in zip(function.__code__.co_freevars, function.__closure__ or ()):
-        cell.cell_contents = captured.pop(name)
+        if name in captured:
+            cell.cell_contents = captured.pop(name)
     function.__globals__.update(captured)
 
 
@@ -161,6 +177,17 @@ def _definition_of(cls, script):
     return None
 
 
+def _annotation_names(bodies: "list[types.CodeType]", around: "dict[str, object]", class_name: str) -> "list[str]":
+    """Return the globals that lazy annotations need while the class is made, as when a dataclass looks for ClassVar.
+
+    Forward references are left out, because two classes may name each other.
+    """
+    earlier = set(itertools.takewhile(class_name.__ne__, list(around)))
+    return [name for body in bodies for each in body.co_consts
+            if isinstance(each, types.CodeType) and each.co_name == "__annotate__" for name in _globals_of(each)
+            if name in earlier or name in ("ClassVar", "InitVar", "KW_ONLY") or isinstance(around.get(name), types.ModuleType)]
+
+
 def reduce_class(cls, script):
     """Of a notebook or a main block: its definition is run again, and then it is made as it is now. None where there is none."""
     around, (outer, _, name) = vars(sys.modules["__main__"]), cls.__qualname__.rpartition(".")
@@ -173,13 +200,14 @@ def reduce_class(cls, script):
     if not definition:
         return None
     code = compile(*definition, "exec", dont_inherit=True)
-    captured = {each: around[each] for each in _globals_of(code) if each in around and each != name}
+    captured = {each: _resolved(around[each]) for each in _globals_of(code) if each in around and each != name}
     # What only methods name comes later: it may name this class.
     bodies = [each for each in _codes(code) if not each.co_flags & 1 or each.co_name.startswith("<")]
     early = {each: captured[each] for body in bodies for each in body.co_names if each in captured}
+    early.update({each: captured[each] for each in _annotation_names(bodies, around, name) if each in captured})
     values, defaults = {}, {}
     for key, value in () if issubclass(cls, enum.Enum) else vars(cls).items():
-        is_function = isinstance(value, types.FunctionType)
+        is_function = isinstance(value, types.FunctionType) and not key.startswith("__annotate")
         if is_function and "." in value.__qualname__:
             if all(type(each).__module__ != "dataclasses" for each in value.__defaults__ or ()):
                 defaults[key] = value.__defaults__
