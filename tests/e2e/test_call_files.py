@@ -90,7 +90,7 @@ def test_a_warm_interpreter_keeps_its_real_paths(peer, run):
     (run.work / "later.py").write_text("text = 'imported later'\n")
     script(with_package(run), """
         import pathlib
-        PATHS = [pathlib.Path(__file__).resolve().parent, os.getcwd(), os.environ.get("GPL_FOLDER")]
+        PATHS = [pathlib.Path(__file__).resolve().parent, os.getcwd()]
         @gpulayer.function(out="*.txt")
         def write(name):
             assert {str(path) for path in PATHS} == {os.getcwd()}

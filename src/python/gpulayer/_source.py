@@ -90,6 +90,10 @@ def _submodules(code, captured):
     names = sorted({name for each in _codes(code) for name in each.co_names})
     found = [value.__name__ for value in captured.values() if isinstance(value, types.ModuleType)]
     for package in found:
+        for lazy in list(getattr(sys, "lazy_modules", ())):
+            if lazy.startswith(package + ".") and (name := lazy[len(package) + 1:].partition(".")[0]) in names:
+                with contextlib.suppress(ImportError):  # The function may never get there.
+                    getattr(sys.modules.get(package), name, None)
         found += [f"{package}.{name}" for name in names if f"{package}.{name}" in sys.modules]
     return found
 
@@ -207,7 +211,9 @@ def reduce_class(cls, script):
     early.update({each: captured[each] for each in _annotation_names(bodies, around, name) if each in captured})
     values, defaults = {}, {}
     for key, value in () if issubclass(cls, enum.Enum) else vars(cls).items():
-        is_function = isinstance(value, types.FunctionType) and not key.startswith("__annotate")
+        is_function = isinstance(value, types.FunctionType)
+        if is_function and (key.startswith("__annotate") or (key.startswith("__") and value.__module__ == "dataclasses")):
+            continue  # The receiving Python generates its own, which differ between versions.
         if is_function and "." in value.__qualname__:
             if all(type(each).__module__ != "dataclasses" for each in value.__defaults__ or ()):
                 defaults[key] = value.__defaults__
