@@ -49,8 +49,8 @@ class Repository:
         self.git("add", "-A")
         self.git("commit", "--allow-empty", "-m", "Change")
 
-    def lint(self, base="base"):
-        result = subprocess.run([self.path / "scripts/lint", "--base", base], env=self.env, text=True,
+    def lint(self, base="base", *options):
+        result = subprocess.run([self.path / "scripts/lint", "--base", base, *options], env=self.env, text=True,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         return result.returncode, result.stdout
 
@@ -116,6 +116,18 @@ def test_exempt_files_are_not_reported(repository):
     repository.write("old.py", "import os\nimport sys\n")
     repository.write("tests/test_untyped.py", "def test(value):\n    assert value\n")
     assert repository.lint() == (0, summary(cxx=1, python=1))
+
+
+def test_a_released_file_is_linted_again_only_after_an_edit_of_its_own(repository):
+    source = '#include "new.h"\n' + faulty("half")
+    repository.write("src/new.h", clean("first"))
+    repository.write("src/new.cc", source)
+    repository.commit()
+    repository.write("src/new.h", clean("second"))
+    assert repository.lint("base", "--since=HEAD") == (0, summary(cxx=1))
+    repository.write("src/new.cc", source + "// changed\n")
+    status, output = repository.lint("base", "--since=HEAD")
+    assert status == 1 and output.startswith("src/new.cc:2:")
 
 
 def test_a_moved_file_is_exempt_until_more_than_its_includes_change(repository):
