@@ -36,6 +36,8 @@ Without a peer, *gpl doctor* runs *nvidia-smi* itself, and gives each run 10 sec
 warns if the driver needs more than 5 seconds, which is common without
 *nvidia-persistenced*.
 
+For a day after a restore from a backup, it warns that revocations must be repeated.
+
 It also warns if the peer, the keeper, a local run or one of their helper processes
 crashed in the last 30 days, and shows the latest report.
 To clear the warning, delete _last-crash_ in the state directory.
@@ -108,6 +110,11 @@ everything that a program might print, so read the messages before you publish t
 
 *--gpus*
 	Test the GPUs with jobs, as described under TESTING THE GPUS.
+
+*--units*
+	Make only the check of the system worker's units, which needs no running worker. It
+	warns of restrictions such as *MemoryMax=* that _gpl-worker.service_ has and the unit of
+	its jobs lacks, and otherwise prints nothing. See ISOLATION in *gpl-worker*(1).
 
 *--environment* _DIR_
 	With *--gpus*, test only the Python environment in _DIR_. May be repeated. The default

@@ -470,7 +470,11 @@ _docs/isolation.md_.
 
 Jobs run in an instance of _gpl-helper@.service_, the only part that runs as root. Settings
 that restrict all jobs together, such as *MemoryMax=* or *DeviceAllow=*, belong in that
-unit. Jobs get the worker's CPU affinity, niceness, umask and resource limits. A worker
+unit: run *sudo systemctl edit gpl-helper@.service*. Limits of the control group apply at
+once, and settings such as *ProtectHome=* after a reboot. *gpl doctor* and the worker's log
+name restrictions that only _gpl-worker.service_ has.
+
+Jobs get the worker's CPU affinity, niceness, umask and resource limits. A worker
 whose unit grants the capabilities of gpl 0.2.0 starts the helper itself and then drops
 them. Its jobs stay in its unit and get no cgroups.
 

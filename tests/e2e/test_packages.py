@@ -3,6 +3,7 @@
 Nothing here compiles or needs systemd: tests/install has the tests that do.
 """
 import pathlib
+import shlex
 import shutil
 import subprocess
 import sys
@@ -194,6 +195,25 @@ def test_the_user_gpl_keeps_a_cluster_that_it_started_in_its_home_directory(syst
 def test_doctor_examines_the_system_worker_for_a_member(system):
     report = system.output("gpl doctor", "member1")
     assert "the system worker responds" in report and "keeper" in report
+
+
+SYSTEMCTL = r"""#!/bin/sh
+[ "$1" = show ] || exit 0
+printf '%s\n' LoadState=loaded MemoryHigh=infinity 'CPUWeight=[not set]' AllowedCPUs=0-3
+case $3 in
+  gpl-worker.service) printf '%s\n' MemoryMax=1073741824 'DeviceAllow=/dev/nvidia0 rw' Slice=system.slice ;;
+  *) printf '%s\n' MemoryMax=infinity 'Slice=system-gpl\x2dhelper.slice' ;;
+esac
+"""
+
+
+@pytest.mark.parametrize("command", ["gpl doctor", "/var/lib/dpkg/info/gpl.postinst configure 0.2.0"])
+def test_limits_that_only_the_workers_unit_has_are_reported(system, command):
+    """tests/install has the same test with systemd."""
+    report = system.output(f"""cd $(mktemp -d); printf %s {shlex.quote(SYSTEMCTL)} >systemctl; chmod +x systemctl
+        ln -s /bin/true deb-systemd-invoke; mkdir -p /run/systemd/system; trap 'rmdir /run/systemd/system' EXIT
+        DPKG_MAINTSCRIPT_PACKAGE=gpl PATH=$PWD:$PATH {command} 2>&1""")
+    assert "do not restrict jobs: DeviceAllow= MemoryMax=. Add them with 'sudo systemctl edit gpl-helper@" in report
 
 
 def test_a_members_private_python_environment_is_transferred(system):

@@ -119,6 +119,20 @@ def test_a_reload_executes_the_installed_binary_in_the_same_process(system):
     assert main_pid(system) == before
 
 
+def test_an_upgrade_reports_limits_until_the_unit_of_the_jobs_has_them(system):
+    def restrict(unit):
+        system.output(f"""mkdir /etc/systemd/system/{unit}.d; cd /etc/systemd/system/{unit}.d
+            printf '%s\\n' [Service] MemoryMax=4G CPUQuota=150% 'DeviceAllow=/dev/null rw' >limits.conf
+            systemctl daemon-reload""")
+    warning = "do not restrict jobs: CPUQuota= DeviceAllow= MemoryMax=."
+    assert system.output("gpl doctor --units") == ""
+    restrict("gpl-worker.service")
+    assert warning in system.output("dpkg --install /mnt/newer.deb 2>&1")
+    assert warning in system.output("gpl doctor")
+    restrict("gpl-helper@.service")
+    assert system.output("gpl doctor --units") == ""
+
+
 def test_an_upgrade_leaves_a_stopped_worker_stopped(system):
     system.output("systemctl stop gpl-worker; dpkg --install /mnt/newer.deb")
     code, _, err = system.run("gpl run -- true", "member")

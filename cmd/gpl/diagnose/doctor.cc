@@ -18,6 +18,7 @@
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/runtime_check.h"
+#include "gpl/startup/unit_limits.h"
 #include "gpl/views/json.h"
 
 namespace gpl::cmd {
@@ -33,6 +34,8 @@ constexpr OptionRow doctor_rows[] = {
      "devices' lists)"},
     {"timeout", Kind::value, "DUR",
      "Options:", "with --gpus: time limit for each step (default: 2m)"},
+    {"units", Kind::flag, "",
+     "Options:", "check only that the limits in the system worker's unit also restrict its jobs"},
     {"json", Kind::flag, "", "Options:", "print the results as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only warnings and failures"},
 };
@@ -267,10 +270,14 @@ int examine_gpus(const Call& call) {
 }
 
 int examine(Call& call) {
+  if (call.options.has("gpus") && call.options.has("units"))
+    return usage_error("doctor", "--gpus and --units cannot be combined");
   if (call.options.has("gpus")) return examine_gpus(call);
   if (call.options.has("environment") || call.options.has("timeout"))
     return usage_error("doctor", "--environment and --timeout need --gpus");
-  std::vector<Finding> found = look(call.voice);
+  std::vector<Finding> found;
+  if (!call.options.has("units")) found = look(call.voice);
+  if (std::optional<Finding> limits = startup::check_unit_limits()) found.push_back(*limits);
   const auto order = [](const Finding& row) { return std::tie(row.subject, row.level, row.text); };
   std::sort(found.begin(), found.end(),
             [&](const Finding& a, const Finding& b) { return order(a) < order(b); });
