@@ -96,6 +96,10 @@ Status prepare_and_commit(const std::string& state, const Report& report) {
 Status install_all(const std::string& state) {
   const Result<bool> is_pending = posix::exists_at(AT_FDCWD, pending_path(state + log_path));
   if (!is_pending.ok()) return is_pending.error();
+  // Format 1 has no such file, and the peer would take its absence for a restore from a backup.
+  const std::string inode_path = state + "/peer/inode";
+  if (!posix::Fd(::open(inode_path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)).valid())
+    return posix::io_error("cannot create " + inode_path);
   Status done = sync_peer_directory(state);
   if (is_pending.value()) {
     if (done.ok()) done = install_chunks(state);

@@ -47,8 +47,8 @@ def test_a_cluster_continues_from_the_backup_of_one_machine(guest):
     guest.run("mv /srv/lab2/state /srv/lab2/old-state")
 
     guest.run(f"{UNPACK}; {ACCEPT}")
-    poll(lambda: guest.succeeds("gpl peers"), "the worker")
-    guest.run("gpl peers recover", check=False)
+    poll(lambda: guest.succeeds("gpl status"), "the worker")
+    guest.run("gpl peers recover")
     poll(lambda: guest.succeeds("gpl peers forget lab2"), "the removal of lab2")
     guest.add_worker()
     assert guest.out(f"gpl release {held} >&2 && gpl wait {held} && gpl logs {held}", "alice") == "input\n"

@@ -10,6 +10,7 @@
 #include "gpl/core/result.h"
 #include "gpl/core/roster.h"
 #include "gpl/core/text.h"
+#include "gpl/core/time.h"
 
 namespace gpl::peer {
 
@@ -23,10 +24,19 @@ struct Identity {
   /// Drawn at random, 63 bits; never 0. In the consensus the same number: a state folder that was
   /// lost makes a new node.
   PeerId peer;
-  std::uint64_t cluster = 0;  ///< id of the cluster, drawn at random; never 0
-  std::string name;           ///< of the machine when it founded or joined
-  friend bool operator==(const Identity&, const Identity&) = default;
+  std::uint64_t cluster = 0;                ///< id of the cluster, drawn at random; never 0
+  std::string name;                         ///< of the machine when it founded or joined
+  std::optional<Instant> restored_at = {};  ///< the first start after a restore from a backup
+  friend bool operator==(const Identity& a, const Identity& b) {
+    return a.peer == b.peer && a.cluster == b.cluster && a.name == b.name;
+  }
 };
+
+/// Whether the peer was restored within the last day.
+bool was_restored_lately(const Identity& identity);
+inline constexpr const char* restore_warning =
+    "the peer was restored from a backup. Revocations and key rotations since the backup are "
+    "undone: check 'gpl members', and repeat them";
 
 /// Nothing when this state folder belongs to no cluster yet. Code::invalid for a file that is
 /// damaged: a peer must not go on as somebody else.
@@ -38,6 +48,7 @@ Result<Identity> make_identity(const std::string& state, std::optional<std::uint
 Result<PeerId> draw_peer_id();
 /// STATE/peer/inode names its own inode, which a copy of the folder has not: then Code::busy, with
 /// the ways out. Where there is no such file, or `is_new`, it is made. One that says "any" stays.
+/// Removing the file confirms a restore, whose time is then recorded in STATE/peer/restored.
 Status check_not_copied(const std::string& state, bool is_new);
 /// Returns the error of `check_not_copied` for a copy, without changing anything.
 std::optional<Error> find_copy_error(const std::string& state);

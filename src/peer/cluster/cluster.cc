@@ -223,7 +223,8 @@ Status Cluster::recover() {
       (drawn.value() >> (64 - drawn_bits));
   suspend();
   const posix::SyncRule rule(posix::SyncRule::Syncs::allowed);  // the log is closed
-  if (Status recovered = consensus().recover(epoch); !recovered.ok()) {
+  if (Status recovered = consensus().recover(epoch, was_restored_lately(local_.identity));
+      !recovered.ok()) {
     if (replicated_.state() != nullptr) restored();
     return recovered;
   }

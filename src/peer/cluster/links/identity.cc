@@ -8,6 +8,7 @@
 #include <cstddef>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
@@ -49,7 +50,32 @@ Error copy_error(const std::string& state) {
               folder_of(state) + "/inode and start again"};
 }
 
+bool is_restore_pending(const std::string& state) {
+  return !posix::exists_at(AT_FDCWD, folder_of(state) + "/inode").value_or(true);
+}
+
+std::optional<Instant> read_restore_time(const std::string& state) {
+  if (is_restore_pending(state)) return posix::wall_clock();
+  const auto time_ms = number_in<std::int64_t>(
+      posix::read_file_at(AT_FDCWD, folder_of(state) + "/restored", most_identity_bytes)
+          .value_or(""));
+  return time_ms ? std::optional(Instant{*time_ms}) : std::nullopt;
+}
+
+/// A peer starts on a full disk too. It then warns only until its next start.
+void record_restore_time(const std::string& state) {
+  if (const Result<posix::Fd> directory = posix::open_folder(folder_of(state)); directory.ok())
+    static_cast<void>(posix::replace_file_at(directory.value().get(), "restored",
+                                             std::to_string(posix::wall_clock().since_epoch_ms),
+                                             posix::Durability::synced));
+}
+
 }  // namespace
+
+bool was_restored_lately(const Identity& identity) {
+  constexpr Duration day = seconds(86'400);
+  return identity.restored_at && posix::wall_clock() - *identity.restored_at < day;
+}
 
 Result<std::optional<Identity>> read_identity(const std::string& state) {
   const std::string path = identity_file(state);
@@ -65,6 +91,7 @@ Result<std::optional<Identity>> read_identity(const std::string& state) {
   identity.peer = PeerId{static_cast<std::uint64_t>(peer)};
   identity.cluster = number_of_hex(record.value().get("cluster"));
   identity.name = record.value().get("name");
+  identity.restored_at = read_restore_time(state);
   if (peer <= 0 || identity.cluster == 0) return damaged;
   return std::optional(std::move(identity));
 }
@@ -104,6 +131,7 @@ Result<Identity> make_identity(const std::string& state, std::optional<std::uint
 }
 
 Status check_not_copied(const std::string& state, bool is_new) {
+  if (!is_new && is_restore_pending(state)) record_restore_time(state);
   const std::string path = folder_of(state) + "/inode";
   const posix::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   struct stat status;

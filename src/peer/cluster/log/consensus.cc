@@ -428,11 +428,11 @@ void Consensus::given_up(Status status) {
   giving_up_.reset();
 }
 
-Status Consensus::recover(std::uint64_t epoch) {
+Status Consensus::recover(std::uint64_t epoch, bool was_restored) {
   if (!replica_ || failure_)
     return failure_.value_or(
         Error{Code::busy, "the write-ahead log is not open. Try again in a moment"});
-  if (known_leader_ != PeerId{})
+  if (known_leader_ != PeerId{} && !(was_restored && leads() && reach_.up().empty()))
     return Error{Code::busy, "nothing to recover: the cluster has a leader and is working"};
   shut();
   Status written = write_new_epoch(epoch);

@@ -125,8 +125,9 @@ class Consensus {
 
   /// Most of the voters are gone for good: this peer goes on alone, as the only voter of a new
   /// epoch, with all that its log has. Blocks for a few syncs. Code::busy when there is a leader,
-  /// or the log is closed.
-  Status recover(std::uint64_t epoch);
+  /// or the log is closed. If `was_restored`, this peer itself may lead, as long as it has no link:
+  /// the others' logs are ahead of its own, and only a new epoch makes them start over.
+  Status recover(std::uint64_t epoch, bool was_restored);
 
   /// Null until it is ready.
   const ClusterState* state() const;

@@ -1,0 +1,69 @@
+"""The procedures of docs/backup.md, with rootless workers."""
+import shutil
+
+from conftest import eventually
+from machines import cluster, machines, together
+from members import ok, refused
+from released_state import state_directory
+
+WARNING = "Revocations and key rotations since the backup are undone"
+
+
+def stop(machine):
+    machine.stop()
+    eventually(lambda: not (state_directory(machine) / "keeper.sock").exists(), what="that the keeper exits")
+
+
+def back_up(machine):
+    stop(machine)
+    machine.command("cp", "-a", state_directory(machine), machine.base / "backup", check=True)
+    machine.work_on()
+
+
+def restore(machine):
+    state = state_directory(machine)
+    shutil.move(state, machine.base / "damaged")
+    shutil.move(machine.base / "backup", state)
+    (state / "peer" / "inode").unlink()
+    machine.log.unlink()
+    machine.work_on()
+
+
+def test_a_restore_warns_of_revocations_even_after_a_restart(gpl):
+    with machines(gpl, 1) as (lab1,):
+        back_up(lab1.work_on())
+        assert WARNING not in lab1.said() + lab1("status").stderr.decode()
+        assert "nothing to recover" in refused(lab1, "peers", "recover")
+        stop(lab1)
+        restore(lab1)
+        eventually(lambda: WARNING in lab1.said())
+        lab1.stop()
+        lab1.work_on()
+        assert WARNING in lab1("status", "--everyone").stderr.decode()
+        assert WARNING in lab1("doctor").stdout.decode()
+
+
+def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
+    with machines(gpl, 2) as (lab1, lab2):
+        def train(name):
+            job = ok(lab2, "submit", "--on", "lab2", "--", "sh", "-c", f"echo weights >{name}")
+            ok(lab1, "wait", job)
+            return job
+        cluster(lab1, lab2)
+        earlier = train("earlier")
+        lab2.stop()
+        back_up(lab1)
+        together(lab1, lab2.work_on())
+        train("later")
+        lab2.stop()
+        stop(lab1)
+
+        restore(lab1)
+        ok(lab1, "peers", "recover")
+        together(lab1, lab2.work_on())
+        ok(lab1, "get", earlier)
+        assert (lab1.work / "earlier").read_text() == "weights\n"
+        assert int(train("new")) > 1_000_000
+        # The restored queue does not know this job.
+        eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
+        assert (lab2.work / "later").read_text() == "weights\n"
