@@ -44,6 +44,9 @@ The cluster tolerates no loss if it has one peer, if the second of two peers is 
 behind, or if only a bare majority of the voters is reachable. Only direct links between
 voters count, not relayed ones. Without a leader, running jobs continue and no job starts.
 
+A peer that has reached no leader since it started does not know the jobs. The overview then
+says so, and every list of jobs fails, including *--json* and *--quiet*.
+
 The cluster's ID is unrelated to the key fingerprint that *gpl-key*(1) prints.
 
 ## The table of peers
@@ -487,8 +490,8 @@ With _JOB_ and no filter, a job has the object *used*.
 
 # EXIT STATUS
 
-0 on success; 1 if there is no such job, or this machine is not in a cluster; 2 for a
-usage error; 125 if no peer responds.
+0 on success; 1 if there is no such job, the peer does not know the jobs yet, or this machine
+is not in a cluster; 2 for a usage error; 125 if no peer responds.
 
 # EXAMPLES
 

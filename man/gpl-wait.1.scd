@@ -18,6 +18,9 @@ that have not ended. See JOBS in *gpl*(1). It is not an error if *all* selects n
 _JOB_._TASK_ and _JOB_._FIRST-LAST_ select tasks of an array, as in *14.17* and
 *14.100-199*.
 
+A peer without a leader may not know all jobs. With *all*, the command therefore first waits
+for a leader. That time counts towards *--timeout*, but it is given at least 3 seconds.
+
 # OPTIONS
 
 *--timeout* _DUR_
@@ -56,7 +59,8 @@ that of the lowest-numbered failed job, or 0 if none failed. In addition:
 	Usage error.
 
 *125*
-	A job does not exist, or no peer is reachable.
+	A job does not exist, no peer is reachable, or the peer has reached no leader since it
+	started and does not know the job.
 
 # EXAMPLES
 

@@ -55,7 +55,8 @@ struct Call {
   std::unique_ptr<client::Session> session;
   std::vector<client::ChosenJob> jobs;
   std::vector<std::string> command =
-      {};  ///< with OptionPlace::before_dashes: what follows the jobs and `--`
+      {};                ///< with OptionPlace::before_dashes: what follows the jobs and `--`
+  Duration waited = {};  ///< for a leader, before `jobs` could be selected
 };
 
 /// A command: a source for each, where what it needs, its options and its help stand together.

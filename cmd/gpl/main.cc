@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "commands.h"
+#include "gpl/client/current_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
@@ -174,6 +175,24 @@ client::JobScope scope_of(const Command& command, const ParsedOptions& options) 
   return scope;
 }
 
+/// `all` must not select too few jobs because the peer is behind. Returns 0 or an exit code.
+int confirm_queue(const Command& command, Call& call) {
+  const bool is_wait = &command == &wait_command;
+  std::optional<Duration> timeout;
+  if (!is_wait) timeout = seconds(60);
+  // A script that polls with a very short timeout still needs its result.
+  if (is_wait && call.options.has("timeout"))
+    timeout = std::max(seconds(3), parse_duration(call.options.last("timeout")).value());
+  const Moment started = call.session->loop().now();
+  const Result<bool> is_current = client::await_current_queue(*call.session, timeout);
+  call.waited = call.session->loop().now() - started;
+  if (!is_current.ok()) return complain_of_jobs(command, call, is_current.error());
+  if (is_current.value()) return 0;
+  complain(std::string(command.name) +
+           ": timed out. No leader is reachable, so the list of jobs may be incomplete");
+  return is_wait ? 1 : command.no_peer;
+}
+
 int run_in_cluster(const Command& command, Call& call) {
   std::vector<std::string>& words = call.options.rest;
   if (command.place == OptionPlace::before_dashes) {
@@ -200,6 +219,8 @@ int run_in_cluster(const Command& command, Call& call) {
   call.session = std::move(session).value();
   if (command.needs == Needs::cluster) return command.run(call);
   client::JobScope scope = scope_of(command, call.options);
+  if (scope.active && std::ranges::count(words, "all") > 0)
+    if (const int code = confirm_queue(command, call); code != 0) return code;
   // Names after `--` are jobs too, as in `gpl rerun 11 -- train`.
   if (!call.command.empty() && client::choose_jobs(*call.session, call.command, scope).ok())
     for (std::string& word : std::exchange(call.command, {})) words.push_back(std::move(word));

@@ -57,7 +57,7 @@ class Machine(Place):
 
     def serves(self):
         assert self.worker.poll() is None, f"{self.name}: {self.said()}"
-        return self("status", "--json").returncode == 0
+        return self("status").returncode == 0
 
     def hide(self, other):
         """The other's files are not here, as on a real machine."""

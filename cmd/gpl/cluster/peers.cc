@@ -1,6 +1,7 @@
 #include "commands.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/submission.h"
+#include "gpl/core/unknown_queue.h"
 #include "gpl/posix/clock.h"
 #include "gpl/startup/peer_addition.h"
 #include "gpl/views/json.h"
@@ -50,6 +51,10 @@ GPU. Resuming a machine also resumes its GPUs.
 int list_peers(client::Session& session, const ParsedOptions& options) {
   Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!status.ok()) return complain_of_answer(status.error(), session);
+  if (*status.value().is_incomplete) {
+    if (status.value().peers.empty()) return complain_of(unknown_queue_error(), 1);
+    complain("warning: this list may be old. The peer has reached no leader since it started");
+  }
   if (options.has("json")) return print(views::peers_json(status.value()));
   if (options.has("quiet")) {
     std::string names;

@@ -11,6 +11,7 @@
 #include "gpl/core/peer_view.h"
 #include "gpl/core/text.h"
 #include "gpl/core/time.h"
+#include "gpl/core/unknown_queue.h"
 #include "gpl/posix/clock.h"
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/framework_check.h"
@@ -448,6 +449,8 @@ int show_cluster_devices(const Call& call) {
   for (const wire::PeerSummary& peer : status.value().peers)
     if (!options.has("on") || is_meant(options.last("on"), peer.view))
       machines.push_back(inventory_of(peer.view));
+  if (machines.empty() && *status.value().is_incomplete)
+    return complain_of(unknown_queue_error(), 1);
   if (machines.empty())
     return usage_error("devices", "the cluster has no machine " + in_quotes(options.last("on")) +
                                       ". 'gpl peers' lists them");

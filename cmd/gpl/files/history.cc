@@ -1,6 +1,7 @@
 #include <unistd.h>
 
 #include "commands.h"
+#include "gpl/client/current_queue.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/text_table.h"
@@ -88,7 +89,7 @@ int manage_history_limits(const Call& call) {
   if (change.value().age || change.value().jobs)
     if (const auto done = session.ask_for<wire::Done>(change.value()); !done.ok())
       return complain_of_answer(done.error(), session);
-  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  const auto cluster = client::complete_cluster_status(session);
   if (!cluster.ok()) return complain_of_answer(cluster.error(), session);
   const HistoryLimits& limits = *cluster.value().history;
   if (call.options.has("json"))

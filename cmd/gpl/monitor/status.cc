@@ -14,7 +14,9 @@
 #include "gpl/client/provenance_output.h"
 #include "gpl/client/service_status.h"
 #include "gpl/client/status_table.h"
+#include "gpl/core/unknown_queue.h"
 #include "gpl/jobspec/job_attachments.h"
+#include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/views/json.h"
 #include "gpl/views/resources_json.h"
@@ -164,6 +166,10 @@ int print_numbers(const std::vector<wire::JobSummary>& jobs) {
 int show_cluster(client::Session& session, const ParsedOptions& options) {
   Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!status.ok()) return complain_of_answer(status.error(), session);
+  if (*status.value().was_restored)
+    session.voice().say(std::string("warning: ") + peer::restore_warning);
+  if (*status.value().is_incomplete && (options.has("json") || options.has("quiet")))
+    return complain_of(unknown_queue_error(), 1);
   if (options.has("json")) return print(views::cluster_json(status.value()));
   if (options.has("quiet")) return print_numbers(status.value().active);
   client::read_last_lines(session, status.value().active, 3);

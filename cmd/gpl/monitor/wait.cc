@@ -63,8 +63,12 @@ int wait(Call& call) {
   std::optional<client::QueueWatch> queue;
   if (call.jobs.size() == 1 && call.voice.shows_progress())
     queue.emplace(*call.session, call.jobs.front().job.id, true, call.voice);
+  std::optional<Duration> remaining = at_most;
+  if (at_most)
+    remaining = std::max(milliseconds(at_most->count_ms - call.waited.count_ms),
+                         std::min(*at_most, seconds(1)));
   const Result<std::vector<client::EndedChoice>> waited =
-      client::wait_for(*call.session, call.jobs, at_most);
+      client::wait_for(*call.session, call.jobs, remaining);
   if (!waited.ok()) return complain_of(waited.error(), exit_failed);
   const std::vector<client::EndedChoice>& ends = waited.value();
   if (options.has("json"))

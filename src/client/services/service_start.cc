@@ -105,7 +105,13 @@ Result<ServiceStart> await_service(Session& session, JobId job, const Voice& voi
       return waited.error();
     if (is_interrupted) return ServiceStart::interrupted;
     auto* list = std::get_if<wire::JobList>(&*response);
-    if (list == nullptr) return Session::unexpected(*response);
+    if (list == nullptr) {
+      // The peer may have restarted without a leader.
+      const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+      if (!cluster.ok() || !*cluster.value().is_incomplete) return Session::unexpected(*response);
+      pause = seconds(1);
+      continue;
+    }
     const Duration elapsed = loop.now() - began;
     pause = std::clamp(milliseconds(elapsed.count_ms / 20), milliseconds(20), milliseconds(500));
     if (list->jobs.empty() || !*list->jobs.front().service) continue;

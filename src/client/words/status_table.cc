@@ -301,11 +301,14 @@ std::string cluster_line(const wire::ClusterStatus& status) {
   const auto up = std::ranges::count_if(status.peers, is_reachable);
   const std::string line =
       (status.cluster.empty() ? "New cluster" : "Cluster " + printable(status.cluster)) + ": " +
-      std::to_string(up) + " of " + counted(status.peers.size(), "peer") + " up, ";
+      (*status.is_incomplete
+           ? ""
+           : std::to_string(up) + " of " + counted(status.peers.size(), "peer") + " up, ");
   if (!status.leader.empty())
     return line + "leader " + printable(status.leader) + ". " + fault_tolerance(status) + "\n" +
            single_copies_line(status);
-  if (status.peers.size() <= 1) return line + "no leader. No job starts until one is elected.\n";
+  if (status.peers.size() <= 1 && !*status.is_incomplete)
+    return line + "no leader. No job starts until one is elected.\n";
   const std::string remedy = *status.cannot_recover
                                  ? "an administrator must recover the cluster; see gpl-peers(1).\n"
                                  : "run 'gpl peers recover'.\n";
@@ -395,6 +398,8 @@ std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen
                          const std::string& between) {
   std::string head = cluster_line(status);
   if (screen.width) head = wrapped(trimmed(head), 0, *screen.width) + "\n";
+  if (*status.is_incomplete)
+    return head + "\nThe jobs and machines are unknown until this peer has reached a leader.\n";
   head += "\n" + peers_text(status.peers, screen) + "\n" + between;
   std::span active(status.active);
   std::span ended(status.ended);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/core/text.h"
+#include "gpl/core/unknown_queue.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
@@ -347,6 +348,16 @@ const ClusterState* ClientSession::state_for(const OpenQuestion& question) {
     refuse(question, context_.replicated.consensus().failure().value_or(
                          Error{Code::busy, "the peer is starting"}));
   return state;
+}
+
+const ClusterState* ClientSession::complete_state_for(const OpenQuestion& question) {
+  const ClusterState* state = state_for(question);
+  if (state == nullptr || context_.replicated.consensus().has_caught_up()) return state;
+  if (context_.replicated.consensus().leader() == PeerId{})
+    refuse(question, unknown_queue_error());
+  else
+    answer(question, wire::Again{"the peer is catching up with the leader"});
+  return nullptr;
 }
 
 const JobRecord* ClientSession::job_for(const OpenQuestion& question, JobId id, bool to_change) {

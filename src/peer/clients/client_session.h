@@ -76,6 +76,8 @@ class ClientSession {
 
   /// The state, or the question is refused since there is none.
   const ClusterState* state_for(const OpenQuestion& question);
+  /// The state for a listing. Also refuses the request if this peer has never caught up.
+  const ClusterState* complete_state_for(const OpenQuestion& question);
   /// A job that the asker may change, or the question is refused.
   const JobRecord* job_for(const OpenQuestion& question, JobId job, bool to_change);
   /// The same; what another peer asks it has looked at itself.

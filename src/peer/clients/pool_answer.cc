@@ -114,7 +114,7 @@ void control_pool(const PoolsContext& context, ClientSession& session, const Ope
 }
 
 void list_pools(ClientSession& session, const OpenQuestion& question) {
-  const ClusterState* state = session.state_for(question);
+  const ClusterState* state = session.complete_state_for(question);
   if (state == nullptr) return;
   wire::Pools list;
   for (const PoolRecord* pool : state->pools()) list.pools.push_back(summary_of(*state, *pool));

@@ -4,6 +4,7 @@
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_words.h"
 #include "gpl/core/text.h"
+#include "gpl/core/unknown_queue.h"
 #include "web/api/web_endpoints.h"
 
 namespace gpl::web {
@@ -103,6 +104,8 @@ void get_web_jobs(WebExchange& exchange) {
 void get_web_queue(WebExchange& exchange) {
   exchange.query<wire::ClusterStatus>(
       wire::AskCluster{}, [&exchange](const wire::ClusterStatus& status) {
+        if (*status.is_incomplete)
+          return exchange.fail(HttpStatus::bad_gateway, unknown_queue_error().message);
         exchange.succeed(
             {{"jobs", list_of(status.active, web_job_json)}, {"more", status.more_active}});
       });

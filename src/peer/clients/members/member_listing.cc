@@ -45,7 +45,7 @@ class AuditTrailAnswer : public AnsweringWith<MembersContext> {
  private:
   void respond() {
     constexpr std::size_t events_per_page = 1000;
-    const ClusterState* state = session().state_for(question());
+    const ClusterState* state = session().complete_state_for(question());
     if (state == nullptr) return;
     std::vector<AuditEvent> events = state->audit_trail();
     std::ranges::stable_sort(events, {}, &AuditEvent::at);

@@ -13,7 +13,7 @@ class StatisticsAnswer : public AnsweringWith<StatisticsContext> {
   using AnsweringWith::AnsweringWith;
 
   void begin() override {
-    if (session().state_for(question()) == nullptr) return;
+    if (session().complete_state_for(question()) == nullptr) return;
     statistics_ = context().counters.counts();
     statistics_.source = context().local.identity.name;
     context().replicated.walk_jobs(

@@ -369,6 +369,11 @@ class ClusterAnswer : public NotesAnswer {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     const ConsensusFacts consensus = context().replicated.consensus().facts();
+    // A status without a leader is useful even if it is incomplete, to a client that can say so.
+    const bool may_be_incomplete =
+        consensus.leader == PeerId{} &&
+        session().level() >= decltype(wire::ClusterStatus::is_incomplete)::added_in;
+    if (!may_be_incomplete && session().complete_state_for(question()) == nullptr) return;
     wire::ClusterStatus status =
         cluster_status(*state, listing_with_notes(false), posix::wall_clock());
     status.cluster = short_name(context().local.identity.cluster);
@@ -377,6 +382,9 @@ class ClusterAnswer : public NotesAnswer {
     status.can_lose = consensus.can_lose;
     status.single_copies = context().replicator.single_copies();
     status.cannot_recover = !session().has_every_right();
+    status.is_incomplete = !context().replicated.consensus().has_caught_up();
+    status.was_restored =
+        session().has_every_right() && was_restored_lately(context().local.identity);
     status.history = state->history_limits();
     status.unprotected = consensus.unprotected;
     for (wire::PeerSummary& peer : status.peers) {
@@ -408,6 +416,12 @@ void list_jobs(const StatusContext& context, ClientSession& session, const OpenQ
     return session.refuse(
         question, Error{Code::too_large, "too many job ranges in one request (the limit is " +
                                              std::to_string(most_queries) + ")"});
+  const auto names_known_jobs = [state](const wire::JobQuery& query) {
+    return query.which == wire::JobQuery::Which::range && query.last < state->next_job();
+  };
+  if (!std::ranges::all_of(asked.queries, names_known_jobs) &&
+      session.complete_state_for(question) == nullptr)
+    return;
   Selection selection(*state, std::move(asked.queries), session.submitter());
   if (const wire::JobFilter* filter = asked.filter->get()) {
     if (std::max(filter->text.size(), filter->user.size()) > wire::JobFilter::max_text_bytes)
@@ -516,6 +530,8 @@ void tell_health(const StatusContext& context, ClientSession& session,
     health.rows.push_back(context.lender.isolation()->finding());
   else if (config::is_system_state(context.local.state_folder))
     health.rows.push_back(config::warn_of_no_isolation());
+  if (was_restored_lately(context.local.identity))
+    health.rows.push_back({Finding::Level::warn, "restore", restore_warning});
   if (auto crash = probe::check_last_crash(context.local.state_folder, posix::wall_clock()))
     health.rows.push_back(*std::move(crash));
   session.answer(question, std::move(health));

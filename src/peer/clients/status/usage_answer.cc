@@ -55,6 +55,7 @@ void set_history_limits(const UsageContext& context, ClientSession& session,
 
 void report_usage(const UsageContext& context, ClientSession& session,
                   const OpenQuestion& question) {
+  if (session.complete_state_for(question) == nullptr) return;
   const ClusterState* state = state_at_level(context, session, question, AccountsPart::added_in);
   if (state == nullptr) return;
   const Accounts& accounts = state->accounts();
