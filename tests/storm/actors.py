@@ -18,24 +18,21 @@ def actor(round):
     package = lab.insist(lab.laptop, "python", "--path").output.decode().strip()
     caller = lab.laptop.run("counter.py", count, program="/usr/bin/python3", cwd=directory, env={"PYTHONPATH": package})
     calls = [json.loads(line) for line in caller.output.splitlines()]
-    _check_calls(lab, caller, calls)
+    _check_calls(caller, calls)
     if caller.returncode == 0 and len(calls) == count:
         round.complete()
     elif caller.returncode != GPULAYER_ERROR or not _may_fail(lab, caller, calls):
         raise Defect("actor-failed", f"after {calls[-1:]}: {caller}")
 
 
-def _check_calls(lab, caller, calls):
+def _check_calls(caller, calls):
     if not all(call["intact"] for call in calls):
         raise Defect("wrong-value", caller)
     if calls and calls[0]["count"] != 1:
         raise Defect("wrong-actor-state", f"{calls[0]}: {caller}")
     for before, call in zip(calls, calls[1:]):
         if call != {**before, "count": before["count"] + 1}:
-            is_known = (call["count"] == 1 and call["host"] != before["host"]
-                        and lab.history.had(["hand-back"], [before["host"]], caller.started))
-            name = "known/actor-rebuilt-after-hand-back" if is_known else "wrong-actor-state"
-            raise Defect(name, f"{before} was followed by {call}: {caller}")
+            raise Defect("wrong-actor-state", f"{before} was followed by {call}: {caller}")
 
 
 def _may_fail(lab, caller, calls):

@@ -4,6 +4,7 @@ import json
 import random
 import signal
 
+from irreplaceable import check_item
 from job_checks import check_job
 from lab import wait_until
 
@@ -29,11 +30,24 @@ def check_agreement(lab):
     lab.report.complete("cluster")
 
 
-def check_jobs(lab):
-    """Checks the jobs that were submitted since the last call."""
+def _rows_by_name(lab):
     rows = collections.defaultdict(list)
     for row in _listing(lab, lab.peers[0]):
         rows[row["name"]].append(row)
+    return rows
+
+
+def check_items(lab):
+    """Fetches the irreplaceable items for the first time."""
+    rows = _rows_by_name(lab)
+    for item in lab.items:
+        with lab.reporting(item.subject):
+            check_item(lab, item, rows)
+
+
+def check_jobs(lab):
+    """Checks the jobs that were submitted since the last call."""
+    rows = _rows_by_name(lab)
     (lab.root / "jobs.json").write_text(json.dumps(rows, indent=1))
     ledger = lab.history.attempts()
     jobs, lab.jobs = lab.jobs, []

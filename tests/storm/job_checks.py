@@ -115,12 +115,12 @@ class JobCheck:
         return kind == "cancelled" and self.row["job"] in self.lab.cancelled
 
     def _was_named_by_leave(self, job, message):
-        """Whether gpl leave warned before it deleted the last copy, and a fault kept the others from taking it."""
+        """Whether gpl leave named what it could not hand over, and a fault kept the others from taking it."""
         number, blamed = self.rows[job.key][0]["job"], re.findall(r"lost with (?:machine )?(\w+)", message)
         permanent = [host.name for host in self.lab.peers]
         return any(
-            process.host_name in blamed and process.returncode == 0
-            and re.search(rf"could take .*(job {number}\b|older job)", process.error_output.decode())
+            process.host_name in blamed and process.label == "leave" and process.returncode == 0
+            and re.search(rf"job {number}\b|older job", process.error_output.decode())
             and self.lab.history.had(hosts=[*permanent, process.host_name], since=process.started - AFTERMATH_SECONDS)
             for process in self.lab.guest.processes)
 
@@ -151,9 +151,18 @@ class JobCheck:
             if process.returncode == 0 or not self.is_whole:
                 continue
             if self._was_named_by_leave(self.job, process.error_output.decode()):
+                self._check_kept_files(get, target)
                 continue
             if not self._evicted_files(process) and not self._is_documented_loss(process):
                 self._defect("results-unavailable", process)
+
+    def _check_kept_files(self, get, target):
+        """Each file is still in the cluster, was delivered by gpl run, or is in a local run of gpl leave."""
+        found = {(path.name, path.read_bytes()) for path in (
+            *target.glob("out/*"), *self.job.directory.glob("out/*"),
+            *self.lab.kept_by_leave(self.job.key).glob("**/out/*"))}
+        if lost := set(self.job.files().items()) - found:
+            self._defect("irreplaceable-item-lost", f"{sorted(name for name, _ in lost)}: {get}")
 
     def _is_documented_loss(self, process):
         """Whether the process has reported one of the exceptions in docs/failures.md, and its cause did occur."""

@@ -30,10 +30,11 @@ def wait_until(condition, describe):
 class Lab:
     """`peers` are permanent, and `laptop` belongs to a member. `guest`, `spot` and `device` are replaced repeatedly."""
 
-    def __init__(self, root, gpl, crash_log, report, peer_count):
+    def __init__(self, root, gpl, crash_log, report, peer_count, history_limit):
         self.root, self.gpl, self.crash_log, self.report = root, gpl, crash_log, report
         self.history = History(root / "ledger")
-        self.jobs = []
+        self.jobs, self.items = [], []
+        self.history_limit = history_limit
         # The numbers of the jobs that the storm has cancelled.
         self.cancelled = set()
         self.ending = threading.Event()
@@ -67,6 +68,11 @@ class Lab:
             self._start_peer(host, self.join_option(host))
         self.await_health()
         self.admit(self.laptop, "ana", "user", first)
+        self.insist(first, "history", "--keep-jobs", self.history_limit)
+
+    def kept_by_leave(self, key):
+        """The directory with a job's files from the local runs of machines that have left."""
+        return self.root / "kept" / key
 
     def join_option(self, host):
         return "--join=" + ",".join(peer.address for peer in self.peers if peer is not host)

@@ -12,6 +12,7 @@ import tempfile
 import actors
 import checks
 import faults
+import irreplaceable
 import membership
 import sandbox
 import serving
@@ -30,9 +31,12 @@ WORKLOADS = {
     "checkpoint": (workloads.checkpoint, 8),
     "service": (serving.service, 1),
     "actor": (actors.actor, 2),
+    "unfetched": (irreplaceable.unfetched, 8),
+    "follow": (irreplaceable.follow, 2),
     "member": (membership.member, 12),
     "guest": (membership.guest, 2),
     "ephemeral": (membership.ephemeral, 2),
+    "burst": (irreplaceable.burst, 25),
 }
 
 
@@ -67,12 +71,15 @@ def repeat_rounds(lab, options, name):
             return
 
 
-def judge(lab, subjects):
+def judge(lab):
     with lab.reporting("cluster"):
         lab.await_health()
         checks.await_idle(lab)
         checks.check_agreement(lab)
     checks.check_jobs(lab)
+
+
+def check_completion(lab, subjects):
     for subject in subjects:
         if not lab.report.completed[subject]:
             lab.report.defect(subject, "never-completed", "no round of this workload ran to its end")
@@ -87,7 +94,7 @@ def run_storm(lab, options):
     lab.report.log("storm: waiting for the remaining work, and checking the results", show=True)
     for thread in threads:
         thread.join()
-    judge(lab, options.workloads)
+    judge(lab)
 
 
 def run_calm(lab, options):
@@ -98,7 +105,9 @@ def run_calm(lab, options):
     for name, subject in zip(options.workloads, subjects):
         run_round(lab, options.seed, name, subject, f"{name}0")
         checks.await_idle(lab)
-    judge(lab, subjects)
+    judge(lab)
+    checks.check_items(lab)
+    check_completion(lab, [*options.workloads, *subjects])
 
 
 def main():
@@ -119,7 +128,9 @@ def main():
     gpl = shutil.copy(os.environ["GPL_BINARY"], root / "bin" / "gpl")
     report = Report(root / "storm.log", expected)
     report.log(f"storm: seed {options.seed}, {options.minutes:g} minutes, logs in {root}", show=True)
-    lab = Lab(root, gpl, crash_log, report, options.peers)
+    # Only the bursts of calls may exceed it.
+    history_limit = max(1000, int(300 * options.minutes * options.rate))
+    lab = Lab(root, gpl, crash_log, report, options.peers, history_limit)
     with lab.reporting("cluster"):
         lab.create_cluster()
         run_storm(lab, options)

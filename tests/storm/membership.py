@@ -2,6 +2,7 @@
 import signal
 
 from hosts import EVERYONE, Defect
+from irreplaceable import collect_local_runs, leave_unmovable_file
 from jobs import GPL_FAILED
 from lab import wait_until
 
@@ -86,6 +87,8 @@ def guest(round):
     if not _has_joined(host):
         raise Defect("cannot-join", host.peer)
     _work(round)
+    if lab.is_calm or round.rng.random() < 0.5:
+        leave_unmovable_file(round, host)
     with lab.history.event("drain", host):
         lab.insist(admin, "peers", "drain", host.name)
     with lab.history.event("leave", host):
@@ -93,6 +96,7 @@ def guest(round):
                    lambda: host.processes[-1])
         if host.peer.finish().returncode != 0:
             raise Defect("cannot-leave", host.peer)
+    collect_local_runs(lab, host)
     _complete_if_used(round)
 
 

@@ -78,7 +78,9 @@ class Service:
         if sender.returncode != 0 or len(notes) != len(set(notes)) or set(notes) - closed != waited:
             raise Defect("wrong-notes", f"{notes}: {sender}")
         if dropped := closed - set(notes):
-            raise Defect("known/write-and-close-dropped", f"{len(dropped)} of {NOTES} did not arrive: {sender}")
+            was_reported = b"dropped the data of a connection" in sender.error_output
+            raise Defect("known/write-and-close-dropped-with-warning" if was_reported else "wrong-notes",
+                         f"{len(dropped)} of {NOTES} did not arrive: {sender}")
 
 
 def service(round):
