@@ -1,6 +1,7 @@
 #include "sim/job_checker.h"
 
 #include "gpl/core/copies.h"
+#include "gpl/core/irreplaceable.h"
 
 #include <algorithm>
 #include <string>
@@ -65,6 +66,13 @@ void JobChecker::applied(const Command& command, const Applied& result, const Cl
   for (const auto id : result.placed) placed(id, state);
   world_.count(Figure::overlaps_reported, result.overlaps.size());
   world_.count(Figure::jobs_ended, result.ended.size());
+  for (const JobId id : result.ended) {
+    const JobRecord* job = state.find_job(id);
+    if (job == nullptr || !descriptions_.contains(id)) continue;
+    if (is_spawned_call(job->description->spec) !=
+        (is_spawned_call(descriptions_.at(id).spec) && job->feature_level() >= spawn_record_level))
+      world_.violate("the summary of " + name_of(id) + " is wrong about whether it was spawned");
+  }
   ended_.insert(result.ended.begin(), result.ended.end());
 }
 

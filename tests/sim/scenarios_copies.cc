@@ -54,6 +54,9 @@ class CopyLab {
     submit.job.spec.command = {"simulated"};
     submit.job.shape = Array{{TaskId{0}, TaskId{7}}, std::nullopt};
     submit.job.tree = std::string(32, 't');
+    // Attached and spawned calls, whose summaries JobChecker compares.
+    if (home > 0) submit.job.spec.calls = "";
+    if (home > 1) submit.job.spec.outputs = {".gpl/values/result"};
     submit.job.retries = 1;
     submit.job.held = is_held;
     submit.at = worker(home).machine().clock().wall();

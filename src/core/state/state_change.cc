@@ -20,6 +20,7 @@
 #include "core/state/service_change.h"
 #include "core/state/slot_change.h"
 #include "core/state/stored_tasks.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -752,7 +753,11 @@ void StateChange::finish(JobRecord& job) {
   trim_failure_history(job);
   job.end_number = state_.index.ends.empty() ? 1 : state_.index.ends.rbegin()->first + 1;
   state_.index.end(job);
-  if (JobDescription row = abridged(*job.description); row != *job.description) {
+  JobDescription row = abridged(*job.description);
+  if (const JobSpec& spec = job.description->spec;
+      job.feature_level() >= spawn_record_level && is_spawned_call(spec))
+    row.spec.outputs = {*std::ranges::find_if(spec.outputs, is_value_path)};
+  if (row != *job.description) {
     applied_.abridged.emplace_back(job.id, *job.description);
     job.description = std::make_shared<const JobDescription>(std::move(row));
     job.is_abridged = true;
