@@ -10,7 +10,8 @@ gpl-history - list local runs that have output files, or set how long jobs are k
 
 # DESCRIPTION
 
-A local run is a job that ran without a cluster. *gpl history* lists your ended local runs
+A local run is a job that ran without a cluster, or whose results *gpl-leave*(1) has kept.
+*gpl history* lists your ended local runs
 on this machine that have output files available to *gpl get*, oldest first. It shows the
 ID, end time, outcome, number and size of files, and name or command. IDs start with L, as
 in *L3*, to distinguish them from cluster jobs.
@@ -33,6 +34,9 @@ A job is kept beyond these limits while it has output files that *--out* has not
 Output files that were never downloaded are safe for *--keep* or a week, whichever is longer,
 even on a full disk. *gpl-forget*(1) deletes them earlier.
 
+A job with a checkpoint, or with a spawned value that nobody has read, is kept for *--keep*
+whatever *--keep-jobs* says. This applies to the newest 200,000 such jobs.
+
 Ages count a machine's uptime, and are checked once an hour. Every peer holds a summary of
 each job in memory.
 
@@ -46,7 +50,8 @@ each job in memory.
 
 *--keep-jobs* _N_
 	Keep a job until _N_ later jobs have ended, from 1000 to 200000. The default is 20000.
-	An array counts as one job, and so does a Python call. Only for administrators.
+	An array counts as one job, and so does a Python call. From feature level 5 on, a call
+	that was not spawned counts only against other such calls. Only for administrators.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers for the three options above. See *gpl-run*(1).

@@ -12,13 +12,13 @@ gpl-leave - remove this machine from its cluster
 
 *gpl leave* permanently removes this machine's peer from its cluster and stops it. It
 deletes the peer's copy of the queue and the job records, logs and output files in its
-state directory. To stop the peer and keep this data, use *gpl worker stop*.
+state directory, except for the KEPT RESULTS below. To stop the peer and keep this data, use *gpl worker stop*.
 
 Other peers first copy all that only this one has: the inputs and secrets of unfinished
 jobs, checkpoints, logs and output files, including those that *--out* does not name. A peer
 with the role worker, or without room, takes no copies. The hand-over ends when it has made
 no progress for 30 seconds. The command then fails if an unfinished job would lose data.
-Otherwise it names what it deletes, for up to 20 jobs. Below feature level 4, only logs and
+Otherwise it names the last copies that it deletes, for up to 20 jobs. Below feature level 4, only logs and
 *--out* files are handed over, and only from the machine that produced them.
 
 The configuration and the local runs are kept. The cluster key is also kept, unless the
@@ -33,6 +33,24 @@ for the record of a job that has just ended here.
 On a device without a peer, the command removes the credentials of *gpl-join*(1). On a peer,
 it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
 
+# KEPT RESULTS
+
+Output files, checkpoints, values of spawned calls and edits of sessions become local runs if
+nobody has downloaded them and no other reachable peer has them. This includes the cluster's
+last machine. Each job becomes one run, with all that this machine has of the affected tasks.
+Logs are not kept. The command names the runs, and *gpl-history*(1) lists them.
+
+*gpl get L3* and *gpl ls L3* read a run. For a week, *last* means the newest of them if no
+cluster is reachable, or if it has no job of yours. If the files of an array's tasks
+conflict, each task gets the directory _JOB_._TASK_. In Python,
+*gpulayer.job("L3").result(trust=True)* returns a spawned value.
+
+The runs belong to the worker's account. After the system worker has left, an administrator
+passes them on to their owners, as in *sudo -u gpl gpl get L3 --into /tmp/ana*.
+
+The files are linked, not copied, so a run needs only a few disk blocks. If the runs cannot be
+created, the command fails and deletes nothing. An interrupted command can be repeated.
+
 # OPTIONS
 
 *--end-jobs*
@@ -40,7 +58,7 @@ it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
 	A machine with the role worker cancels only its own tasks.
 
 *--force*
-	Leave even if an unfinished job loses data.
+	Leave even if an unfinished job loses data, and keep no results as local runs.
 
 *--quiet*
 	Print only errors and warnings.

@@ -515,7 +515,8 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 *22 forget files* (job, task, paths..., only fetched@3, attempt?@3)
 	Reports that *--out* delivered these files, or with _only fetched_ that *gpl get*
 	downloaded them. Files of attempts after _attempt_ are not meant. A peer of
-	gpl 0.1.0 deletes the files. Response: done.
+	gpl 0.1.0 deletes the files. At level 5, _only fetched_ without paths reports that the
+	value of a spawned call was read, and also goes to the leader. Response: done.
 
 *23 drain peer* (peer, wait, device@4)
 	Stops assigning new tasks to a peer. _Peer_ is a name, an ID of 16 hex digits if
@@ -531,7 +532,8 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	Removes the receiving peer from the cluster. It exits after sending done. Without
 	_end jobs_, the request is refused while jobs run on the peer. The last peer of a
 	cluster refuses while any job is unfinished. Without _force_, it is refused if an
-	unfinished job would lose data. At level 4, handing over may precede the response.
+	unfinished job would lose data, or if unfetched last copies cannot be kept as local runs.
+	At level 4, handing over may precede the response.
 
 *26 ask health* ()
 	Response: health.

@@ -78,6 +78,7 @@ nav:
       - docs/internals/members.md
       - docs/internals/files.md
       - docs/internals/results.md
+      - docs/internals/deleting.md
       - docs/internals/python.md
       - docs/internals/grids.md
       - docs/internals/gangs.md

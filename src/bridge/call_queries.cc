@@ -1,14 +1,19 @@
 #include "gpl/bridge/call_queries.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 
+#include "gpl/attempt/salvaged_job.h"
 #include "gpl/client/call_output.h"
 #include "gpl/client/call_values.h"
 #include "gpl/client/deadlock_watch.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/file.h"
 #include "gpl/views/json.h"
 
 namespace gpl::bridge {
@@ -19,6 +24,13 @@ constexpr const char* not_one_call = "it is not a single call of a Python functi
 
 std::string query_response(const char* state, const std::string& reason = "") {
   return to_text({{"state", state}, {"reason", reason}}) + '\0';
+}
+
+std::string answer_response(const client::CallAnswer& answer, bool is_own) {
+  return to_text({{"state", answer.has_raised ? "raised" : "returned"},
+                  {"own", is_own},
+                  {"definitions", answer.definitions.size()}}) +
+         '\0' + answer.definitions + answer.data;
 }
 
 }  // namespace
@@ -48,10 +60,29 @@ Result<std::string> query_call_result(client::Session& session, JobId id) {
   if (!answer && (stored.value().has_gap || job.left_out_bytes > 0))
     return query_response("lost", "its output exceeded the log limit, or the disk was full");
   if (!answer) return query_response("lost", client::format_unanswered(*job.outcome));
-  return to_text({{"state", answer->has_raised ? "raised" : "returned"},
-                  {"own", job.is_own},
-                  {"definitions", answer->definitions.size()}}) +
-         '\0' + answer->definitions + answer->data;
+  // Without this report, the value is only kept for longer.
+  if (job.is_own && job.description && is_spawned_call(job.description->spec) &&
+      session.level() >= spawn_record_level)
+    (void)client::send_reports(session, {{id, TaskId{}, {}, true}});
+  return answer_response(*answer, job.is_own);
+}
+
+std::string query_local_result(const std::string& state_directory, JobId run) {
+  constexpr std::size_t max_bytes = std::size_t{1} << 32U;
+  Result<std::string> output =
+      posix::read_file_at(AT_FDCWD,
+                          state_directory + "/jobs/" + std::to_string(run.value) + "/files/" +
+                              attempt::spawned_answer_path,
+                          max_bytes);
+  if (!output.ok())
+    return query_response("lost",
+                          output.error().code == Code::not_found
+                              ? "it is not a spawned call that 'gpl leave' kept on this machine"
+                              : output.error().message);
+  const auto answers = client::CallDecoder(max_bytes).take({{}, std::move(output).value()});
+  if (answers.empty()) return query_response("lost", "the call ended without a value");
+  // Any user of the cluster may have submitted it.
+  return answer_response(answers.back(), false);
 }
 
 Result<std::string> locate_call_value(client::Session& session, JobId id) {

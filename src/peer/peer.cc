@@ -49,6 +49,15 @@ Result<posix::Fd> lock(const std::string& state_folder, Duration patience = mill
                    "). Run 'gpl status' to see it, or 'gpl worker restart' to restart it"};
 }
 
+/// "left" goes last, because it marks the removal as unfinished.
+Status remove_cluster_data(const std::string& state_folder) {
+  for (const char* name :
+       {"/attempts", "/mirrors", "/copies", "/forget", "/store", "/unpacked", "/secrets", "/left"})
+    if (Status removed = posix::remove_tree_at(AT_FDCWD, state_folder + name); !removed.ok())
+      return removed;
+  return success();
+}
+
 }  // namespace
 
 /// Builds and starts the subsystems, and handles the start and the end of the process.
@@ -136,7 +145,7 @@ Status Peer::State::build() {
                                           [this] { tell_ready(); });
   if (options.ephemeral) departure.emplace(local, *cluster, *execution, *options.ephemeral);
   router = std::make_unique<RequestRouter>(
-      local, *cluster, *storage, *results, *execution,
+      local, *cluster, *storage, *results, *execution, options.write_local_runs,
       [this](const std::function<void(Status)>& done) { leave(done); },
       [this] { return is_settling(); });
   reception = std::make_unique<Reception>(router->session_context());
@@ -274,6 +283,10 @@ Result<std::unique_ptr<Peer>> Peer::open(posix::Loop& loop, PeerOptions options)
   if (Status own = check_not_copied(folder, begin != Begin::resumed); !own.ok())
     return std::move(own).error();
   if (begin != Begin::resumed) {
+    // The new cluster would take the attempts of the previous one for its own.
+    if (posix::exists_at(AT_FDCWD, folder + "/left").value_or(false))
+      if (Status removed = remove_cluster_data(folder); !removed.ok())
+        return std::move(removed).error();
     if (options.join)
       if (Status marked = Cluster::mark_as_joining(folder); !marked.ok())
         return std::move(marked).error();
@@ -324,9 +337,7 @@ Status Peer::clean_up(const std::string& state_folder) {
   if (Status removed = posix::remove_tree_at(at, "left"); !removed.ok()) return removed;
   if ((::renameat(at, "peer", at, "left") != 0 && errno != ENOENT) || !posix::sync_file(at))
     return posix::io_error("cannot move " + state_folder + "/peer away");
-  for (const char* name :
-       {"left", "attempts", "mirrors", "copies", "forget", "store", "unpacked", "secrets"})
-    if (Status removed = posix::remove_tree_at(at, name); !removed.ok()) return removed;
+  if (Status removed = remove_cluster_data(state_folder); !removed.ok()) return removed;
   // A local run may be using its cache. What stays is evicted by a later run or worker.
   (void)attempt::trim_caches(state_folder, attempt::CacheLimits::keep_nothing());
   return success();

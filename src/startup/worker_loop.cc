@@ -6,9 +6,11 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 
 #include "gpl/cli/output.h"
 #include "gpl/client/job_words.h"
+#include "gpl/client/salvaged_runs.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
@@ -136,6 +138,8 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     cli::complain((path.empty() ? "" : client::local_time(now, client::Shown::second) + " ") +
                   line);
   };
+  service.options.write_local_runs =
+      std::bind_front(client::write_salvaged_runs, service.options.state_folder);
   auto opened = peer::Peer::open(*loop.value(), service.options);
   if (!opened.ok()) {
     // With it every command would look for a cluster that never was.

@@ -1,6 +1,7 @@
 #include "peer/execution/job_ages.h"
 
 #include "core/state_fixture.h"
+#include "peer/execution/history_scan.h"
 #include "temporary_folder.h"
 
 using namespace gpl;
@@ -21,8 +22,8 @@ struct AgesScene {
     ages.emplace(folder.path());
   }
   /// Submitted and ended at this date.
-  JobId ended(Instant at) {
-    command::Submit submit = cluster.submit(one_task());
+  JobId ended(Instant at, const JobDescription& description = one_task()) {
+    command::Submit submit = cluster.submit(description);
     const JobId job = *cluster.fine(submit).job;
     cluster.fine(command::Cancel{job, std::nullopt, at});
     REQUIRE(cluster.state.find_job(job)->has_ended());
@@ -32,10 +33,13 @@ struct AgesScene {
     REQUIRE(ages->look(cluster.state.freeze(), kept, {"boot", Instant{uptime_ms}}).ok());
   }
   std::size_t prune(const std::vector<JobId>& kept = {}) {
-    ClusterState::Ends::value_type from;
-    const auto has_files = [&](JobId job) { return std::ranges::count(kept, job) > 0; };
-    if (std::vector<JobId> jobs = ages->forgettable(cluster.state, from, has_files); !jobs.empty())
-      cluster.fine(command::Prune{std::move(jobs), cluster.now()});
+    peer::HistoryScan scan;
+    for (bool has_more = true; has_more;) {
+      auto step = scan.next(cluster.state, *ages, [](JobId) { return false; });
+      has_more = step.has_more;
+      std::erase_if(step.jobs, [&](JobId job) { return std::ranges::count(kept, job) > 0; });
+      if (!step.jobs.empty()) cluster.fine(command::Prune{std::move(step.jobs), cluster.now()});
+    }
     return cluster.state.job_count();
   }
 };
@@ -124,4 +128,19 @@ TEST_CASE("ages outlive the process, and those of forgotten jobs whose files are
   scene.look(7 * ages_day_ms, {second});
   CHECK_FALSE(scene.ages->is_old(first));
   CHECK(scene.ages->is_old(second));
+}
+
+TEST_CASE("calls push only calls out of the history, and other jobs push out both") {
+  AgesScene scene;
+  scene.cluster.fine(command::SetFeatureLevel{5, scene.cluster.now()});
+  scene.cluster.fine(command::SetHistoryLimits{{}, 1000, scene.cluster.now()});
+  JobDescription call = one_task();
+  call.spec.calls = "";
+  const JobId oldest = scene.ended(Instant{5});
+  for (int i = 0; i < 2500; ++i) scene.ended(Instant{5}, call);
+  CHECK(scene.prune() == 1001);
+  CHECK(scene.cluster.state.find_job(oldest) != nullptr);
+  for (int i = 0; i < 1000; ++i) scene.ended(Instant{5});
+  CHECK(scene.prune() == 1000);
+  CHECK(scene.cluster.state.find_job(oldest) == nullptr);
 }

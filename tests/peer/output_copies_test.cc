@@ -154,10 +154,10 @@ TEST_CASE(
 
   space.free_bytes = 10;
   is_linked = false;
-  eviction.check([](JobId) { return false; });
+  eviction.check([](JobId) { return Duration(); });
   CHECK(mirrors.has(fence));
   is_linked = true;
-  eviction.check([](JobId) { return false; });
+  eviction.check([](JobId) { return Duration(); });
   scene.until([&] { return holder() == PeerId{}; });
   CHECK_FALSE(mirrors.has(fence));
 }

@@ -221,7 +221,7 @@ TEST_CASE("a full disk takes fetched files and second copies first, and no only 
     };
     ResultEviction eviction({*scene.loop, *scene.results, [&] { return &state; },
                              [&](PeerId) { return is_worker_linked; }, space});
-    eviction.check([](JobId each) { return each == JobId{3}; });
+    eviction.check([](JobId each) { return each == JobId{3} ? HistoryLimits().age : Duration(); });
     for (int round = 0; round < 8; ++round) scene.settle();
   };
 

@@ -1,10 +1,14 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
 #include "commands.h"
+#include "gpl/client/run_folders.h"
+#include "gpl/client/salvaged_runs.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/startup/enrolment.h"
@@ -14,7 +18,8 @@ namespace {
 
 constexpr OptionRow leave_rows[] = {
     {"end-jobs", Kind::flag, "", "Options:", "cancel the jobs that prevent leaving, then leave"},
-    {"force", Kind::flag, "", "Options:", "leave even if an unfinished job loses data"},
+    {"force", Kind::flag, "",
+     "Options:", "delete what no other machine takes, even if a job needs it"},
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
 };
 
@@ -27,11 +32,11 @@ constexpr const char* leave_help_head =
 Usage: gpl leave [OPTIONS]
 
 Other machines first copy the inputs, checkpoints, logs and output files that
-only this one has. What they cannot take is named, and deleted with the rest of
-this machine's data. The command fails while jobs are running here, or if an
-unfinished job would lose data. On the cluster's last machine, it also fails
-while jobs are queued. To stop the worker and keep its data, use
-'gpl worker stop'.
+only this one has. Results that they cannot take and that nobody has downloaded
+become local runs, for 'gpl get'. The rest of this machine's data is deleted.
+The command fails while jobs are running here, or if an unfinished job would
+lose data. On the cluster's last machine, it also fails while jobs are queued.
+To stop the worker and keep its data, use 'gpl worker stop'.
 
 On a device without a worker, this removes the credentials of 'gpl join'.
 )";
@@ -78,6 +83,37 @@ Status ask_to_leave(client::Session& session, const wire::LeaveCluster& request,
   return result.value_or(waited);
 }
 
+/// Names the runs after `last_before`. Returns false if there are none.
+bool report_salvaged(const std::string& state, JobId last_before, const client::Voice& voice) {
+  constexpr std::size_t max_named = 5;
+  std::vector<client::SalvagedRun> runs = client::list_salvaged_runs(state);
+  std::erase_if(runs, [&](const client::SalvagedRun& run) { return run.run <= last_before; });
+  if (runs.empty()) return false;
+  std::ranges::reverse(runs);
+  std::vector<std::string> names;
+  for (const client::SalvagedRun& run : runs)
+    if (names.size() < max_named)
+      names.push_back(printable(run.label) + " as " + client::local_name(run.run));
+  if (runs.size() > max_named) names.push_back(counted(runs.size() - max_named, "older job"));
+  const std::string program = config::is_system_state(state) ? "sudo -u gpl gpl" : "gpl";
+  voice.complain(
+      "kept the results that no other machine could take as local runs: " + in_words(names) +
+      ". List them with '" + program + " history', and download one with '" + program + " get " +
+      client::local_name(runs.front().run) + "'");
+  if (const auto call = std::ranges::find_if(runs, &client::SalvagedRun::has_value);
+      call != runs.end())
+    voice.say("read the value of a spawned call with gpulayer.job('" +
+              client::local_name(call->run) + "').result(trust=True)");
+  return true;
+}
+
+std::string worker_state_directory(const config::Folders& own) {
+  if (!config::uses_system_worker(own)) return own.state;
+  return config::find_state_folder(config::system_home, probe::this_machine(),
+                                   config::may_be_shared(config::system_home))
+      .path;
+}
+
 int leave(Call& call) {
   const ParsedOptions& options = call.options;
   const client::Voice& voice = call.voice;
@@ -107,9 +143,13 @@ int leave(Call& call) {
     for (const char* name : {"/peer", "/attempts", "/store", "/secrets"})
       paths.push_back(state + name);
   }
+  const std::string worker_state = worker_state_directory(folders.value());
+  const std::vector<client::SalvagedRun> earlier = client::list_salvaged_runs(worker_state);
   const Status done =
       ask_to_leave(*session.value(), {options.has("end-jobs"), options.has("force")}, voice);
   if (!done.ok()) return complain_of_answer(done.error(), *session.value());
+  const bool has_kept =
+      report_salvaged(worker_state, earlier.empty() ? JobId{} : earlier.back().run, voice);
   if (!wait_until_gone(paths)) {
     complain(
         "this machine has left its cluster, but the worker has not exited within 30 s. See the "
@@ -118,7 +158,8 @@ int leave(Call& call) {
   }
   voice.say(
       "this machine has left its cluster. Deleted its copy of the queue and its job records, logs "
-      "and output files" +
+      "and " +
+      std::string(has_kept ? "other " : "") + "output files" +
       (paths.empty() ? std::string() : " (" + state + ")"));
   return 0;
 }

@@ -58,8 +58,15 @@ Result<std::string> site_to_install_in() {
 }
 
 int query_call(const Call& call, const std::string& option) {
-  const auto job = number_in<std::uint64_t>(call.options.last(option));
+  const std::string name = call.options.last(option);
+  const bool is_local = option == "result" && name.starts_with('L');
+  const auto job = number_in<std::uint64_t>(name.substr(is_local ? 1 : 0));
   if (!job || *job == 0) return usage_error("python", "--" + option + " must be a job number");
+  if (is_local) {
+    const Result<config::Folders> folders = own_folders();
+    if (!folders.ok()) return complain_of(folders.error(), 1);
+    return print(bridge::query_local_result(folders.value().state, JobId{*job}));
+  }
   const auto session = open_session(call.options, call.voice);
   if (!session.ok()) return complain_of(session.error(), 1);
   const auto query = option == "result"   ? bridge::query_call_result

@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+#include "gpl/client/salvaged_runs.h"
+#include "gpl/posix/clock.h"
+
 namespace gpl::cmd {
 namespace {
 
@@ -71,12 +74,8 @@ Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folde
   return kept;
 }
 
-}  // namespace
-
-bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
-
-Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
-                                         client::JobScope scope) {
+Result<JobsAndRuns> choose_as_typed(Call& call, const std::vector<std::string>& words,
+                                    client::JobScope scope) {
   scope.everyone = call.options.has("everyone");
   for (const std::string& word : words)
     if (const Result<JobSelector> selector = selector_of_any(word);
@@ -107,6 +106,48 @@ Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::stri
   meant.runs = std::move(runs).value();
   meant.folders.emplace(std::move(here).value());
   return meant;
+}
+
+/// A machine that has left keeps the cluster's key, so 'last' is looked up there first. Returns the
+/// run that `gpl leave` made of that job. If there is no such job, it returns the newest recent
+/// one.
+std::optional<client::SalvagedRun> find_salvaged_last(const Result<JobsAndRuns>& chosen) {
+  const Result<config::Folders> folders = own_folders();
+  if (!folders.ok() ||
+      posix::exists_at(AT_FDCWD, folders.value().state + "/peer/identity").value_or(true))
+    return std::nullopt;
+  std::optional<client::SalvagedRun> found;
+  for (const client::SalvagedRun& run : client::list_salvaged_runs(folders.value().state)) {
+    const auto is_its_job = [&](const client::ChosenJob& each) {
+      return each.job.id == run.job && each.job.submitted_at == run.submitted_at &&
+             each.job.tasks == 1;
+    };
+    if (chosen.ok() ? std::ranges::any_of(chosen.value().jobs, is_its_job)
+                    : chosen.error().code == Code::not_found &&
+                          posix::wall_clock() < run.kept_at + HistoryLimits().age)
+      found = run;
+  }
+  return found;
+}
+
+}  // namespace
+
+bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
+
+Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
+                                         client::JobScope scope) {
+  Result<JobsAndRuns> chosen = choose_as_typed(call, words, scope);
+  // A command that needs a unique name deletes, so it gets no substitute.
+  if (words.size() != 1 || words.front() != "last" || scope.needs_unique_name ||
+      call.options.has("peers"))
+    return chosen;
+  const std::optional<client::SalvagedRun> run = find_salvaged_last(chosen);
+  if (!run) return chosen;
+  const std::string name = client::local_name(run->run);
+  call.voice.complain(std::string(call.session ? "" : "no cluster is reachable, so ") +
+                      "'last' means local run " + name + ", which 'gpl leave' kept of " +
+                      printable(run->label));
+  return choose_as_typed(call, {name}, scope);
 }
 
 }  // namespace gpl::cmd

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/artifact/entry.h"
+#include "gpl/artifact/manifest.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/id.h"
@@ -19,6 +20,9 @@ namespace gpl::client {
 
 /// "L3": what people call it, since a cluster has a job 3 too.
 inline std::string local_name(JobId run) { return "L" + std::to_string(run.value); }
+
+/// Returns the text for KeptRun::outcome.
+std::string format_run_outcome(const Outcome& outcome);
 
 /// An output file as it was when its local run ended.
 struct RecordedFile {
@@ -43,6 +47,7 @@ struct KeptRun {
   std::map<std::string, RecordedFile> manifest;
   std::string warning;                ///< why the files may be incomplete; usually empty
   std::vector<std::string> left_out;  ///< see AttemptFolder::left_out
+  artifact::Manifest checkpoint;      ///< those of `files` that are in a store: see salvaged_runs.h
 };
 
 /// The runs that no cluster knows, of one user on one machine: STATE/jobs/JOB, numbered from 1 on

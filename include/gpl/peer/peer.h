@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/attempt/salvaged_job.h"
 #include "gpl/auth/key.h"
 #include "gpl/config/configuration.h"
 #include "gpl/core/ephemeral_life.h"
@@ -36,6 +37,7 @@ struct PeerOptions {
   /// A line, without its end: of what went wrong, or what happened.
   enum class Matter { trouble, event };
   std::function<void(Matter, const std::string&)> log;
+  attempt::LocalRunWriter write_local_runs;  ///< for `gpl leave`; called on another thread
 };
 
 /// A machine's peer: the loop's parts brought together. It feeds what clients, the keeper and time

@@ -3,13 +3,48 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
+#include <iterator>
+#include <set>
 #include <utility>
 
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/materialise.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/posix/file.h"
 
 namespace gpl::client {
+namespace {
+
+/// Unpacks the files inside `target`, so that the run's own disk needs no space.
+Result<artifact::Delivered> deliver_checkpoint(const KeptRun& run,
+                                               const std::vector<artifact::Entry>& wanted,
+                                               const std::string& target,
+                                               const artifact::Sparing& sparing) {
+  if (wanted.empty()) return artifact::Delivered();
+  const auto store = artifact::ChunkStore::open(run.files_path + "/../store");
+  if (!store.ok()) return store.error();
+  std::set<std::string> paths;
+  for (const artifact::Entry& file : wanted) paths.insert(file.path);
+  artifact::Manifest tree = run.checkpoint;
+  std::erase_if(tree.entries, [&](const artifact::TreeEntry& entry) {
+    return entry.type != artifact::EntryType::directory && !paths.contains(entry.path);
+  });
+  const std::string part =
+      target + "/" + std::string(artifact::partial_prefix) + local_name(run.job);
+  Status unpacked = posix::remove_tree_at(AT_FDCWD, part);
+  if (unpacked.ok()) unpacked = posix::make_folders(part, 0700);
+  if (unpacked.ok())
+    unpacked = artifact::materialise_tree(tree, store.value(), part, [] { return false; });
+  Result<artifact::Delivered> delivered =
+      unpacked.ok()
+          ? artifact::deliver_through_gate(part, wanted, target, artifact::Handover::move, sparing)
+          : unpacked.error();
+  (void)posix::remove_tree_at(AT_FDCWD, part);
+  return delivered;
+}
+
+}  // namespace
 
 Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
                                              const std::vector<artifact::Entry>& wanted,
@@ -21,11 +56,14 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
       "is damaged in " + run.files_path + ": it differs from what the job wrote. Run the job again";
   std::vector<artifact::Entry> intact;
   std::vector<artifact::Entry> to_hash;
+  std::vector<artifact::Entry> to_unpack;
   std::vector<artifact::Undelivered> failed;
   for (const artifact::Entry& file : wanted) {
     const auto recorded = run.manifest.find(file.path);
     struct stat status;
-    if (recorded == run.manifest.end())
+    if (run.checkpoint.find(file.path) != nullptr)
+      to_unpack.push_back(file);
+    else if (recorded == run.manifest.end())
       intact.push_back(file);
     else if (::fstatat(files, file.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0)
       failed.push_back({file, "is missing from " + run.files_path + ". Run the job again"});
@@ -51,8 +89,15 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
       intact.empty() ? artifact::Delivered()
                      : artifact::deliver_through_gate(run.files_path, intact, target,
                                                       artifact::Handover::copy, sparing);
-  if (delivered.ok())
-    for (artifact::Undelivered& each : failed) delivered.value().failed.push_back(std::move(each));
+  if (!delivered.ok()) return delivered;
+  Result<artifact::Delivered> unpacked = deliver_checkpoint(run, to_unpack, target, sparing);
+  if (!unpacked.ok()) return unpacked;
+  artifact::Delivered& total = delivered.value();
+  std::ranges::move(unpacked.value().done, std::back_inserter(total.done));
+  std::ranges::move(unpacked.value().spared, std::back_inserter(total.spared));
+  std::ranges::move(unpacked.value().failed, std::back_inserter(total.failed));
+  std::ranges::move(unpacked.value().withheld, std::back_inserter(total.withheld));
+  std::ranges::move(failed, std::back_inserter(total.failed));
   return delivered;
 }
 

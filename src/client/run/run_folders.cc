@@ -14,7 +14,9 @@
 #include "client/run/run_manifest.h"
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/attempt/temp_folder.h"
+#include "gpl/client/salvaged_runs.h"
 #include "gpl/config/folders.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -26,7 +28,6 @@ namespace {
 
 constexpr std::int64_t minute_ms = 60'000;
 constexpr std::int64_t hour_ms = 60 * minute_ms;
-constexpr Duration kept_at_least = seconds(std::int64_t{7} * 24 * 3600);
 
 std::int64_t changed_ms(int folder, const char* name) {
   struct stat status;
@@ -46,6 +47,20 @@ void add_missing_files(KeptRun& run) {
   }
   const auto added = run.files.insert(run.files.end(), missing.begin(), missing.end());
   std::ranges::inplace_merge(run.files, added, {}, &artifact::Entry::path);
+}
+
+void add_checkpoint_files(KeptRun& run, const std::string& directory) {
+  Result<artifact::Manifest> tree = read_salvaged_checkpoint(directory);
+  if (!tree.ok())
+    return run.left_out.push_back("cannot read the checkpoint of job " + local_name(run.job) +
+                                  ": " + tree.error().message);
+  run.checkpoint = std::move(tree).value();
+  const auto own = std::ssize(run.files);
+  for (const artifact::TreeEntry& entry : run.checkpoint.entries)
+    if (entry.type != artifact::EntryType::directory)
+      run.files.push_back({entry.path, entry.type, entry.mode, entry.size_bytes, entry.size_bytes,
+                           entry.mtime_ns, entry.link_target, ""});
+  std::ranges::inplace_merge(run.files, run.files.begin() + own, {}, &artifact::Entry::path);
 }
 
 // Nothing for a run that left nothing. Requires that it is over.
@@ -85,6 +100,7 @@ std::optional<KeptRun> read_kept(const RunFolders::Run& run) {
                    " may be incomplete: gpl was killed, or the machine stopped, before they were "
                    "synced to disk";
   }
+  add_checkpoint_files(kept, run.folder.path());
   if (kept.files.empty()) return std::nullopt;
   return kept;
 }
@@ -96,6 +112,14 @@ bool space_is_short(int folder) {
 }
 
 }  // namespace
+
+std::string format_run_outcome(const Outcome& outcome) {
+  if (const auto* exited = std::get_if<Exited>(&outcome))
+    return "exited " + std::to_string(exited->code);
+  if (const auto* signalled = std::get_if<Signalled>(&outcome))
+    return "signalled " + std::to_string(signalled->signal);
+  return std::string(name_of(outcome));
+}
 
 Result<RunFolders> RunFolders::open(const std::string& state_folder) {
   // What cannot be made shows below, with a way out.
@@ -280,7 +304,8 @@ void RunFolders::sweep(const std::function<bool()>& short_of_space) const {
     if (!run.ok()) continue;
     if (!each.ended_uptime) {
       (void)keep_files(run.value(), each.outcome);
-    } else if (uptime.value().count_ms - each.ended_uptime->count_ms >= kept_at_least.count_ms &&
+    } else if (!is_irreplaceable(
+                   {.age = milliseconds(uptime.value().count_ms - each.ended_uptime->count_ms)}) &&
                (short_of_space ? short_of_space() : space_is_short(folder_.get()))) {
       (void)remove(each.job);
     }

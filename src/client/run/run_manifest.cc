@@ -23,7 +23,7 @@ Status write_run_manifest(const attempt::AttemptFolder& run) {
   const auto contents = artifact::hash_files(run.files_path(), files.value(), true);
   if (!contents.ok()) return contents.error();
   artifact::SyncBatch batch;
-  posix::Record record;
+  std::map<std::string, RecordedFile> recorded;
   for (std::size_t i = 0; i < files.value().size(); ++i) {
     const artifact::Entry& file = files.value()[i];
     const bool is_link = file.type == artifact::EntryType::symlink;
@@ -31,12 +31,22 @@ Status write_run_manifest(const attempt::AttemptFolder& run) {
       batch.add_name(run.files_path(), file.path);
     else
       batch.add_file(run.files_path(), file.path);
-    record.add("path", file.path);
-    record.add("size", is_link ? -1 : static_cast<std::int64_t>(file.size_bytes));
-    record.add("content", hex_of_bytes(contents.value()[i]));
+    recorded[file.path] = {file.type, file.size_bytes, contents.value()[i]};
   }
-  record.add("count", std::to_string(files.value().size()));
   if (Status synced = batch.sync(); !synced.ok()) return synced;
+  return write_run_manifest(run, recorded);
+}
+
+Status write_run_manifest(const attempt::AttemptFolder& run,
+                          const std::map<std::string, RecordedFile>& files) {
+  posix::Record record;
+  for (const auto& [path, file] : files) {
+    const bool is_link = file.type == artifact::EntryType::symlink;
+    record.add("path", path);
+    record.add("size", is_link ? -1 : static_cast<std::int64_t>(file.size_bytes));
+    record.add("content", hex_of_bytes(file.content));
+  }
+  record.add("count", std::to_string(files.size()));
   return posix::replace_file_at(run.descriptor(), run_manifest_name, record.encode());
 }
 

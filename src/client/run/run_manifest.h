@@ -16,6 +16,9 @@ inline constexpr const char* run_manifest_name = "manifest";
 
 /// Hashes and syncs the run's output files, and then writes their manifest. The caller syncs that.
 Status write_run_manifest(const attempt::AttemptFolder& run);
+/// Writes the manifest of files that have been hashed before. Does not sync.
+Status write_run_manifest(const attempt::AttemptFolder& run,
+                          const std::map<std::string, RecordedFile>& files);
 
 /// Returns the files by path. Fails with Code::not_found if the run has no manifest, and with
 /// Code::invalid if it is damaged.

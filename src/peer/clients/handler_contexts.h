@@ -5,6 +5,7 @@
 #include <string>
 
 #include "gpl/artifact/chunk_store.h"
+#include "gpl/attempt/salvaged_job.h"
 #include "gpl/wire/client_message.h"
 #include "peer/base/disk_reserve.h"
 #include "peer/base/job_news.h"
@@ -274,7 +275,11 @@ struct LeaveContext {
   Replicator& replicator;
   Lender& lender;
   ResultStore& results;
+  JobTrees& trees;
+  const artifact::ChunkStore& store;
+  Pool& pool;
   std::function<std::size_t()> far_followers;
+  attempt::LocalRunWriter write_local_runs;
   std::function<void(std::function<void(Status)>)> leave;
 };
 

@@ -1,4 +1,6 @@
-// Removes this peer from its cluster, once it has handed over its data.
+// Removes this peer from its cluster, once it has handed over its data or kept it as local runs.
+#include <fcntl.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -9,10 +11,13 @@
 #include <vector>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
 #include "peer/clients/answers.h"
 #include "peer/results/last_copies.h"
+#include "peer/results/salvage.h"
 
 namespace gpl::peer {
 namespace {
@@ -52,7 +57,8 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       : AnsweringWith(session, question, context),
         ends_jobs_(request.end_jobs),
         is_forced_(*request.force),
-        lag_deadline_(context.local.loop.now() + leave_lag_timeout) {}
+        lag_deadline_(context.local.loop.now() + leave_lag_timeout),
+        last_copies_(context.local.identity.peer, context.replicator) {}
   ~LeaveAnswer() override {
     if (has_begun_ && !leaves_) context().lender.set_leaving(false);
   }
@@ -75,6 +81,11 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   }
 
  private:
+  struct Salvaged {
+    std::vector<std::string> run_directories;
+    std::set<JobId> values;  ///< the spawned calls among them
+  };
+
   /// Another peer can report the end of a job before this one has applied it.
   bool awaits_record_of_ends() {
     const LocalAttempts& attempts = context().attempts;
@@ -147,12 +158,13 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     if (state == nullptr || awaits_announcement(*state))
       return hand_over_after(announcement_poll_interval);
     const PeerId self = context().local.identity.peer;
-    if (state->peers() == std::vector{self}) return leave();
     const auto remaining = std::make_shared<LastCopies>(self, context().replicator);
+    if (state->peers() == std::vector{self}) return conclude(*remaining);
     const auto visit = [this, remaining](const JobRecord& job) {
       remaining->add(*context().replicated.known_state(), job);
-      if (job.feature_level() < StoredPart::added_in && has_results_here(job.id))
-        remaining->add_unrecorded(job.id);
+      if (job.feature_level() >= StoredPart::added_in) return;
+      if (context().results.has_kept(job.id)) remaining->add_unrecorded(job.id, CopyKind::files);
+      if (has_output_here(job.id)) remaining->add_unrecorded(job.id, CopyKind::output);
     };
     replicated.walk_jobs(ticket(), visit, [this, remaining](bool is_complete) {
       is_complete && !awaits_copies(*remaining) ? conclude(*remaining)
@@ -172,12 +184,11 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
            context().local.loop.now() < progress_at_ + stall_timeout;
   }
 
-  bool has_results_here(JobId job) const {
+  bool has_output_here(JobId job) const {
     const LocalAttempts& attempts = context().attempts;
-    return context().results.has_kept(job) ||
-           std::ranges::any_of(attempts.of(job), [&](const Fence& fence) {
-             return attempts.find(fence)->out_bytes + attempts.find(fence)->err_bytes > 0;
-           });
+    return std::ranges::any_of(attempts.of(job), [&](const Fence& fence) {
+      return attempts.find(fence)->out_bytes + attempts.find(fence)->err_bytes > 0;
+    });
   }
 
   bool awaits_copies(const LastCopies& remaining) {
@@ -199,11 +210,84 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
           Error{Code::busy, "cannot leave the cluster: unfinished jobs would lose " +
                                 joined(needed, "; ") +
                                 ". No other machine could take a copy. Add one, free space on one "
-                                "or cancel the jobs, or pass --force to delete the data"});
-    const std::vector<std::string> lost = remaining.losses();
-    for (const std::string& line : lost) context().local.note("deleting the last copy of " + line);
-    if (!lost.empty()) tell({0, lost});
-    leave();
+                                "or cancel the jobs, or pass --force to delete the data, and all "
+                                "results that only this machine has"});
+    last_copies_ = remaining;
+    is_forced_ ? leave() : find_salvage();
+  }
+
+  void find_salvage() {
+    // Not knowing what is stored here must not pass for having nothing.
+    if (context().replicated.known_state()->job_count() > 0 &&
+        (!context().attempts.complete() || !context().trees.is_restored())) {
+      if (context().local.loop.now() < progress_at_ + leave_lag_timeout)
+        return hand_over_after(leave_poll_interval);
+      return refuse_salvage("the worker has not caught up with its keeper and its cluster");
+    }
+    holdings_.clear();
+    const auto visit = [this](const JobRecord& job) { add_holdings(job.id); };
+    context().replicated.walk_jobs(ticket(), visit, [this](bool is_complete) {
+      if (!is_complete) return hand_over_after(leave_poll_interval);
+      for (const JobId job : context().results.jobs())
+        if (context().replicated.known_job(job) == nullptr) add_holdings(job);
+      holdings_.empty() ? salvaged(Salvaged()) : identify_spawned_calls();
+    });
+  }
+
+  void add_holdings(JobId job) {
+    const SalvageSources sources{context().local, context().results, context().attempts,
+                                 context().trees};
+    if (auto held = find_holdings(sources, *context().replicated.known_state(), job))
+      holdings_.push_back(*std::move(held));
+  }
+
+  /// Below `spawn_record_level`, only a call's full description says whether it was spawned.
+  void identify_spawned_calls() {
+    std::vector<JobId> calls;
+    for (const JobHoldings& held : holdings_)
+      if (!held.value_directory.empty() && held.job.feature_level() < spawn_record_level)
+        calls.push_back(held.job.id);
+    if (calls.empty()) return salvage();
+    read_descriptions(calls, [this](const JobHistory::Descriptions& whole) {
+      for (JobHoldings& held : holdings_)
+        if (whole.contains(held.job.id) && !is_spawned_call(whole.at(held.job.id).spec))
+          held.value_directory.clear();
+      salvage();
+    });
+  }
+
+  void salvage() {
+    context().pool.ask(
+        ticket(),
+        [holdings = std::exchange(holdings_, {}), &store = context().store,
+         write = context().write_local_runs,
+         self = context().local.identity.peer]() -> Result<Salvaged> {
+          const auto jobs = select_salvage(holdings, store);
+          if (!jobs.ok()) return jobs.error();
+          if (jobs.value().empty()) return Salvaged();
+          Result<std::vector<std::string>> runs = write(self, jobs.value());
+          if (!runs.ok()) return runs.error();
+          Salvaged result{std::move(runs).value(), {}};
+          for (const attempt::SalvagedJob& job : jobs.value())
+            if (job.files.contains(attempt::spawned_answer_path)) result.values.insert(job.job);
+          return result;
+        },
+        [this](const Result<Salvaged>& result) { salvaged(result); }, Pool::Length::lengthy);
+  }
+
+  void salvaged(const Result<Salvaged>& result) {
+    if (!result.ok()) return refuse_salvage(result.error().message);
+    run_directories_ = result.value().run_directories;
+    last_copies_.exclude_salvaged(result.value().values);
+    const ClusterState* state = context().replicated.state();
+    state != nullptr&& lost_with_this_peer(context(), *state).empty() ? leave() : leave_when_idle();
+  }
+
+  void refuse_salvage(const std::string& reason) {
+    refuse(Error{Code::busy,
+                 "cannot leave the cluster: the results that only this machine has cannot be kept "
+                 "as local runs (" +
+                     reason + "). Try again when that is fixed, or pass --force to delete them"});
   }
 
   void tell(wire::HandingOver progress) {
@@ -212,11 +296,25 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
 
   void leave() {
     context().leave(guarded([this](const Status& left) {
-      if (!left.ok()) return refuse(left.error());
+      if (!left.ok()) return stay(left.error());
+      const std::vector<std::string> lost = last_copies_.losses();
+      for (const std::string& line : lost)
+        context().local.note("deleting the last copy of " + line);
+      if (!lost.empty()) tell({0, lost});
       leaves_ = true;
       answer(wire::Done{});
       session().close_after_writing();
     }));
+  }
+
+  /// The cluster still has the originals of the local runs.
+  void stay(const Error& error) {
+    context().pool.submit(
+        ticket(),
+        [directories = run_directories_] {
+          for (const std::string& path : directories) (void)posix::remove_tree_at(AT_FDCWD, path);
+        },
+        [this, error] { refuse(error); }, Pool::Length::lengthy);
   }
 
   /// The output of an array may have no copy yet.
@@ -230,6 +328,9 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   bool ends_jobs_;
   bool is_forced_;
   Moment lag_deadline_;
+  LastCopies last_copies_;
+  std::vector<JobHoldings> holdings_;
+  std::vector<std::string> run_directories_;
   bool has_begun_ = false;
   bool leaves_ = false;
   std::uint64_t remaining_items_ = 0;

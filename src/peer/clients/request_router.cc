@@ -12,6 +12,7 @@ namespace gpl::peer {
 
 RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& storage,
                              JobResults& results, Execution& execution,
+                             attempt::LocalRunWriter write_local_runs,
                              std::function<void(std::function<void(Status)>)> leave,
                              const std::function<bool()>& is_settling)
     : lingering_(local.loop),
@@ -131,7 +132,11 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                      execution.replicator(),
                      execution.lender(),
                      results.store(),
+                     storage.trees(),
+                     storage.store(),
+                     storage.pool(),
                      [&execution] { return execution.far_followers(); },
+                     std::move(write_local_runs),
                      std::move(leave)},
       pools_context_{local, cluster.names(), cluster.replicated(), pools_, is_settling},
       trees_context_{

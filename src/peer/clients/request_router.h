@@ -17,7 +17,8 @@ class RequestRouter {
   /// `leave` removes this peer from its cluster and reports the result. After a success, the
   /// process exits.
   RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& storage, JobResults& results,
-                Execution& execution, std::function<void(std::function<void(Status)>)> leave,
+                Execution& execution, attempt::LocalRunWriter write_local_runs,
+                std::function<void(std::function<void(Status)>)> leave,
                 const std::function<bool()>& is_settling);
   RequestRouter(const RequestRouter&) = delete;
   RequestRouter& operator=(const RequestRouter&) = delete;

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/session_edits.h"
 #include "peer/base/job_news.h"
 
@@ -315,10 +316,15 @@ void EndedAttempts::discard_job(JobId job) {
 }
 
 void EndedAttempts::delivered(JobId job) {
-  if (std::ranges::find(delivered_, job) == delivered_.end()) delivered_.push_back(job);
-  if (delivered_.size() <= max_delivered_jobs_) return;
-  const JobId oldest = delivered_.front();
-  delivered_.pop_front();
+  const JobRecord* record = deps_.replicated.known_job(job);
+  // Attaching to a spawned call shows only a summary of its value.
+  if (record != nullptr && is_irreplaceable({.kind = output_kind(*record)})) return;
+  std::deque<JobId>& jobs =
+      record != nullptr && record->description->spec.calls ? delivered_calls_ : delivered_;
+  if (std::ranges::find(jobs, job) == jobs.end()) jobs.push_back(job);
+  if (jobs.size() <= max_delivered_jobs_) return;
+  const JobId oldest = jobs.front();
+  jobs.pop_front();
   deps_.replicator.expire_output(oldest);
   for (const Fence& fence : deps_.attempts.of(oldest)) expired_.push_back(fence);
   if (!next_expiry_.pending()) discard_expired();

@@ -47,7 +47,7 @@ class EndedAttempts {
   };
 
   /// The output of the last `max_delivered_jobs` jobs that attached clients have received stays for
-  /// gpl logs. The limit keeps a loop of runs from filling the disk.
+  /// gpl logs. The limit keeps a loop of runs from filling the disk. Calls are counted separately.
   EndedAttempts(const Dependencies& deps, ClusterEvents& events, std::size_t max_delivered_jobs);
 
   /// Now and then: at those that have changed, or could not be put away so far.
@@ -90,14 +90,15 @@ class EndedAttempts {
 
   Dependencies deps_;
   std::size_t max_delivered_jobs_;
-  std::set<Fence> checkpointed_;  ///< until the cluster has their outcome
-  std::set<Fence> collecting_;    ///< what they made is not found yet
-  std::set<Fence> clearing_;      ///< their work folders go
-  std::set<Fence> to_discard_;    ///< once that is so
-  std::deque<JobId> delivered_;   ///< oldest first
-  std::deque<Fence> expired_;     ///< of jobs that have left `delivered_`
-  std::set<Fence> due_;           ///< to be looked at, some a turn
-  std::set<Fence> later_;         ///< by the next `look`
+  std::set<Fence> checkpointed_;       ///< until the cluster has their outcome
+  std::set<Fence> collecting_;         ///< what they made is not found yet
+  std::set<Fence> clearing_;           ///< their work folders go
+  std::set<Fence> to_discard_;         ///< once that is so
+  std::deque<JobId> delivered_;        ///< oldest first
+  std::deque<JobId> delivered_calls_;  ///< the same for function calls
+  std::deque<Fence> expired_;          ///< of jobs that have left these two
+  std::set<Fence> due_;                ///< to be looked at, some a turn
+  std::set<Fence> later_;              ///< by the next `look`
   posix::Timer next_turn_;
   posix::Timer next_expiry_;
   Ticket ticket_;

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/copies.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/posix/allocator.h"
 #include "gpl/posix/clock.h"
 
@@ -16,13 +18,30 @@ constexpr Duration first_hour = seconds(60);
 constexpr Duration hour = seconds(3600);
 constexpr Duration make_room_every = seconds(30);
 
+bool may_have_last_files(const ClusterState& state, const JobRecord& job, PeerId peer,
+                         const std::string& name) {
+  return job.ran_on == name || std::ranges::count(job.workers, peer) > 0 ||
+         (job.gang && std::ranges::count(job.gang->peers, name) > 0) ||
+         std::ranges::any_of(copy_items(state, job),
+                             [&](const CopyItem& item) {
+                               const bool is_files =
+                                   item.kind == CopyKind::files || item.kind == CopyKind::all_files;
+                               return item.origin == peer || (is_files && item.is_held_by(peer) &&
+                                                              !item.is_held_by(item.origin));
+                             }) ||
+         std::ranges::count(state.stored(job.id), peer, &StoredTasks::worker) > 0;
+}
+
 }  // namespace
 
 Housekeeping::Housekeeping(const Dependencies& deps, ClusterEvents& events)
     : deps_(deps),
       ages_(deps.local.state_folder),
       next_hour_(deps.local.loop.after(first_hour, [this] { each_hour(); })) {
-  events.state_restored.subscribe(ticket_, [this](const ClusterState&) { drop_old_secrets(); });
+  events.state_restored.subscribe(ticket_, [this](const ClusterState&) {
+    scan_ = {};
+    drop_old_secrets();
+  });
   events.tick.subscribe(ticket_, [this] { look(); });
 }
 
@@ -37,7 +56,7 @@ void Housekeeping::look() {
       if (!deps_.disk.shortage()) made_room_.cancel();
     }));
   }
-  deps_.eviction.check([this](JobId job) { return may_lose_files(job); });
+  deps_.eviction.check([this](JobId job) { return ages_.of(job); });
   prune();
 }
 
@@ -69,14 +88,9 @@ void Housekeeping::each_hour() {
       [this](std::pair<JobAges, Status> looked) {
         if (!looked.second.ok()) deps_.local.note(looked.second.error().message);
         ages_ = std::move(looked.first);
-        pruned_to_ = {};
+        scan_ = {};
       },
       Pool::Length::lengthy);
-}
-
-bool Housekeeping::may_lose_files(JobId job) const {
-  const ClusterState* state = deps_.replicated.known_state();
-  return state != nullptr && ages_.is_old(job, file_retention(state->history_limits()));
 }
 
 /// Jobs are kept within the history limits, and for as long as a peer keeps files of theirs. A job
@@ -84,13 +98,13 @@ bool Housekeeping::may_lose_files(JobId job) const {
 void Housekeeping::prune() {
   const ClusterState* state = deps_.replicated.known_state();
   if (state == nullptr || !deps_.replicated.consensus().leads() || pruning_) return;
-  // Numbers of ends are given anew once the last has been forgotten.
-  if (state->ends().empty() || *state->ends().rbegin() < pruned_to_) pruned_to_ = {};
-  const auto before = pruned_to_;
-  std::vector<JobId> jobs = ages_.forgettable(
-      *state, pruned_to_, [this](JobId job) { return deps_.results.has_kept(job); });
-  if (pruned_to_ == before) return;
-  pruning_ = Pruning{std::move(jobs), before};
+  HistoryScan::Step step =
+      scan_.next(*state, ages_, [this](JobId job) { return deps_.results.is_value_fetched(job); });
+  std::erase_if(step.jobs, [&](JobId job) {
+    return state->find_job(job) == nullptr || deps_.results.has_kept(job);
+  });
+  if (step.jobs.empty() && !step.has_more) return;
+  pruning_ = Pruning{std::move(step.jobs), step.has_more};
   for (const PeerId peer : state->peers()) {
     if (peer == deps_.local.identity.peer || pruning_->jobs.empty()) continue;
     if (!deps_.mesh.is_up(peer)) {
@@ -107,7 +121,7 @@ void Housekeeping::prune() {
   if (pruning_->awaited == 0) deps_.local.loop.post(ticket_.guard([this] { propose_pruning(); }));
 }
 
-/// If the peer does not respond, the jobs that ran there are kept for as long as files would be.
+/// If the peer does not respond, the files that it may have count as unfetched.
 void Housekeeping::spare_kept(PeerId peer, const Result<wire::Answer>& said) {
   if (const auto* kept = said.ok() ? std::get_if<wire::KeptJobs>(&said.value()) : nullptr) {
     const std::set<JobId> spared(kept->jobs.begin(), kept->jobs.end());
@@ -117,23 +131,19 @@ void Housekeeping::spare_kept(PeerId peer, const Result<wire::Answer>& said) {
   const std::string name = deps_.names.of(peer);
   std::erase_if(pruning_->jobs, [&](JobId id) {
     const JobRecord* job = deps_.replicated.known_job(id);
-    const auto has_adopted = [&] {
-      return std::ranges::any_of(
-          deps_.replicated.known_state()->stored(id),
-          [&](const StoredTasks& row) { return *row.results.holder == peer; });
-    };
-    return job == nullptr ||
-           (!may_lose_files(id) &&
-            (job->ran_on == name || has_adopted() || std::ranges::count(job->workers, peer) > 0 ||
-             (job->gang && std::ranges::count(job->gang->peers, name) > 0)));
+    if (job == nullptr) return true;
+    const ClusterState& state = *deps_.replicated.known_state();
+    return is_irreplaceable(
+        {.has_other_copy = !may_have_last_files(state, *job, peer, name), .age = ages_.of(id)},
+        state.history_limits());
   });
 }
 
 void Housekeeping::propose_pruning() {
   const auto go_on = [this](const Result<Applied>& applied) {
-    const auto from = std::exchange(pruning_, std::nullopt)->from;
-    if (!applied.ok()) pruned_to_ = from;
-    if (pruned_to_.first >= from.first + command::Prune::most_jobs) prune();
+    const bool has_more = std::exchange(pruning_, std::nullopt)->has_more;
+    if (!applied.ok()) scan_ = {};
+    if (applied.ok() && has_more) prune();
   };
   if (pruning_->jobs.empty()) return go_on(Applied());
   deps_.replicated.propose(Command{command::Prune{std::move(pruning_->jobs), posix::wall_clock()}},

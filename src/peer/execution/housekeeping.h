@@ -13,6 +13,7 @@
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/execution/history_scan.h"
 #include "peer/execution/job_ages.h"
 #include "peer/results/result_eviction.h"
 #include "peer/results/result_store.h"
@@ -54,18 +55,17 @@ class Housekeeping {
 
  private:
   void each_hour();
-  bool may_lose_files(JobId job) const;
   void prune();
   void spare_kept(PeerId peer, const Result<wire::Answer>& said);
   void propose_pruning();
 
   Dependencies deps_;
   JobAges ages_;
-  ClusterState::Ends::value_type pruned_to_;
+  HistoryScan scan_;
   /// Jobs that are about to be pruned.
   struct Pruning {
     std::vector<JobId> jobs;
-    ClusterState::Ends::value_type from;
+    bool has_more = false;
     std::size_t awaited = 0;  ///< peers that have not said of which they keep files
   };
   std::optional<Pruning> pruning_;

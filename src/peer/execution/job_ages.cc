@@ -49,25 +49,9 @@ Status JobAges::look(const std::optional<FrozenState>& state, const std::vector<
   return save(folder.value().get());
 }
 
-bool JobAges::is_old(JobId job, Duration age) const {
+Duration JobAges::of(JobId job) const {
   const auto ended = ended_.find(job);
-  return ended != ended_.end() && uptime_.count_ms - ended->second.count_ms >= age.count_ms;
-}
-
-std::vector<JobId> JobAges::forgettable(const ClusterState& state,
-                                        ClusterState::Ends::value_type& after,
-                                        const std::function<bool(JobId)>& has_files) const {
-  std::vector<JobId> jobs;
-  const ClusterState::Ends& ends = state.ends();
-  const HistoryLimits& limits = state.history_limits();
-  auto at = ends.upper_bound(after);
-  for (std::size_t count = 0; count < command::Prune::most_jobs && at != ends.end(); ++count) {
-    const auto& [number, job] = *at;
-    if (ends.rbegin()->first - number < limits.jobs && !is_old(job, limits.age)) break;
-    if (!has_files(job)) jobs.push_back(job);
-    after = *at++;
-  }
-  return jobs;
+  return milliseconds(ended != ended_.end() ? uptime_.count_ms - ended->second.count_ms : 0);
 }
 
 /// A pair a range of jobs that were seen at once: "ended=FIRST-LAST UPTIME". What cannot be read of

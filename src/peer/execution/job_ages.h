@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -27,12 +26,9 @@ class JobAges {
   /// passes.
   Status look(const std::optional<FrozenState>& state, const std::vector<JobId>& kept,
               const probe::BootMoment& now = probe::boot_moment());
-  /// Whether it ended at least `age` ago.
-  bool is_old(JobId job, Duration age = HistoryLimits().age) const;
-  /// For command::Prune: the next ended jobs behind `after` that exceed the state's history limits
-  /// and have no files here. Advances `after`, unless there are no more.
-  std::vector<JobId> forgettable(const ClusterState& state, ClusterState::Ends::value_type& after,
-                                 const std::function<bool(JobId)>& has_files) const;
+  /// Returns 0 for a job that is not known to have ended.
+  Duration of(JobId job) const;
+  bool is_old(JobId job, Duration age = HistoryLimits().age) const { return of(job) >= age; }
 
  private:
   Status load(int folder);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "peer/base/job_news.h"
@@ -35,6 +36,14 @@ bool stores_any(const AttemptResults& results, CopyKind kind) {
       return true;
   }
   return false;
+}
+
+bool is_all_fetched(const AttemptResults& results) {
+  for (std::size_t file = 0; file < results.files.size(); ++file)
+    if (results.presence[file] == FilePresence::stored &&
+        results.use_of(file) == wire::FileUse::none)
+      return false;
+  return true;
 }
 
 }  // namespace
@@ -136,11 +145,16 @@ void FileCopies::cancel(JobId job) {
 
 void FileCopies::remove_copies(JobId job) {
   cancel(job);
+  deps_.copy.results.forget_value(job);
+  const ClusterState* state = deps_.replicated.known_state();
   std::vector<Fence> copies;
-  for (const AttemptResults* results : deps_.copy.results.of_job(job))
-    if (results->is_copy() ||
-        (results->is_adopted && !deps_.copy.results.has_kept(job, results->attempt)))
+  // The leader may not have heard of these files. Those that stay are evicted when they expire.
+  for (const AttemptResults* results : deps_.copy.results.of_job(job)) {
+    const bool has_worker = state != nullptr && state->find_peer(results->worker) != nullptr;
+    if (results->is_received() &&
+        !is_irreplaceable({.has_other_copy = has_worker, .is_fetched = is_all_fetched(*results)}))
       copies.push_back(results->attempt);
+  }
   for (const Fence& attempt : copies) deps_.copy.results.remove_copy(job, attempt);
 }
 

@@ -9,6 +9,7 @@
 #include "gpl/wire/client_message.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
+#include "peer/cluster/replicated_state.h"
 #include "peer/results/copy_store.h"
 #include "peer/results/result_copy.h"
 #include "peer/storage/local_attempts.h"
@@ -22,6 +23,7 @@ class FileCopies : public CopyStore {
   struct Dependencies {
     ResultCopy::Dependencies copy;
     const LocalAttempts& attempts;
+    const ReplicatedState& replicated;
   };
 
   FileCopies(const Dependencies& dependencies, ClusterEvents& events);

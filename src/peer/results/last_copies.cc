@@ -55,14 +55,24 @@ void LastCopies::add(const ClusterState& state, const JobRecord& job) {
   const bool is_consumed = has_consumer(state, job.id);
   for (auto& [kind, tasks] : lost) {
     const std::string name = name_of_copy(job, kind, std::move(tasks));
-    losses_[job.id].push_back(name);
+    losses_[job.id][kind] = name;
     if (kind != CopyKind::output && (!job.has_ended() || is_consumed))
-      needed_[job.id].push_back(name + (job.has_ended() ? ", which another job needs" : ""));
+      needed_[job.id][kind] = name + (job.has_ended() ? ", which another job needs" : "");
   }
 }
 
-void LastCopies::add_unrecorded(JobId job) {
-  losses_[job].push_back("the results of " + name_of_job(job) + " that are stored here");
+void LastCopies::add_unrecorded(JobId job, CopyKind kind) {
+  losses_[job][kind] = (kind == CopyKind::output ? "the logs of " : "the results of ") +
+                       name_of_job(job) + " that are stored here";
+}
+
+void LastCopies::exclude_salvaged(const std::set<JobId>& with_output) {
+  for (auto& [job, kinds] : losses_) {
+    for (const CopyKind kind : {CopyKind::files, CopyKind::all_files, CopyKind::checkpoint})
+      kinds.erase(kind);
+    if (with_output.contains(job)) kinds.erase(CopyKind::output);
+  }
+  std::erase_if(losses_, [](const auto& job) { return job.second.empty(); });
 }
 
 std::vector<std::string> LastCopies::describe(const Losses& losses) {
@@ -70,7 +80,7 @@ std::vector<std::string> LastCopies::describe(const Losses& losses) {
   std::vector<std::string> lines;
   std::size_t named = 0;
   for (auto at = losses.rbegin(); at != losses.rend() && named < max_named_jobs; ++at, ++named)
-    lines.insert(lines.end(), at->second.begin(), at->second.end());
+    for (const auto& [kind, line] : at->second) lines.push_back(line);
   if (named < losses.size())
     lines.push_back("data of " + counted(losses.size() - named, "older job"));
   return lines;

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -18,7 +19,10 @@ class LastCopies {
 
   void add(const ClusterState& state, const JobRecord& job);
   /// Adds a job whose results the state does not record, so that no other peer can copy them.
-  void add_unrecorded(JobId job);
+  void add_unrecorded(JobId job, CopyKind kind);
+  /// Takes what was salvaged, or needs no salvage, off the losses: all files and checkpoints, and
+  /// the output of these jobs.
+  void exclude_salvaged(const std::set<JobId>& with_output);
 
   /// The number of items, counting each task's part.
   std::uint64_t count() const { return count_; }
@@ -32,7 +36,7 @@ class LastCopies {
   std::vector<std::string> needed_losses() const { return describe(needed_); }
 
  private:
-  using Losses = std::map<JobId, std::vector<std::string>>;
+  using Losses = std::map<JobId, std::map<CopyKind, std::string>>;
   static std::vector<std::string> describe(const Losses& losses);
 
   PeerId self_;

@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <tuple>
 
+#include "gpl/core/irreplaceable.h"
+
 namespace gpl::peer {
 namespace {
 
@@ -37,18 +39,25 @@ bool DiskSpace::has_room_for_copy(std::uint64_t bytes) const {
   return total_bytes == 0 || free_bytes >= bytes + pressure_bytes(*this) / 2 * 3;
 }
 
+/// The original of a copy may be lost unless its worker responds.
+bool ResultEviction::has_original(PeerId worker, JobId job, const Fence& attempt,
+                                  CopyKind kind) const {
+  return deps_.keeps_originals(worker) && !is_deleted_on_worker(*deps_.state(), job, attempt, kind);
+}
+
 std::optional<ResultEviction::Reason> ResultEviction::early_reason(
     const AttemptResults& results) const {
-  // The original of a copy may be lost unless its worker responds.
-  if (results.is_copy() && deps_.keeps_originals(results.worker)) return Reason::copy;
+  const bool is_spare = results.is_copy() &&
+                        has_original(results.worker, results.job, results.attempt, CopyKind::files);
+  if (!is_irreplaceable({.has_other_copy = is_spare})) return Reason::copy;
   for (std::size_t file = 0; file < results.files.size(); ++file)
     if (results.presence[file] == FilePresence::stored &&
-        results.use_of(file) != wire::FileUse::none)
+        !is_irreplaceable({.is_fetched = results.use_of(file) != wire::FileUse::none}))
       return Reason::used;
   return std::nullopt;
 }
 
-void ResultEviction::check(const std::function<bool(JobId)>& is_expired) {
+void ResultEviction::check(const std::function<Duration(JobId)>& age_of) {
   if (deps_.state() == nullptr) return;
   if (deps_.mirrors != nullptr && deps_.mirrors->next_after({}) != nullptr)
     evict_output(*deps_.state());
@@ -57,7 +66,7 @@ void ResultEviction::check(const std::function<bool(JobId)>& is_expired) {
   if (!space.is_short()) return;
   rest_ = deps_.loop.after(eviction_search_interval, [] {});
   for (const JobId job : deps_.results.jobs()) {
-    const bool expired = is_expired(job);
+    const bool expired = !is_irreplaceable({.age = age_of(job)}, deps_.state()->history_limits());
     if (!expired && !space.is_under_pressure()) continue;
     for (const AttemptResults* results : deps_.results.of_job(job)) {
       if (const std::optional<Reason> reason = early_reason(*results))
@@ -90,7 +99,9 @@ void ResultEviction::evict_output(const ClusterState& state) {
     const JobRecord* job = state.find_job(copy->job);
     if (copy->is_adopted || job == nullptr || job->feature_level() < StoredPart::added_in ||
         mirrors.state_of(copy->fence) != Mirrors::CopyState::whole ||
-        !deps_.keeps_originals(copy->worker) || deps_.is_being_read(*copy))
+        !deps_.keeps_originals(copy->worker) || deps_.is_being_read(*copy) ||
+        is_irreplaceable({output_kind(*job),
+                          has_original(copy->worker, job->id, copy->fence, CopyKind::output)}))
       continue;
     space.free_bytes += mirrors.stored_bytes(copy->fence) + directory_bytes;
     mirrors.discard(last_examined_);

@@ -40,9 +40,8 @@ struct DiskSpace {
 };
 
 /// Deletes stored results when the disk fills up: first files that a client has and copies of
-/// output and files, oldest first, then expired files. It never deletes the only copy of an
-/// unfetched file before that expires, or a file that an unfinished job depends on. Used on the
-/// loop's thread.
+/// output and files, oldest first, then expired files. It never deletes an irreplaceable
+/// item, or a file that an unfinished job depends on. Used on the loop's thread.
 class ResultEviction {
  public:
   struct Dependencies {
@@ -58,9 +57,9 @@ class ResultEviction {
 
   explicit ResultEviction(Dependencies dependencies) : deps_(std::move(dependencies)) {}
 
-  /// Starts deleting if space is short. Call it every few seconds. `is_expired` is called only
+  /// Starts deleting if space is short. Call it every few seconds. `age_of` is called only
   /// within this call.
-  void check(const std::function<bool(JobId)>& is_expired);
+  void check(const std::function<Duration(JobId)>& age_of);
 
  private:
   enum class Reason : std::uint8_t { used, copy, expired };
@@ -72,6 +71,7 @@ class ResultEviction {
   };
 
   std::optional<Reason> early_reason(const AttemptResults& results) const;
+  bool has_original(PeerId worker, JobId job, const Fence& attempt, CopyKind kind) const;
   void evict_next();
   void evict_output(const ClusterState& state);
 

@@ -15,6 +15,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "peer/results/checkpoint_listing.h"
 #include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
@@ -63,37 +64,6 @@ wire::ResultFile omitted_file(const artifact::TreeEntry& link, const Fence& atte
 
 bool is_in_checkpoint_directory(const JobDescription& job, const std::string& path) {
   return job.checkpoint && job.checkpoint->covers(path);
-}
-
-/// The saved output files, and the files in the checkpoint directory that differ from the job's
-/// input.
-std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
-                                              const JobDescription& job,
-                                              const command::Checkpoint& checkpoint,
-                                              const artifact::Manifest& input, PeerId self) {
-  std::vector<wire::ResultFile> files;
-  const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
-  if (!tree.ok()) return files;  // a newer one has just replaced it
-  for (const artifact::TreeEntry& entry : tree.value().entries) {
-    if (entry.type == artifact::EntryType::symlink &&
-        entry.path.starts_with(omitted_files_prefix) && !*checkpoint.is_inherited)
-      files.push_back(omitted_file(entry, checkpoint.attempt));
-    const std::optional<SavedOutput> output = saved_output_at(entry.path);
-    if (entry.type == artifact::EntryType::directory ||
-        (output ? output->attempt.task != checkpoint.attempt.task
-                : !is_in_checkpoint_directory(job, entry.path)))
-      continue;
-    if (const artifact::TreeEntry* given = input.find(entry.path);
-        given != nullptr && *given == entry)
-      continue;
-    wire::ResultFile& file = files.emplace_back(listed_entry(entry, self));
-    file.task = checkpoint.attempt.task;
-    file.attempt = output ? output->attempt : checkpoint.attempt;
-    if (output) file.path = output->path;
-    file.stored->value().is_from_checkpoint = true;
-    file.stored->value().is_declared = output.has_value();
-  }
-  return files;
 }
 
 /// Where one requested chunk may be. A checkpoint is tried if the collected file fails.
@@ -189,6 +159,35 @@ class BundleReading {
 };
 
 }  // namespace
+
+std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
+                                              const JobDescription& job,
+                                              const command::Checkpoint& checkpoint,
+                                              const artifact::Manifest& input, PeerId self) {
+  std::vector<wire::ResultFile> files;
+  const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
+  if (!tree.ok()) return files;  // a newer one has just replaced it
+  for (const artifact::TreeEntry& entry : tree.value().entries) {
+    if (entry.type == artifact::EntryType::symlink &&
+        entry.path.starts_with(omitted_files_prefix) && !*checkpoint.is_inherited)
+      files.push_back(omitted_file(entry, checkpoint.attempt));
+    const std::optional<SavedOutput> output = saved_output_at(entry.path);
+    if (entry.type == artifact::EntryType::directory ||
+        (output ? output->attempt.task != checkpoint.attempt.task
+                : !is_in_checkpoint_directory(job, entry.path)))
+      continue;
+    if (const artifact::TreeEntry* given = input.find(entry.path);
+        given != nullptr && *given == entry)
+      continue;
+    wire::ResultFile& file = files.emplace_back(listed_entry(entry, self));
+    file.task = checkpoint.attempt.task;
+    file.attempt = output ? output->attempt : checkpoint.attempt;
+    if (output) file.path = output->path;
+    file.stored->value().is_from_checkpoint = true;
+    file.stored->value().is_declared = output.has_value();
+  }
+  return files;
+}
 
 void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& guard,
                         std::function<void(wire::Results)> done) {

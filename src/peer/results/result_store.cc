@@ -281,6 +281,7 @@ void ResultStore::delete_files(const AttemptResults& results,
 
 void ResultStore::record_use(const wire::ForgetFiles& report) {
   const JobId job = report.job;
+  if (report.paths.empty() && *report.only_fetched) fetched_values_.insert(job);
   const bool is_delivery = !*report.only_fetched;
   const wire::FileUse use = is_delivery ? wire::FileUse::delivered : wire::FileUse::fetched;
   for (const AttemptResults* found : of_job(job, TaskRange{report.task, report.task})) {

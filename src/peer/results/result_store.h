@@ -79,6 +79,9 @@ class ResultStore {
   /// Records that a client has these files of a task. A delivered file without a manifest is
   /// deleted instead, as by the release that collected it.
   void record_use(const wire::ForgetFiles& report);
+  /// Whether a client has reported to this process that it read the value of a spawned call.
+  bool is_value_fetched(JobId job) const { return fetched_values_.contains(job); }
+  void forget_value(JobId job) { fetched_values_.erase(job); }
   void mark_damaged(JobId job, const Fence& attempt, const std::string& path);
 
   /// Deletes the files of an attempt that a client has. Their manifest stays.
@@ -114,6 +117,7 @@ class ResultStore {
   std::string attempts_directory_;
   std::string copies_directory_;
   std::map<JobId, Attempts> jobs_;
+  std::set<JobId> fetched_values_;
   std::vector<Unsynced> unsynced_;  ///< wait for the next sync
   bool is_syncing_ = false;
   std::shared_ptr<std::atomic<bool>> interrupted_ = std::make_shared<std::atomic<bool>>(false);

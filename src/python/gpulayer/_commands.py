@@ -121,7 +121,7 @@ class Job:
         return self
 
     def __repr__(self) -> str:
-        return f"gpulayer.job({self.id})"
+        return f"gpulayer.job({self.id!r})"
 
     def status(self) -> dict[str, Any]:
         """Return the job's object from gpl status --json."""
@@ -155,7 +155,10 @@ class Job:
 
 
 def job(id: int | str, *, peers: str | None = None) -> Job:
-    """Look up a job by its number, its name or "last"."""
+    """Look up a job by its number, its name or "last". A local run, such as "L3", supports only result and get."""
+    if isinstance(id, str) and id.startswith("L") and id[1:].isdigit():
+        local_run: Any = id
+        return Job(local_run)
     return Job(json.loads(_gpl("status", "--json", *peers_option(peers), id))["jobs"][0]["job"])._through(peers)
 
 

@@ -52,6 +52,12 @@ class FileUseAnswer : public AnsweringWith<ForgetContext> {
     for (const PeerId worker : sources.required)
       if (const std::optional<PeerId> holder = copy_holder(*state, *job, worker))
         sources.optional.insert(*holder);
+    // The leader decides how long a spawned value is kept.
+    if (request_.paths.empty()) {
+      sources.optional.insert(context().replicated.consensus().leader());
+      for (const CopyItem& item : copy_items(*state, *job, TaskRange{request_.task, request_.task}))
+        sources.optional.insert(item.holders.begin(), item.holders.end());
+    }
     sources.required.merge(sources.optional);
     std::vector<PeerId> holders;
     for (const PeerId peer : sources.required)

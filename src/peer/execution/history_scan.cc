@@ -1,0 +1,67 @@
+#include "peer/execution/history_scan.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "gpl/core/copies.h"
+#include "gpl/core/irreplaceable.h"
+
+namespace gpl::peer {
+namespace {
+
+/// Pruning a job deletes every copy. Downloads of checkpoints are not recorded.
+bool has_irreplaceable_item(const ClusterState& state, const JobRecord& job, Duration age,
+                            bool is_value_fetched) {
+  const HistoryLimits& limits = state.history_limits();
+  const auto is_stored = [](const command::Checkpoint& saved) { return !*saved.is_deleted; };
+  if (std::ranges::any_of(job.checkpoints, is_stored) &&
+      is_irreplaceable({.kind = ItemKind::checkpoint, .age = age}, limits))
+    return true;
+  return is_irreplaceable({.kind = output_kind(job), .is_fetched = is_value_fetched, .age = age},
+                          limits) &&
+         std::ranges::any_of(copy_items(state, job), [](const CopyItem& item) {
+           return item.kind == CopyKind::output && !item.holders.empty();
+         });
+}
+
+}  // namespace
+
+HistoryScan::Step HistoryScan::next(const ClusterState& state, const JobAges& ages,
+                                    const std::function<bool(JobId)>& is_value_fetched) {
+  constexpr std::size_t max_work = command::Prune::most_jobs;
+  const ClusterState::Ends& ends = state.ends();
+  const HistoryLimits& limits = state.history_limits();
+  // End numbers are reused once the newest job has been pruned.
+  if (ends.empty() || *ends.rbegin() < last_seen_) *this = {};
+  auto unseen = ends.upper_bound(last_seen_);
+  for (std::size_t seen = 0; seen < max_work && unseen != ends.end(); ++seen) {
+    last_seen_ = *unseen++;
+    if (is_attached_call(*state.find_job(last_seen_.second)))
+      calls_.push_back(last_seen_);
+    else
+      others_.push_back(last_seen_.second);
+  }
+
+  Step step;
+  std::size_t work = 0;
+  for (; work < max_work && !calls_.empty(); ++work, calls_.pop_front()) {
+    const auto [number, id] = calls_.front();
+    if (ends.rbegin()->first - number < limits.jobs && !ages.is_old(id, limits.age)) break;
+    step.jobs.push_back(id);
+  }
+  for (; work < max_work && !others_.empty(); ++work, others_.pop_front()) {
+    const JobId id = others_.front();
+    if (others_.size() <= limits.jobs && !ages.is_old(id, limits.age)) break;
+    const JobRecord* job = state.find_job(id);
+    if (job != nullptr && has_irreplaceable_item(state, *job, ages.of(id), is_value_fetched(id)))
+      spared_.push_back(id);
+    else
+      step.jobs.push_back(id);
+  }
+  for (; spared_.size() > HistoryLimits::max_jobs; spared_.pop_front())
+    step.jobs.push_back(spared_.front());
+  step.has_more = unseen != ends.end() || work == max_work;
+  return step;
+}
+
+}  // namespace gpl::peer
