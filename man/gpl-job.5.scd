@@ -251,8 +251,14 @@ A job is refused with exit code 2 if it would use one of these defaults before y
 - *peers*, *on*, *exclude*, *secret*, *notify* and *forward*.
 - A name without a value in *env*, or in a file of *env_file*.
 - _JOB_:_PATH_ in *data*.
-- A local path that leads out of the project, also in PYTHONPATH. For *data*, *stage* and
+- A local path that leads out of the project, also in PYTHONPATH. For *data* and
   *output_dir*, this includes the symbolic links below the path, and one permission covers all of them.
+
+An upload from outside the project also needs permission if a link, a Python environment or
+a pixi manifest leads there that is part of the repository or that a job returned. Its key is *upload*.
+
+A job file needs no permission. *gpl* prints once which outside paths, secrets and variables
+it takes, and once that a default of *label* chooses machines.
 
 Each permission is a line in _~/.config/gpl/trusted-projects_, with the project's directory,
 the key and the value, separated by tabs. The file may have up to 16 MiB.

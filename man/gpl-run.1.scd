@@ -35,6 +35,9 @@ the handling of signals.
 
 # OPTIONS
 
+An option that has no effect on the job, such as *--max-failures* without an array, causes a
+warning. A default of the project does not.
+
 ## Job
 
 *--name* _NAME_
@@ -341,7 +344,8 @@ These options need a cluster. See *gpl-launcher*(5).
 *--no-stage*
 	Run in the current directory instead of a copy. No files are uploaded, downloaded or
 	kept, and *--out* has no effect. In a cluster, the same path must exist on the job's
-	machine.
+	machine. The job does not get *--data*. It is refused with exit code 2 if the directory
+	has something different under that name.
 
 ## Resources
 
@@ -461,8 +465,10 @@ These options need a cluster. See *gpl-launcher*(5).
 	DEFAULTS in *gpl-job*(5).
 
 *--trust-project*
-	Allow the project's current defaults that need permission, and print them. The
-	permission is stored. Without a command, nothing is run.
+	Allow the project's current defaults that need permission, and print them. Also allow
+	the uploads from outside the project that its Python environment or this job needs, and
+	those of the last refusal within an hour. The permission is stored. Without a command,
+	nothing is run.
 
 *--dry-run*
 	Show the sizes of the files that would be staged, and the rule that excludes each

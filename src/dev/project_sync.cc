@@ -4,10 +4,12 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <set>
 
 #include "dev/sync_sender.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/client/upload_check.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/posix/change_watch.h"
 #include "gpl/posix/error.h"
@@ -46,6 +48,19 @@ Result<artifact::Selection> select_project(const JobDescription& job) {
       return at != entry.path.npos && number_in<std::uint64_t>(entry.path.substr(at + mark.size()));
     });
   return selection;
+}
+
+/// A path of --stage may have become a link since the session's files were selected.
+Status check_synced_files(const JobSpec& spec, const artifact::Selection& selection,
+                          Instant selected_at) {
+  client::SubmissionRequest request;
+  request.source = spec.folder;
+  request.job.spec.stage = spec.stage;
+  request.consent.earlier_job_at = selected_at;
+  for (const std::string& path : spec.stage)
+    request.consent.paths[std::filesystem::path(spec.folder) / path] =
+        client::UploadConsent::Namer::earlier_job;
+  return client::check_uploads(request, selection.entries, {}, "", client::Voice(true));
 }
 
 /// Decides when the project is scanned again.
@@ -89,7 +104,7 @@ class ProjectWatch {
 };
 
 /// Returns success when the connection ends.
-Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
+Status sync_over(int socket, SyncSender& sender, const JobDescription& job, Instant selected_at,
                  const client::Voice& voice) {
   ProjectWatch watch;
   std::string problem;
@@ -98,9 +113,15 @@ Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
   for (pollfd link{socket, POLLIN, 0}; ::poll(&link, 1, change_poll_ms) <= 0;) {
     if (!watch.is_due()) continue;
     const Result<artifact::Selection> selection = watch.scan(job);
-    if (!selection.ok()) {
-      if (problem.empty()) voice.complain("syncing is paused: " + selection.error().message);
-      problem = selection.error().message;
+    if (const Status usable = selection.ok()
+                                  ? check_synced_files(job.spec, selection.value(), selected_at)
+                                  : Status(selection.error());
+        !usable.ok()) {
+      const std::string message = "syncing is paused: " + usable.error().message;
+      // --trust-project allows the paths of the latest refusal, so each new one is shown.
+      const std::string previous = std::exchange(problem, message);
+      if (previous.empty() || (selection.ok() && previous != message))
+        for (const std::string_view line : split(message, '\n')) voice.complain(line);
       continue;
     }
     if (!std::exchange(problem, {}).empty()) voice.say("syncing continues");
@@ -158,7 +179,9 @@ Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry
       voice.say("syncing your edits to " + entry.host() +
                 ". Ctrl-C stops that, and leaves the session running");
       reported.clear();
-      if (Status synced = sync_over(socket.get(), sender, job, voice); !synced.ok()) return synced;
+      if (Status synced = sync_over(socket.get(), sender, job, record.selected_at(), voice);
+          !synced.ok())
+        return synced;
     }
     std::string output = posix::read_stream_file(errors.value());
     if (output.starts_with("gpl: ")) output.erase(0, output.find(' '));

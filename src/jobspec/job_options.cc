@@ -564,8 +564,8 @@ constexpr JobOption declared_options[] = {
      all_commands,
      Requires::nothing},
     {{"trust-project", Kind::flag, "", "General:",
-      "allow the project's current defaults to choose peers, copy your variables and name paths "
-      "outside the project. COMMAND is optional"},
+      "allow the project's current defaults and files to choose peers, copy your variables and "
+      "upload from outside the project. COMMAND is optional"},
      Type::flag,
      in_run,
      Requires::nothing},

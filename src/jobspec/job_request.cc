@@ -18,6 +18,7 @@
 #include "gpl/core/text.h"
 #include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/env_file.h"
+#include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/service_request.h"
@@ -30,6 +31,8 @@
 #include "jobspec/grid_request.h"
 #include "jobspec/image_request.h"
 #include "jobspec/job_options.h"
+#include "jobspec/named_paths.h"
+#include "jobspec/project_settings.h"
 #include "jobspec/slurm/batch_request.h"
 #include "jobspec/task_request.h"
 
@@ -273,6 +276,7 @@ Result<JobRequest> read_job_request(const std::string& command,
   Result<JobRequest> asked = defaults.value().read_job_with(options);
   if (asked.ok()) record_origins(asked.value(), options, flags, words.empty() ? "" : words.front());
   if (asked.ok() && !options.has("quiet")) {
+    if (!words.empty()) announce_job_file(asked.value(), words.front());
     warn_of_script(options.rest, command);
     warn_of_slurm_variables(options.rest, asked.value().job);
   }
@@ -339,6 +343,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.invocation = asked.invocation;
   request.attachments = asked.attachments;
   request.source = here;
+  request.consent = consent_of(asked, here);
   request.cache_folder = folders.state + "/stat-cache";
   request.follows_links = asked.options.has("follow-links");
   request.typed_outputs = asked.options.all("out");
@@ -354,6 +359,7 @@ Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice
         Code::invalid,
         "submit: a submitted job cannot read standard input. Use 'gpl run --stdin' instead"};
   }
+  warn_of_ignored_options(asked, RunMode::detached);
   Result<Surroundings> around = look_around();
   if (!around.ok()) return std::move(around).error();
   const auto& [folders, configuration, here] = around.value();
@@ -400,6 +406,8 @@ Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& opt
     return Error{Code::invalid, option + cli::needs_cluster_message};
   Result<client::SubmissionRequest> request =
       submission_of(asked.value(), around.folders, around.here);
+  if (options.has("stage")) asked.value().options.values.try_emplace("stage");
+  warn_of_ignored_options(asked.value(), has_cluster ? RunMode::attached : RunMode::local);
   if (request.ok()) forward_variables(request.value().job.spec, around.configuration);
   return request;
 }

@@ -190,6 +190,7 @@ Result<ProjectDefaults> ProjectDefaults::select(std::span<const cli::OptionRow> 
                    setting.location + ": " + key_of(setting.name()) + ": " + valid.error().message};
     defaults.values_.push_back({setting.name(), setting.value, setting.location, true});
   }
+  if (!given.has("quiet")) announce_labels(project.value());
   return defaults;
 }
 

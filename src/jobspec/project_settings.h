@@ -29,4 +29,11 @@ Result<Project> read_project();
 /// Code::invalid, with a line for each setting that needs a permission that the user has not given.
 Status require_trust(const Project& project);
 
+/// Prints the labels by which the project chooses machines, once for each set of them.
+void announce_labels(const Project& project);
+
+/// Prints the files and variables that the job file takes from outside the project, once for each
+/// set of them. The user named the file, so it needs no permission.
+void announce_job_file(const JobRequest& request, const std::string& file);
+
 }  // namespace gpl::jobspec

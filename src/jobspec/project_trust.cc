@@ -1,8 +1,12 @@
-// Decides which settings of a project file need the user's permission.
+// Decides which settings of a project file need the user's permission. The files that are
+// uploaded in the end are judged by client::check_uploads.
+#include <algorithm>
 #include <filesystem>
 #include <set>
 
 #include "gpl/cli/session.h"
+#include "gpl/client/project_notes.h"
+#include "gpl/client/upload_check.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/project_defaults.h"
@@ -41,7 +45,7 @@ class PermissionCheck {
     if (name == "forward") return need(setting, "opens the local port", value);
     if (name == "env") return check_variable(setting, value);
     if (name == "env-file") return check_env_file(setting);
-    if (name == "stage" || name == "output-dir") return check_tree(setting, value);
+    if (name == "output-dir") return check_tree(setting, value);
     if (name == "data") {
       const Result<client::DataWish> wish = client::parse_data(value);
       if (!wish.ok()) return;  // it is refused later
@@ -79,7 +83,7 @@ class PermissionCheck {
     return false;
   }
 
-  /// An upload also follows the links below the path, and so do the writes of --output-dir.
+  /// --data and --output-dir follow the links below the path, and one permission covers them all.
   void check_tree(const ProjectSetting& setting, const std::string& path) {
     if (!check_path(setting, path) || trust_.allows(key_of(setting.name()), path)) return;
     std::set<std::string> seen;
@@ -109,14 +113,13 @@ class PermissionCheck {
     if (!text.take("PYTHONPATH=")) return;
     // These directories are uploaded.
     for (const std::string_view directory : split(text.rest(), ':'))
-      if (directory.starts_with('/') || directory.starts_with(".."))
-        check_tree(setting, std::string(directory));
-      else if (!directory.empty())
-        check_path(setting, std::string(directory));
+      if (!directory.empty()) check_path(setting, std::string(directory));
   }
 
   void check_env_file(const ProjectSetting& setting) {
     if (!check_path(setting, setting.value)) return;
+    // A pipe cannot be read twice.
+    if (std::error_code error; std::filesystem::is_fifo(setting.value, error)) return;
     std::vector<std::string> warnings;
     if (const auto entries = read_env_file(setting.value, warnings); entries.ok())
       for (const std::string& entry : entries.value()) check_variable(setting, entry);
@@ -146,19 +149,63 @@ Status require_trust(const Project& project) {
 Status trust_project(const client::Voice& voice) {
   const Result<Project> project = read_project();
   if (!project.ok()) return project.error();
-  if (project.value().root.empty())
-    return Error{Code::invalid,
-                 "--trust-project: found no .gpl.toml, and no pyproject.toml with [tool.gpl]"};
+  const Result<std::string> here = cli::current_folder();
+  if (!here.ok()) return here.error();
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
   config::ProjectTrust trust(folders.value(), project.value().root);
   const PermissionCheck check(project.value(), trust);
-  if (check.missing().empty()) voice.say("the project needs no further permission");
   for (const Permission& permission : check.missing()) {
     if (Status saved = trust.allow(permission.key, permission.value); !saved.ok()) return saved;
     voice.say("allowed " + permission.text);
   }
+  client::SubmissionRequest request;
+  request.source = here.value();
+  for (const ProjectSetting& setting : project.value().settings)
+    if (setting.name() == "environment") {
+      request.consent.environment = request.job.requirement.environment = setting.value;
+      request.consent.environment_namer = client::UploadConsent::Namer::project;
+    }
+  const Result<bool> has_uploads = client::allow_uploads(std::move(request), voice);
+  if (!has_uploads.ok()) return has_uploads.error();
+  if (has_uploads.value() || !check.missing().empty()) return success();
+  if (project.value().root.empty() && !artifact::work_tree_above(here.value()))
+    return Error{Code::invalid,
+                 "--trust-project: found no .gpl.toml, and no pyproject.toml with [tool.gpl]"};
+  voice.say("the project needs no further permission");
   return success();
+}
+
+void announce_labels(const Project& project) {
+  std::vector<std::string> labels;
+  for (const ProjectSetting& setting : project.settings)
+    if (setting.name() == "label") labels.push_back(setting.value);
+  if (labels.empty()) return;
+  client::say_once(project.root,
+                   {"the project's label sends jobs only to machines with " + in_words(labels) +
+                    ". To ignore it, pass --no-default label"},
+                   client::Voice(false));
+}
+
+void announce_job_file(const JobRequest& request, const std::string& file) {
+  const std::vector<std::string_view> inputs =
+      split("data stage image environment each-line grid-file launcher env env-file secret", ' ');
+  Project job;
+  for (const OptionOrigin& each : request.origins) {
+    if (each.origin != file || std::ranges::count(inputs, each.option) == 0) continue;
+    const auto option = std::ranges::find_if(
+        job_options, [&](const JobOption& known) { return known.row.name == each.option; });
+    job.settings.push_back({&*option, expand_home(each.value), file});
+  }
+  const Result<std::string> here = cli::current_folder();
+  if (job.settings.empty() || !here.ok()) return;
+  job.root = client::project_top(here.value());
+  const config::ProjectTrust trust(config::user_folders().value_or({}), job.root);
+  const PermissionCheck check(job, trust);
+  std::vector<std::string> lines;
+  lines.reserve(check.missing().size());
+  for (const Permission& permission : check.missing()) lines.push_back(permission.text);
+  client::say_once(job.root, lines, client::Voice(false));
 }
 
 }  // namespace gpl::jobspec

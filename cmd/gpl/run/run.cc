@@ -20,6 +20,7 @@
 #include "gpl/core/attempt.h"
 #include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/dry_run.h"
+#include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/posix/clock.h"
@@ -309,6 +310,8 @@ int run(Call& call) {
     return usage_error("run", option + needs_cluster_message);
   Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
+  jobspec::warn_of_ignored_options(
+      asked, session == nullptr ? jobspec::RunMode::local : jobspec::RunMode::attached);
   request.value().listing = std::move(listing);
   if (session != nullptr && !asked.options.has("notify"))
     request.value().job.notify = configuration.notify;

@@ -16,6 +16,7 @@
 #include "gpl/client/progress_line.h"
 #include "gpl/client/session.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/client/upload_consent.h"
 #include "gpl/client/voice.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
@@ -57,6 +58,7 @@ struct SubmissionRequest {
   std::vector<std::string> after_names;
   /// A rerun with the original files: only `data`, `attachments` and `python` are uploaded.
   bool skips_directory = false;
+  UploadConsent consent;
   // Set by PreparedCalls:
   std::optional<Instant> selected_at;  ///< when the files were read
   std::uint32_t connection = 0;        ///< on which they were uploaded; it keeps them stored

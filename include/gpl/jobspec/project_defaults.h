@@ -33,7 +33,7 @@ void record_origins(JobRequest& request, const cli::ParsedOptions& options,
 /// For a local run: removes the defaults that only concern the queue, such as `retries`.
 void drop_queue_defaults(JobRequest& request);
 
-/// Allows the current settings of the project, and prints those that needed it.
+/// Allows the current settings and uploads of the project, and prints those that needed it.
 Status trust_project(const client::Voice& voice);
 
 }  // namespace gpl::jobspec

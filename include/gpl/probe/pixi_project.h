@@ -8,9 +8,11 @@ namespace gpl::probe {
 
 /// One environment of a pixi workspace, as its manifest describes it.
 struct PixiEnvironment {
-  std::string root;                ///< WORKSPACE/.pixi/envs/NAME; it may not be installed
-  std::string activation;          ///< the manifest's activation tables, as shell code
-  std::vector<std::string> tasks;  ///< the names that `pixi run` does not treat as programs
+  std::string root;                       ///< WORKSPACE/.pixi/envs/NAME; it may not be installed
+  std::string activation;                 ///< the manifest's activation tables, as shell code
+  std::vector<std::string> tasks;         ///< the names that `pixi run` does not treat as programs
+  std::string manifest = {};              ///< the path of pixi.toml or pyproject.toml
+  std::vector<std::string> scripts = {};  ///< the paths of the files that `activation` contains
 };
 
 /// Reads pixi.toml, or [tool.pixi] in pyproject.toml, from `folder` or the nearest directory above

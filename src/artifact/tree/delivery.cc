@@ -15,6 +15,7 @@
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/name_collisions.h"
 #include "gpl/artifact/sync_batch.h"
+#include "gpl/artifact/upload_gate.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -255,6 +256,7 @@ Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Ent
       delivered.done.push_back(entry);
       if (!spares && sparing.is_provisional && entry.type != EntryType::symlink)
         delivery.set_time(entry.path, sparing.provisional(entry.mtime_ns));
+      if (!spares && name_check == NameCheck::needed) mark_if_declaration(to + "/" + entry.path);
       if (!spares) continue;
       delivered.done.back().path += sparing.suffix;
       delivered.spared.emplace_back(entry.path, entry.path + sparing.suffix);

@@ -10,6 +10,7 @@
 #include "client/run/python_files.h"
 #include "client/run/python_path_scan.h"
 #include "gpl/artifact/git_copy.h"
+#include "gpl/client/upload_check.h"
 #include "gpl/core/build_support.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/core/text.h"
@@ -18,9 +19,12 @@
 namespace gpl::client {
 namespace {
 
-Result<Explanation> ask_peers(Session& session, const Requirement& requirement) {
+Result<Explanation> ask_peers(Session& session, Requirement requirement) {
+  // These scripts do not affect placement, and have not passed the upload gate yet.
+  if (requirement.python) requirement.python->activation->clear();
+  if (*requirement.locked) (*requirement.locked)->activation.clear();
   Result<wire::Explained> said =
-      session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, requirement});
+      session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, std::move(requirement)});
   if (!said.ok()) return std::move(said).error();
   return std::move(said.value().explanation);
 }
@@ -225,7 +229,7 @@ static Status settle_own_python(Session& session, SubmissionRequest& request, co
   return success();
 }
 
-Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {
+static Status settle_environment(Session& session, SubmissionRequest& request, const Voice& voice) {
   const Requirement& asked = request.job.requirement;
   // The lock file in the current directory need not be the job's.
   if (request.skips_directory)
@@ -253,6 +257,12 @@ Status settle_python(Session& session, SubmissionRequest& request, const Voice& 
   }
   add_lock_if_incomplete(request, accepts, voice);
   return success();
+}
+
+Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {
+  if (Status settled = settle_environment(session, request, voice); !settled.ok()) return settled;
+  if (request.skips_directory && request.python_is_settled) return success();
+  return check_activation_scripts(request, voice);
 }
 
 Result<artifact::Selection> select_for_job(SubmissionRequest& request, const Voice& voice) {

@@ -18,6 +18,7 @@
 #include "client/run/local_build.h"
 #include "client/run/local_cards.h"
 #include "client/run/locked_python.h"
+#include "client/run/unstaged_data.h"
 #include "client/services/local_forward.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/write_gate.h"
@@ -172,6 +173,7 @@ class Workplace {
     Status made = selection.ok() ? begin() : Status(selection.error());
     for (const DataWish& wish : request_.data)
       if (made.ok()) made = add_data(selection.value(), wish.path, wish.name);
+    if (made.ok()) made = check_unstaged_data(request_.job.spec, request_.data, selection.value());
     std::optional<attempt::TempFolder> temp;
     if (made.ok()) made = add_attachments(selection.value(), request_.attachments, temp);
     if (made.ok()) made = copy(std::move(selection).value());

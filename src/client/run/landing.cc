@@ -17,6 +17,7 @@
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/name_collisions.h"
 #include "gpl/artifact/sync_batch.h"
+#include "gpl/artifact/upload_gate.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -134,6 +135,8 @@ Result<artifact::Delivered> Landing::deliver(const std::vector<artifact::Entry>&
   std::vector<artifact::Entry> rest;
   for (const artifact::Entry& entry : entries)
     (moved.contains(top_directory(entry.path).value_or("")) ? in_place : rest).push_back(entry);
+  for (const artifact::Entry& entry : in_place)
+    artifact::mark_if_declaration(target_ + "/" + entry.path);
   Result<artifact::Delivered> delivered =
       artifact::deliver(path_, rest, target_, artifact::Handover::move, sparing);
   if (!delivered.ok()) return delivered;

@@ -16,6 +16,7 @@
 #include "client/run/producer.h"
 #include "client/run/python_files.h"
 #include "client/run/tree_upload.h"
+#include "client/run/unstaged_data.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/artifact/stat_cache.h"
 #include "gpl/artifact/tree_snapshot.h"
@@ -25,6 +26,7 @@
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/client/upload_check.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -187,6 +189,11 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
           add_attachments(submission.selection_, submission.request_.attachments, submission.temp_);
       !added.ok())
     return std::move(added).error();
+  if (Status allowed = check_uploads(submission.request_, submission.selection_.entries,
+                                     submission.python_files_,
+                                     submission.temp_ ? submission.temp_->path() : "", voice);
+      !allowed.ok())
+    return std::move(allowed).error();
   for (const artifact::Entry& entry : submission.selection_.entries) {
     submission.staged_.push_back(entry.path);
   }
@@ -230,6 +237,8 @@ Status Submission::take_data(Session& session, const Voice& voice) {
         is_input ? add_input(*chosen.value(), wish, voice) : download_data(session, producer, wish);
     if (!taken.ok()) return taken;
   }
+  if (Status same = check_unstaged_data(request_.job.spec, request_.data, selection_); !same.ok())
+    return same;
   return validate(request_.job.spec);
 }
 

@@ -1,13 +1,16 @@
 #include "gpl/jobspec/rerun_request.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch_attachment.h"
+#include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_attachments.h"
 #include "gpl/jobspec/shared_directory.h"
 #include "gpl/slurm/batch_directives.h"
+#include "jobspec/named_paths.h"
 #include "jobspec/rerun/original_files.h"
 #include "jobspec/slurm/batch_request.h"
 
@@ -82,11 +85,18 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
 
 Result<JobId> submit_rerun(client::Session& session, JobRequest request, const Rerun& rerun,
                            const Surroundings& around, const client::Voice& voice) {
+  warn_of_ignored_options(request, RunMode::detached);
   if (!rerun.uses_current_files)
     return submit_with_original_files(session, request, rerun, around, voice);
   if (Status taken = take_current_script(request, voice); !taken.ok()) return taken.error();
   auto whole = submission_of(request, around.folders, around.here);
   if (!whole.ok()) return whole.error();
+  client::UploadConsent& consent = whole.value().consent;
+  consent.earlier_job_at = rerun.job.submitted_at;
+  if (*request.job.spec.batch)
+    consent.paths.emplace(std::filesystem::path(around.here) / request.job.spec.command.front(),
+                          client::UploadConsent::Namer::earlier_job);
+  attribute_to_project(consent, around.here);
   client::choose_python(whole.value(), false, voice);
   auto submission = client::Submission::begin(session, std::move(whole).value(), voice);
   return submission.ok() ? client::submit_detached(session, submission.value(), voice)

@@ -8,6 +8,7 @@
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/env_file.h"
+#include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/user_files.h"
 #include "gpl/slurm/batch_directives.h"
@@ -100,6 +101,8 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
         cli::parse_options(table, arguments, cli::OptionPlace::before_words);
     if (!more.ok()) return Error{more.error().code, more.error().message + ". " + advice};
     flags.add(more.value());
+    if (more.value().has("trust-project") && !flags.has("quiet"))
+      warn_once("--trust-project has no effect on the project's defaults after the script's name");
     arguments = std::move(more.value().rest);
   }
   if (!arguments.empty() && arguments.front() == "--") arguments.erase(arguments.begin());

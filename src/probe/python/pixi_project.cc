@@ -25,12 +25,14 @@ std::optional<TomlTable> read_own_toml(const std::string& path) {
   return table.ok() ? std::optional(std::move(table).value()) : std::nullopt;
 }
 
-std::optional<TomlTable> read_pixi_manifest(const std::string& folder) {
+std::optional<TomlTable> read_pixi_manifest(const std::string& folder, std::string& path) {
   if (!SystemRoot().is_folder(folder + "/.pixi") &&
       ::access((folder + "/pixi.lock").c_str(), F_OK) != 0)
     return std::nullopt;
-  if (auto manifest = read_own_toml(folder + "/pixi.toml")) return manifest;
-  const std::optional<TomlTable> project = read_own_toml(folder + "/pyproject.toml");
+  path = folder + "/pixi.toml";
+  if (auto manifest = read_own_toml(path)) return manifest;
+  path = folder + "/pyproject.toml";
+  const std::optional<TomlTable> project = read_own_toml(path);
   return project ? project->subtable({"tool", "pixi"}) : std::nullopt;
 }
 
@@ -73,9 +75,10 @@ std::optional<PixiEnvironment> read_pixi_environment(const std::string& folder,
   std::string to_workspace = ".";
   for (std::string workspace = folder; workspace.starts_with('/');
        workspace.resize(workspace.rfind('/')), to_workspace += "/..") {
-    const std::optional<TomlTable> manifest = read_pixi_manifest(workspace);
+    std::string path;
+    const std::optional<TomlTable> manifest = read_pixi_manifest(workspace, path);
     if (!manifest) continue;
-    PixiEnvironment found{joined({workspace, ".pixi/envs", name}, "/"), {}, {}};
+    PixiEnvironment found{joined({workspace, ".pixi/envs", name}, "/"), {}, {}, path};
     std::string variables;
     for (const TomlTable& table : tables_of_environment(*manifest, name)) {
       if (const auto tasks = table.subtable({"tasks"}))
@@ -84,14 +87,13 @@ std::optional<PixiEnvironment> read_pixi_environment(const std::string& folder,
       if (!activation) continue;
       if (const auto scripts = activation->strings("scripts"))
         for (const std::string& script : *scripts)
-          found.activation += SystemRoot()
-                                  .read(std::filesystem::path(workspace) / script,
-                                        JobPython::max_activation_bytes + 1)
-                                  .value_or("") +
-                              "\n";
+          found.scripts.push_back(std::filesystem::path(workspace) / script);
       if (const auto pairs = activation->string_table("env"))
         for (const auto& [key, value] : *pairs) variables += export_line(key, value);
     }
+    for (const std::string& script : found.scripts)
+      found.activation +=
+          SystemRoot().read(script, JobPython::max_activation_bytes + 1).value_or("") + "\n";
     if (!found.activation.empty() || !variables.empty())
       found.activation =
           export_line("PIXI_PROJECT_ROOT", to_workspace) + found.activation + variables;

@@ -74,8 +74,12 @@ bool has_headers(const SystemRoot& root, const PythonInstallation& installation)
 std::vector<std::string> sources_of(const SystemRoot& root, const PythonInstallation& installation,
                                     const InstalledPackages& packages) {
   std::set<std::string> named(packages.added.begin(), packages.added.end());
+  // Python follows editable installs only in a site directory. Elsewhere, such as in a source
+  // directory, their metadata may be a repository's.
   for (const Distribution& each : packages.distributions)
-    if (each.editable && root.is_folder(each.source)) named.insert(each.source);
+    if (each.editable && std::ranges::count(installation.sites, each.site) > 0 &&
+        root.is_folder(each.source))
+      named.insert(each.source);
   std::vector<std::string> sources;
   for (const std::string& path : named) {
     const auto holds = [&](const std::string& folder) {

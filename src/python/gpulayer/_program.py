@@ -126,7 +126,7 @@ def _describe(folder: str, script: str | None, argv: tuple[str, ...], search_pat
         "argv": [os.fsencode(word).hex() for word in argv] if script else _SESSION}
     identity = zlib.crc32(ascii(header).encode())
     header.update(paths=paths, folder=folder, modules=origins)
-    return Program(folder, staged[:_MAX_STAGED], modules, header, identity)
+    return Program(folder, staged[:_MAX_STAGED] if is_staged else [], modules, header, identity)
 
 
 def describe(is_staged: bool) -> Program:
