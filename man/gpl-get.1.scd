@@ -124,6 +124,7 @@ resolved first, and _.git_ counts in any letter case and at any depth.
 - In a new repository: hooks other than samples, symbolic links, pointers to existing
   repositories, the commands of an unfinished rebase, and a configuration with more than the
   basic settings of a clone. The repository works without them.
+- Files that would turn the target directory itself into a bare repository.
 
 One line names these paths, and the command that downloads them into a separate directory.
 They do not affect the exit status.

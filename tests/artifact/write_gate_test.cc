@@ -175,6 +175,12 @@ TEST_CASE("a link cannot redirect a later file of the same download") {
   CHECK(target.read(".git/HEAD") == "own");
 }
 
+TEST_CASE("the target itself does not become a bare repository") {
+  const TemporaryFolder target;
+  download({{"HEAD", ""}, {"objects/x", ""}, {"refs/x", ""}}, target.path());
+  CHECK(download({{"result", ""}}, target.path()).withheld.empty());
+}
+
 TEST_CASE("the names that other file systems take for .git count as it") {
   for (const char* name : {".GIT", ".git. ", "GIT~1", ".git::$INDEX_ALLOCATION", ".g\u200cit"})
     CHECK(artifact::names_git(name));

@@ -28,6 +28,24 @@ def test_an_older_checkpoint_replaces_nothing(cluster):
     assert (job.work / "ck/model").read_text() == "9\n"
 
 
+def test_a_resumed_attempt_neither_restores_nor_deletes_local_files(cluster):
+    home, worker = cluster.nodes
+    job = Job(home, "--on-loss", "restart", "--checkpoint", "ck", "--checkpoint-every", "4s")
+    job.do("mkdir -p ck; echo 1 > ck/model")
+    with following(home, job.id) as process:
+        eventually(lambda: '"saved"' in ok(home, "status", "--json", job.id))
+        job.do("echo 9 | tee ck/epoch9 ck/model")
+        arrives(job.work / "ck/model", b"9\n")
+        worker.lose()
+        worker.boot()
+        eventually(lambda: home("exec", job.id, "--", "touch", "ck/resumed").returncode == 0, 60)
+        arrives(job.work / "ck/resumed", b"")
+        print(job.do("grep -r . ck"))
+        job.end()
+        print(finish(process))
+    assert [(job.work / "ck" / name).read_text() for name in ("model", "epoch9")] == ["9\n"] * 2
+
+
 def test_a_file_is_deleted_only_after_its_successor_has_arrived(cluster):
     job = Job(cluster.nodes[0])
     job.do("echo 1 > epoch1")

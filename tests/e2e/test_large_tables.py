@@ -18,7 +18,7 @@ def limited(run, *words):
 def test_a_grid_file_is_refused(run, head, row, count, message):
     (run.base / "table").write_text(head + row * count)
     done = limited(run, "run", "--dry-run", "--grid-file", run.base / "table", "--", "true")
-    assert done.returncode == 125 and message in done.stderr
+    assert done.returncode == 2 and message in done.stderr
 
 
 @pytest.mark.keeps_files

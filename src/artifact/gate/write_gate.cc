@@ -89,7 +89,8 @@ std::string read_git_pointer(const std::string& file, std::string_view prefix) {
 /// gitrepository-layout(5): git takes such a directory for a repository, whatever its name.
 template <class Has>
 bool has_git_layout(const Has& has) {
-  return has("/HEAD") && ((has("/objects") && has("/refs")) || has("/commondir"));
+  return has("/HEAD") &&
+         ((has("/objects") && (has("/refs") || has("/packed-refs"))) || has("/commondir"));
 }
 
 std::vector<std::string> list_git_hooks(const std::string& directory) {
@@ -270,7 +271,9 @@ std::string WriteGate::active_part(const std::string& source, const std::string&
     const std::string name = folded_last_name(part);
     if (role_of(parent) != Role::none) {
       is_reference = false;
-      if ((name == "head" || name == "objects" || name == "refs") && has_programs(parent))
+      // If the target became a repository, every later download would be left out.
+      if ((name == "head" || name == "objects" || name.ends_with("refs")) &&
+          (parent == route_to("").end || has_programs(parent)))
         return part;
     }
     is_reference = is_reference || name == "refs";
@@ -322,7 +325,7 @@ Result<Delivered> WriteGate::pass(const std::string& from, const std::vector<Ent
     const std::string destination = destination_of(entry.path);
     if (entry.type == EntryType::symlink && !S_ISDIR(mode_on_disk(destination)))
       unstable.insert(key_of(destination));
-    if (!incoming_.insert(key_of(destination)).second) continue;
+    incoming_.insert(key_of(destination));
     for (const std::string& step : route_to(entry.path).steps) incoming_.insert(key_of(step));
   }
   const auto is_unstable = [&](const std::string& step) { return unstable.contains(key_of(step)); };
@@ -348,7 +351,7 @@ Result<Delivered> WriteGate::pass(const std::string& from, const std::vector<Ent
   Delivered& all = delivered.value();
   // Results have no empty directories, but git needs these two.
   for (const Entry& entry : all.done)
-    if (("/" + entry.path).ends_with("/.git/HEAD"))
+    if (("/" + entry.path).ends_with("/HEAD") && role_of(route_to(entry.path).end) != Role::none)
       for (const char* name : {"/objects", "/refs"})
         ::mkdir((route_to(entry.path).end + name).c_str(), 0777);
   std::ranges::move(others.done, std::back_inserter(all.done));
