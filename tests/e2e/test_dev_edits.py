@@ -1,8 +1,12 @@
 """The edits in a development session have a second copy."""
+import contextlib
+import time
+
 import pytest
-from cluster import Cluster
+from cluster import Cluster, Node
 from conftest import eventually
 from members import ok, refused
+from power import KEEP_JOURNAL, Disk
 from sessions import Session
 
 
@@ -16,10 +20,9 @@ def lab(gpl, tmp_path):
 
 
 def await_copy(home):
-    """The edit must be the last change, so that the checkpoint with it has the others too."""
-    def has_edit():
-        return home.place.command("grep", "-rq", "edited", home.state()).returncode == 0
-    eventually(has_edit)
+    """Waits until the peer stores the text "edited", and has had time to record that, which no command shows."""
+    eventually(lambda: home.place.command("grep", "-rq", "edited", home.state()).returncode == 0)
+    time.sleep(1)
 
 
 def lose(home, worker):
@@ -43,6 +46,35 @@ def test_edits_outlive_their_machine_and_a_large_file_is_named(lab, has_ended):
     print(message)
     assert "model.pt" in message and "rerun" not in message
     assert (home.place.work / "train.py").read_text() == "edited\n"
+
+
+def test_many_smaller_files_do_not_displace_an_edit(lab):
+    home, _ = lab
+    with Session(home.place, "--on", "lab2") as session:
+        session("mkdir data; truncate -s 1M $(seq -f data/%g 70); yes edited | head -c 1100000 > notebook")
+    eventually(lambda: list(home.state().glob("copies/*/files/notebook")))
+    assert len(list(home.state().glob("copies/*/files/data/*"))) <= 62
+
+
+def test_the_copy_replaces_an_edit_that_a_power_cut_has_emptied(gpl, tmp_path):
+    worker = Node(gpl, tmp_path / "lab2", "lab2")
+    disk = Disk(worker.place.state, tmp_path / "image")
+    with contextlib.ExitStack() as stack:
+        stack.callback(disk.unmount)
+        cluster = stack.enter_context(Cluster(gpl, tmp_path, 1))
+        home = cluster.nodes[0]
+        cluster.add(node=worker)
+        cluster.settle()
+        Session(home.place, "--on", "lab2")("echo edited > train.py")
+        await_copy(home)
+        disk.cut(KEEP_JOURNAL)
+        worker.lose()
+        disk.restore()
+        next(worker.state().glob("attempts/*/work/train.py")).write_text("")
+        worker.boot()
+        home("wait", "dev")
+        assert "may be incomplete" in refused(home.place, "get", "dev")
+        assert (home.place.work / "train.py").read_text() == "edited\n"
 
 
 def test_a_deleted_edit_does_not_return_from_its_copy(lab):
