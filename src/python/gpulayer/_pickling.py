@@ -156,6 +156,10 @@ class _Pickler(pickle.Pickler):
             return importlib.import_module, (thing.__name__,)
         if isinstance(thing, typing.TypeVar):
             return typing.TypeVar, (thing.__name__,)
+        if type(thing).__module__ == "dataclasses":
+            for marker in ("KW_ONLY", "MISSING"):  # They are compared by identity.
+                if thing is getattr(sys.modules["dataclasses"], marker, None):
+                    return getattr, (sys.modules["dataclasses"], marker)
         if type(thing) in _VARIADICS:
             return type(thing), (thing.__name__,)
         if not isinstance(thing, (type, types.FunctionType, _Cached)) or thing.__module__ == "builtins":
