@@ -106,6 +106,10 @@ Each protocol corresponds to a _feature level_:
 :  0.3.0
 :  4
 :  11
+|  5
+:  0.4.0
+:  5
+:  12
 
 Level 2 is not used. A link uses the lower of the levels in its two hellos.
 
@@ -133,6 +137,9 @@ files in checkpoints, editable installs on the submitting machine, *gpl data pru
 disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *--min-ready*,
 *--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
 the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
+
+Level 5 adds copies of the edits in sessions, a record of spawned calls in the history, and
+the status of a peer that is restored or has not caught up.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -772,14 +779,17 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 
 *10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active,
 ended..., unprotected, submitted lately, ended lately, more ended, feature level@3,
-single copies@4, cannot recover@4, history@4) _(+)_
+single copies@4, cannot recover@4, history@4, is incomplete@5, was restored@5) _(+)_
 	_Cluster_ is the short cluster ID. _Leader_ is the leader's name, or "". _Voters_
 	is the number of voters, and _can lose_ the number of machines that can fail
 	without data loss. _Peers_ are peer summaries. _Active_ are job summaries, running
 	jobs before queued ones, and _more active_ counts those omitted. _Ended_ are
 	summaries of the most recently ended jobs. _Unprotected_ means that there are two
 	peers and the second is not keeping up with the log. _Cannot recover_ means that the
-	client may not run *gpl peers recover* on this peer.
+	client may not run *gpl peers recover* on this peer. _Is incomplete_ means that the peer
+	has reached no leader since it started. Such a peer refuses this request below level 5,
+	and any list of jobs that its last snapshot may not cover. _Was restored_ is set for
+	administrators during the day after a restore from a backup.
 
 *11 explained* (explanation)
 	The object that *gpl-explain*(1) shows.

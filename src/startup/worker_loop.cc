@@ -24,6 +24,7 @@
 #include "gpl/posix/signals.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/startup/enrolment.h"
+#include "gpl/startup/unit_limits.h"
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
 #include "startup/pod_memory_watch.h"
@@ -62,6 +63,8 @@ std::string describe(const peer::Peer& peer, const Service& service) {
             ". The workers share its CPUs, memory and devices without overbooking them";
   if (::geteuid() == 0)
     line += "\nwarning: jobs run as root here, because root started this worker";
+  if (peer::was_restored_lately(peer.identity()))
+    line += std::string("\nwarning: ") + peer::restore_warning;
   if (const Status usable = posix::check_inspection_tools(); !usable.ok())
     line += "\nwarning: " + usable.error().message;
   if (service.new_key && config::is_system_state(service.folders.state))
@@ -128,6 +131,9 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   if (!signals.ok()) return failed(signals.error());
   ::signal(SIGPIPE, SIG_IGN);
   ::signal(SIGCHLD, SIG_DFL);  // An inherited SIG_IGN would discard the exit status of each probe.
+  if (is_run_by_gpl_unit() && config::is_system_state(service.folders.state))
+    if (const std::optional<Finding> limits = check_unit_limits())
+      cli::complain("warning: " + limits->text);
   if (Status chosen = choose_cluster(*loop.value(), service, announcement); !chosen.ok())
     return failed(chosen.error());
   service.options.log = [path = service.log_path, events = service.events](
