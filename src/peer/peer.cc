@@ -22,6 +22,7 @@
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
 #include "peer/pools/departure.h"
+#include "peer/results/stranded_results.h"
 #include "peer/shutdown.h"
 #include "peer/storage/storage.h"
 
@@ -96,6 +97,7 @@ struct Peer::State {
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Storage> storage;
   std::optional<JobResults> results;
+  std::optional<StrandedResults> stranded;
   std::unique_ptr<Execution> execution;
   std::optional<Departure> departure;
   std::optional<Shutdown> shutdown;
@@ -131,6 +133,7 @@ Status Peer::State::build() {
   if (!opened_storage.ok()) return std::move(opened_storage).error();
   storage = std::move(opened_storage).value();
   results.emplace(local, *cluster, *storage);
+  stranded.emplace(local, *cluster, *storage, results->store(), options.write_local_runs);
   if (options.ephemeral) {
     // Half of the time for a hand-back is left for the transfer of checkpoints and results.
     const Duration time = handover_time(options.ephemeral->time_limit.value_or(longest_duration));

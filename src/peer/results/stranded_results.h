@@ -1,0 +1,35 @@
+#pragma once
+
+#include "gpl/attempt/salvaged_job.h"
+#include "peer/base/local_peer.h"
+#include "peer/base/pool.h"
+#include "peer/cluster/cluster.h"
+#include "peer/results/result_store.h"
+#include "peer/storage/storage.h"
+
+namespace gpl::peer {
+
+/// `gpl peers recover` discards the jobs that the recovered peer did not know, so no request can
+/// reach their files. This turns the irreplaceable ones into local runs. Used on the loop's thread.
+class StrandedResults {
+ public:
+  StrandedResults(const LocalPeer& local, Cluster& cluster, Storage& storage, ResultStore& results,
+                  attempt::LocalRunWriter write_local_runs);
+  StrandedResults(const StrandedResults&) = delete;
+  StrandedResults& operator=(const StrandedResults&) = delete;
+
+ private:
+  void reconcile();
+  void remove_originals(const Result<std::vector<JobId>>& kept);
+
+  const LocalPeer& local_;
+  Cluster& cluster_;
+  Storage& storage_;
+  ResultStore& results_;
+  attempt::LocalRunWriter write_local_runs_;
+  std::uint64_t checked_epoch_ = 0;
+  posix::Timer retry_;
+  Ticket ticket_;
+};
+
+}  // namespace gpl::peer
