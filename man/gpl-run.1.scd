@@ -1089,8 +1089,10 @@ every level. A pattern that matches a directory selects everything below it, and
 dot selects everything. A pattern without a match causes a warning, not a failure.
 
 Each download atomically replaces the file of the same name in the current directory, with
-two exceptions that are both reported:
+three exceptions that are all reported:
 
+- Changes to an existing git repository, and files that make git run programs, are left out
+  unless your pattern names _.git_. See GIT REPOSITORIES in *gpl-get*(1).
 - If the local file changed while the job was queued or running, the job's version is
   saved beside it as _NAME.gpl-JOB_.
 - If the path leads outside the current directory through a symbolic link that is not

@@ -138,13 +138,14 @@ std::string find_program(const fs::path& root) {
   return "";
 }
 
-void check_downloads(std::uint64_t seed) {
+void check_downloads(std::uint64_t seed, bool has_gate = true) {
   Generator generate(seed);
   const TemporaryFolder base;
   plant(base.path(), generate.local(generate.pick({"w/.git", "w/store", "x/store"})));
   const Tree before = snapshot(base / "w/.git");
   artifact::Sparing sparing;
   sparing.links.follows_all = seed % 2 == 0;
+  sparing.gate.is_private_target = !has_gate;
   sparing.extends = seed % 3 == 0;
   sparing.gate.typed_patterns = {generate.pick({".", "**", ".*", "a", "store"})};
   for (int round = 0; round < 6; ++round) {
@@ -166,6 +167,10 @@ TEST_CASE("no series of downloads changes a repository or gives git a program") 
     check_downloads(
         *rc::gen::resize(rc::kNominalSize, rc::gen::noShrink(rc::gen::arbitrary<std::uint64_t>())));
   }));
+}
+
+TEST_CASE("the oracle notices the damage without the gate") {
+  CHECK_THROWS(check_downloads(0, false));
 }
 
 TEST_CASE("a link cannot redirect a later file of the same download") {

@@ -1,12 +1,9 @@
 """Under a memory limit, a large table gives a result or a message."""
 import pytest
-from conftest import is_sanitized
 from members import ok
 
 
 def limited(run, *words):
-    if is_sanitized():
-        pytest.skip("a sanitizer needs more address space")
     return run.command("prlimit", f"--as={150 << 20}", run.gpl, *words)
 
 
