@@ -112,6 +112,10 @@ def test_files_that_fit_nowhere_else_are_kept(cluster):
     assert "job 1 as L1" in message and "last copy" not in message
     refused(worker, "forget", "last", code=1)
     assert downloaded(worker, "last") == {"model": "m"}
+    worker.place.write_config(f'mdns = false\npeers = ["{home.address()}"]\n')
+    assert downloaded(worker, "last") == {"model": "m"}
+    finish(worker, "echo n > newer")
+    assert downloaded(worker, "last") == {"newer": "n"}
 
 
 def test_second_copies_and_checkpoints_are_kept_without_disk_space(small_cluster):
