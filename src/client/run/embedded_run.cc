@@ -297,14 +297,6 @@ class OwnKeeper {
   bool stirred_ = false;
 };
 
-std::string outcome_word(const Outcome& outcome) {
-  if (const auto* exited = std::get_if<Exited>(&outcome))
-    return "exited " + std::to_string(exited->code);
-  if (const auto* signalled = std::get_if<Signalled>(&outcome))
-    return "signalled " + std::to_string(signalled->signal);
-  return std::string(name_of(outcome));
-}
-
 // Output that could not be delivered becomes a file among those that are kept.
 void keep_output(const RunFolders::Run& run, std::vector<artifact::Entry>& kept) {
   const int folder = run.folder.descriptor();
@@ -378,7 +370,7 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     if (Status gone = runs.remove(run.job); !gone.ok()) voice.complain(gone.error().message);
     return results;
   }
-  if (Status kept = runs.commit_files(run, outcome_word(outcome)); !kept.ok())
+  if (Status kept = runs.commit_files(run, format_run_outcome(outcome)); !kept.ok())
     voice.complain(kept.error().message);
   report_environments(results.environments, local_name(run.job), voice);
   report_withheld(results.withheld, local_name(run.job), voice);
