@@ -201,6 +201,17 @@ TEST_CASE("an unfinished second copy is removed at the next start") {
   CHECK_FALSE(scene.exists("copies/1.7.0"));
 }
 
+TEST_CASE("a copy with a damaged manifest is set aside, because it may be the last one") {
+  StoreScene scene;
+  scene.folder.write("copies/1.7.0/files/model.pt", "whole");
+  scene.folder.write("copies/1.7.0/manifest", "damaged");
+  CHECK_FALSE(scene.results->restore().ok());
+  CHECK_FALSE(scene.exists("copies/1.7.0"));
+  REQUIRE(scene.exists("damaged"));
+  const std::filesystem::directory_iterator moved(scene.folder / "damaged");
+  CHECK(std::filesystem::exists(moved->path() / "files/model.pt"));
+}
+
 TEST_CASE("a full disk takes fetched files and second copies first, and no only copy early") {
   StoreScene scene;
   scene.seal(1, JobId{1}, {"fetched", "only"});

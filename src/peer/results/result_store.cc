@@ -4,9 +4,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdio>
 
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_files.h"
 
@@ -16,6 +19,18 @@ namespace {
 bool is_kept_file(const AttemptResults& results, std::size_t file) {
   return results.presence[file] == FilePresence::stored &&
          results.use_of(file) != wire::FileUse::delivered;
+}
+
+/// Only its manifest could show that a copy is not the last one. Returns the message for the log.
+Error set_aside_damaged_copy(const std::string& copies, const std::string& name) {
+  const std::string directory = copies.substr(0, copies.rfind('/')) + "/damaged";
+  const std::string target =
+      directory + "/" + name + "-" + std::to_string(posix::wall_clock().since_epoch_ms);
+  if (Status made = posix::make_folders(directory, 0700); !made.ok()) return made.error();
+  if (std::rename((copies + "/" + name).c_str(), target.c_str()) != 0)
+    return posix::io_error("cannot move a damaged copy to " + target);
+  return {Code::invalid, "a copy of output files has a damaged manifest, and was moved to " +
+                             directory + ". Delete that directory if no job lacks its files"};
 }
 
 bool has_kept_file(const AttemptResults& results) {
@@ -83,7 +98,9 @@ Status ResultStore::restore_directory(const std::string& directory, bool are_cop
     const auto failed_with = [&](Code code) {
       return !results.ok() && results.error().code == code;
     };
-    if (failed_with(Code::not_found) || failed_with(Code::invalid)) {
+    if (are_copies && failed_with(Code::invalid)) {
+      results = set_aside_damaged_copy(directory, name);
+    } else if (failed_with(Code::not_found) || failed_with(Code::invalid)) {
       if (are_copies) {
         remove_copy(JobId{}, *attempt);
         continue;
