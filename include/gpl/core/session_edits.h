@@ -8,9 +8,10 @@ namespace gpl {
 inline constexpr FeatureLevel session_edits_level = 5;
 
 /// An abridged description lacks `is_session`, but keeps the port and the command that gpl has set.
+/// The result must not change when the job ends, or its checkpoint would invalidate a snapshot.
 inline bool is_dev_session(const JobSpec& spec) {
-  return *spec.is_session || (*spec.port && spec.command.size() >= 2 && spec.command[0] == "gpl" &&
-                              spec.command[1] == "dev");
+  return *spec.port && spec.command.size() >= 2 && spec.command[0] == "gpl" &&
+         spec.command[1] == "dev";
 }
 
 /// Whether the job's checkpoints hold its edits, as saved output files.
