@@ -67,3 +67,21 @@ def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
         # The restored queue does not know this job.
         eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
         assert (lab2.work / "later").read_text() == "weights\n"
+
+
+def test_a_job_that_runs_during_a_restore_keeps_its_files(gpl):
+    with machines(gpl, 2) as (lab1, lab2):
+        cluster(lab1, lab2)
+        lab2.stop()
+        back_up(lab1)
+        together(lab1, lab2.work_on())
+        job = ok(lab2, "submit", "--on", "lab2", "--", "sh", "-c", "echo weights >model; echo saved; sleep 99")
+        eventually(lambda: b"saved" in lab2("logs", job).stdout)
+        lab2.stop()
+        stop(lab1)
+
+        restore(lab1)
+        ok(lab1, "peers", "recover")
+        together(lab1, lab2.work_on())
+        eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
+        assert (lab2.work / "model").read_text() == "weights\n"

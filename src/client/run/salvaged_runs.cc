@@ -100,13 +100,14 @@ Result<std::vector<std::string>> write_salvaged_runs(
   if (!uptime.ok()) return uptime.error();
   const std::vector<SalvagedRun> earlier = list_salvaged_runs(state_directory);
   std::vector<std::string> directories;
-  std::set<JobId> written;
+  std::set<std::pair<JobId, Instant>> written;
   const auto write_all_runs = [&]() -> Status {
     for (const attempt::SalvagedJob& job : jobs) {
       Result<RunFolders::Run> run = runs.make();
       if (!run.ok()) return run.error();
       directories.push_back(run.value().folder.path());
-      written.insert(job.job);
+      // Without a record of the job, an earlier run may have files whose originals are gone.
+      if (job.submitted_at != Instant{}) written.emplace(job.job, job.submitted_at);
       Status filled = fill_salvaged_run(self, job, *store.value(), uptime.value(), run.value());
       if (!filled.ok()) return filled;
     }
@@ -123,7 +124,8 @@ Result<std::vector<std::string>> write_salvaged_runs(
     return status.error();
   }
   for (const SalvagedRun& run : earlier)
-    if (run.peer == self && written.contains(run.job)) (void)runs.remove(run.run);
+    if (run.peer == self && written.contains({run.job, run.submitted_at}))
+      (void)runs.remove(run.run);
   return directories;
 }
 

@@ -280,7 +280,8 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     run_directories_ = result.value().run_directories;
     last_copies_.exclude_salvaged(result.value().values);
     const ClusterState* state = context().replicated.state();
-    state != nullptr&& lost_with_this_peer(context(), *state).empty() ? leave() : leave_when_idle();
+    if (state != nullptr && lost_with_this_peer(context(), *state).empty()) return leave();
+    leave_when_idle();
   }
 
   void refuse_salvage(const std::string& reason) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 #include <variant>
@@ -11,6 +12,7 @@
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/session_edits.h"
 #include "peer/base/job_news.h"
+#include "peer/results/stranded_results.h"
 
 namespace gpl::peer {
 namespace {
@@ -77,6 +79,14 @@ void EndedAttempts::look_at(const Fence& fence) {
     deps_.attempts.identify(fence, find_job_of(*state, deps_.results, fence));
   }
   const bool is_copy = attempt->ran_on != PeerId{};
+  if (!deps_.local.is_ephemeral && is_stranded_uncollected(*state, deps_.results, *attempt)) {
+    later_.insert(fence);
+    if (!attempt->outcome || collecting_.contains(fence)) return;
+    JobRecord unknown;
+    unknown.id = attempt->job;
+    unknown.description = std::make_shared<const JobDescription>();
+    return collect(*attempt, unknown);
+  }
   if (is_forgotten(*state, attempt->job)) {
     // The leader may not have heard of files that are kept here: they go when space is needed.
     if (is_copy || (attempt->outcome && !deps_.results.has_kept(attempt->job, fence)))

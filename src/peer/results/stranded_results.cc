@@ -9,6 +9,14 @@
 
 namespace gpl::peer {
 
+bool is_stranded_uncollected(const ClusterState& state, const ResultStore& results,
+                             const LocalAttempt& attempt) {
+  return attempt.fence.epoch < state.epoch() && attempt.ran_on == PeerId{} &&
+         attempt.job != JobId{} && is_forgotten(state, attempt.job) &&
+         (!attempt.outcome || attempt.started_at) && !attempt.collected &&
+         results.find(attempt.job, attempt.fence) == nullptr;
+}
+
 StrandedResults::StrandedResults(const LocalPeer& local, Cluster& cluster, Storage& storage,
                                  ResultStore& results, attempt::LocalRunWriter write_local_runs)
     : local_(local),
@@ -24,6 +32,11 @@ void StrandedResults::reconcile() {
   if (state == nullptr || state->epoch() == checked_epoch_ || !write_local_runs_ ||
       !cluster_.consensus().has_caught_up() || !storage_.attempts().complete())
     return;
+  // Attempts that were running are stopped and collected first.
+  for (const Fence& fence : storage_.attempts().all())
+    if (const LocalAttempt& local = *storage_.attempts().find(fence);
+        is_stranded_uncollected(*state, results_, local) && !local.not_collected)
+      return;
   checked_epoch_ = state->epoch();
   const auto is_from_earlier_epoch = [&](const AttemptResults* results) {
     return results->attempt.epoch < state->epoch();

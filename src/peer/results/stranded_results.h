@@ -9,6 +9,10 @@
 
 namespace gpl::peer {
 
+/// Whether a recovery has discarded the job, and files of this attempt may still need collecting.
+bool is_stranded_uncollected(const ClusterState& state, const ResultStore& results,
+                             const LocalAttempt& attempt);
+
 /// `gpl peers recover` discards the jobs that the recovered peer did not know, so no request can
 /// reach their files. This turns the irreplaceable ones into local runs. Used on the loop's thread.
 class StrandedResults {
