@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "gpl/core/grid.h"
+#include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_request.h"
 
 namespace gpl::dev {
@@ -138,7 +139,7 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
                    "--" + option + " cannot be combined with --from, which takes it from the job"};
   cli::ParsedOptions given = options;
   given.rest = {"gpl", "dev", "--from", client::selector_of({origin})};
-  const Result<jobspec::JobRequest> read = jobspec::read_job(given);
+  Result<jobspec::JobRequest> read = jobspec::read_job(given);
   auto submission = read.ok() ? jobspec::submission_of(read.value(), {}, "/") : read.error();
   const Result<RequestId> id = submission.ok() ? client::draw_request_id() : submission.error();
   if (!id.ok()) return id.error();
@@ -148,6 +149,8 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   inherit_job(job, origin);
   job.requirement = merge_requirements(old.requirement, job.requirement, options);
   make_session(job.spec, name);
+  read.value().job = job;
+  jobspec::warn_of_ignored_options(read.value(), jobspec::RunMode::detached);
   wire::RerunJob request{id.value(), origin.job.id};
   request.description = Boxed(job);
   request.secrets = submission.value().secrets;

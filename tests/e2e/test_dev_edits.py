@@ -114,3 +114,11 @@ def test_a_new_session_mentions_only_edits_that_were_not_downloaded(lab):
     ok(place, "get", session.job, "--into", "elsewhere")
     assert "earlier session" not in place("dev", text=True).stderr
     ok(place, "cancel", "--wait", "dev")
+
+
+def test_a_session_from_a_job_warns_of_an_ignored_option(lab):
+    home, _ = lab
+    ok(home.place, "run", "--", "true")
+    done = home.place("dev", "--from", "last", "--gpu-idle-limit", "1h")
+    ok(home.place, "cancel", "--wait", "last")
+    assert b"--gpu-idle-limit has no effect" in done.stderr, done.stderr

@@ -141,6 +141,8 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   Result<client::SubmissionRequest> request =
       jobspec::function_request(call.options, around.value(), session.value() != nullptr);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
+  if (arguments.size() > 1 && call.options.has("assign-ahead"))
+    call.voice.say("warning: --assign-ahead has no effect on a map, which runs as an array");
   const auto list_for = [&](const client::SubmissionRequest& job) {
     bridge::add_python_origins(header, job);
     return client::CallList{to_text(header), "", std::move(arguments)};
