@@ -2,6 +2,7 @@
 import shutil
 
 import pytest
+from capabilities import require
 from locked_projects import FAKE_UV, PROJECT, site, succeeds, write_files
 from namespaces import needs_namespaces
 from pythons import MINOR, Venv
@@ -181,3 +182,44 @@ def test_typed_paths_need_no_permission_until_a_rerun_meets_a_new_tracked_link(l
     (laptop.work / "d/pulled").symlink_to(laptop.private)
     track(laptop, ".")
     needs_permission(laptop, "rerun", "last", code=1)
+
+
+@pytest.mark.parametrize("route", ["pth", "venv link", "activation"])
+def test_the_environment_of_a_superproject_needs_permission_only_if_tracked(laptop, route):
+    top = laptop.work
+    if route == "activation":
+        Venv(top / ".pixi/envs/default")
+        write_files(top, {"pixi.toml": "[activation]\nscripts = ['../private/notes']\n"})
+    else:
+        make_environment(laptop, route)
+    write_files(top, {"pyproject.toml": "", "inner/README": ""})
+    track(laptop, "README")
+    laptop.work = top / "inner"
+    track(laptop, "README")
+    succeeds(laptop, *DRY_RUN)
+    laptop.command("git", "-C", "..", "add", "-f", "pixi.toml" if route == "activation" else ".venv", check=True)
+    needs_permission(laptop, *DRY_RUN)
+
+
+def test_a_link_among_the_users_dotfiles_needs_no_permission(laptop):
+    (laptop.home / "code").symlink_to(laptop.private)
+    Venv(laptop.work / ".venv").install_editable("thing", laptop.home / "code", {})
+    laptop.bash("cd; git init -q; git add code", check=True)
+    try:
+        succeeds(laptop, *DRY_RUN)
+    finally:
+        shutil.rmtree(laptop.home / ".git")
+
+
+def test_the_users_environment_in_another_users_repository_needs_no_permission(laptop):
+    require("other_users")
+    make_environment(laptop, "pth")
+    track(laptop, "README")
+    laptop.command("chown", "-R", "5001", ".git", check=True)
+    succeeds(laptop, *DRY_RUN)
+    laptop.command("chown", "-R", "5001", ".venv/lib", check=True)
+    needs_permission(laptop, *DRY_RUN)
+
+
+def test_typed_data_may_replace_earlier_data(laptop):
+    succeeds(laptop, "run", "--data", "README=set/notes", "--data", "../private=set", *DRY_RUN[1:])

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <optional>
 
@@ -49,6 +50,33 @@ bool has_download_mark(const std::string& path) {
     const int at = site.value().fd.get();
     return is_marked(at, each.name) || is_marked(at, each.name + "/direct_url.json");
   });
+}
+
+/// Returns the work tree of a directory. Outside the project, a repository of dotfiles in the home
+/// directory does not count, because its files are the user's own.
+std::optional<std::string> cloned_tree_of(std::string_view directory, const std::string& project) {
+  std::optional<std::string> top = work_tree_above(std::string(directory));
+  const char* home = std::getenv("HOME");
+  if (std::error_code missing; top && home != nullptr && !lies_within(directory, project) &&
+                               std::filesystem::equivalent(*top, home, missing))
+    top.reset();
+  return top;
+}
+
+/// In a submodule, gpl also finds the environment of the superproject.
+bool is_in_project_or_superproject(const std::string& path, const std::string& project) {
+  if (lies_within(path, project)) return true;
+  const std::optional<std::string> top = cloned_tree_of(directory_part(path), project);
+  return top && lies_within(project, *top);
+}
+
+/// Git refuses another user's repository, as in a container. It then has not checked out the files
+/// that this user owns.
+bool may_be_checked_out(const std::string& path, const std::string& top) {
+  struct stat file {};
+  struct stat repository {};
+  return ::lstat(path.c_str(), &file) != 0 || ::stat((top + ".git").c_str(), &repository) != 0 ||
+         file.st_uid != ::geteuid() || repository.st_uid == file.st_uid;
 }
 
 }  // namespace
@@ -180,27 +208,28 @@ bool UploadGate::is_foreign_declaration(const std::string& path) {
   known->second = std::ranges::any_of(route.hops, [&](const Hop& hop) {
     struct stat status {};
     return ::lstat(hop.link.c_str(), &status) != 0 || is_downloaded_link(status) ||
-           (lies_within(hop.link, project_) && !tree_that_tracks(hop.link, status).empty());
+           (is_in_project_or_superproject(hop.link, project_) &&
+            !tree_that_tracks(hop.link, status).empty());
   });
-  if (known->second || !lies_within(route.real, project_)) return known->second;
+  if (known->second || !is_in_project_or_superproject(route.real, project_)) return known->second;
   if (has_download_mark(route.real)) return known->second = true;
   const std::optional<std::string> top = work_tree_above(route.real);
   if (!top) return false;
   const TrackedFiles& tracked = tracked_in(*top);
+  if (tracked.is_unknown) return known->second = may_be_checked_out(route.real, *top);
   std::string start = "\t" + to_lower((route.real + "/").substr(top->size()));
-  known->second = tracked.is_unknown || tracked.listing.find(start) != std::string::npos;
+  known->second = tracked.listing.find(start) != std::string::npos;
   start.back() = '\0';
   return known->second = known->second || tracked.listing.find(start) != std::string::npos;
 }
 
 /// Returns the top of the work tree, or "" for an untracked link.
 std::string UploadGate::tree_that_tracks(const std::string& link, const struct stat& status) {
-  const std::optional<std::string> top = work_tree_above(std::string(directory_part(link)));
+  const std::optional<std::string> top = cloned_tree_of(directory_part(link), project_);
   if (!top) return "";
   const TrackedFiles& tracked = tracked_in(*top);
-  return tracked.is_unknown || tracked.links.contains({posix::device_of(status), status.st_ino})
-             ? *top
-             : "";
+  if (tracked.is_unknown) return may_be_checked_out(link, *top) ? *top : "";
+  return tracked.links.contains({posix::device_of(status), status.st_ino}) ? *top : "";
 }
 
 const UploadGate::TrackedFiles& UploadGate::tracked_in(const std::string& top) {

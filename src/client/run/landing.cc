@@ -118,7 +118,6 @@ std::set<std::string> Landing::move_new_directories(
 }
 
 Result<artifact::Delivered> Landing::deliver(const std::vector<artifact::Entry>& entries,
-
                                              const artifact::Sparing& sparing) const {
   for (const artifact::Entry& entry : entries)
     if (entry.type == artifact::EntryType::symlink)

@@ -32,7 +32,6 @@ class Landing {
 
   /// Syncs the entries, moves them into the target and syncs their names. Other files stay here.
   Result<artifact::Delivered> deliver(const std::vector<artifact::Entry>& entries,
-
                                       const artifact::Sparing& sparing) const;
 
   /// Keeps the directory if it holds enough data to be worth resuming from, and returns whether it

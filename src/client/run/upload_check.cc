@@ -61,9 +61,13 @@ class UploadCheck {
         for (std::size_t number = 0; const std::string_view entry : split(value, ':'))
           origins[".gpl/path/" + std::to_string(++number)] =
               named("env env_file", std::string(entry));
-    for (const DataWish& wish : request_.data)
+    for (const DataWish& wish : request_.data) {
+      // It replaces everything below its name.
+      std::erase_if(origins,
+                    [&](const auto& each) { return each.first.starts_with(wish.name + "/"); });
       origins[wish.name] =
           wish.job.empty() ? named("data image", wish.path) : Origin{temp_directory_, Trust::found};
+    }
     gate_.check_tree(entries, origins);
   }
 
@@ -83,11 +87,7 @@ class UploadCheck {
     const auto check = [&](const std::string& directory, const std::string& name) {
       if (const auto pixi = probe::read_pixi_environment(directory, name))
         for (const std::string& script : pixi->scripts)
-          // A job of a repository could have returned even an untracked manifest.
-          gate_.check_path({script, path_inside(top_, pixi->manifest) &&
-                                            artifact::is_work_tree(AT_FDCWD, top_ + "/")
-                                        ? Trust::project
-                                        : Trust::found});
+          gate_.check_path(script_origin(script, pixi->manifest));
     };
     if (needs.python && !needs.python->activation->empty())
       check(source_, std::filesystem::path(needs.python->environment.root).filename());
@@ -164,6 +164,17 @@ class UploadCheck {
     return origin;
   }
 
+  Origin script_origin(const std::filesystem::path& script,
+                       const std::filesystem::path& manifest) const {
+    Origin origin{script, Trust::found};
+    // A job of a repository could have returned even an untracked manifest.
+    if (path_inside(top_, manifest) && artifact::is_work_tree(AT_FDCWD, top_ + "/"))
+      origin.trust = Trust::project;
+    else if (!path_inside(manifest.parent_path(), script.lexically_normal()))
+      origin.declared_by.push_back(manifest);
+    return origin;
+  }
+
   /// The environment's root is a real path, so this finds what in the project could have led there.
   Origin environment_origin() const {
     const UploadConsent& consent = request_.consent;
@@ -183,7 +194,7 @@ class UploadCheck {
     }
     if (!consent.environment.empty()) origin.declared_by.push_back(source_ / consent.environment);
     const char* of_uv = std::getenv("UV_PROJECT_ENVIRONMENT");
-    for (std::filesystem::path at = source_; path_inside(top_, at); at = at.parent_path()) {
+    for (std::filesystem::path at = source_; at.has_relative_path(); at = at.parent_path()) {
       for (const char* name : {".venv", of_uv})
         if (std::error_code missing;
             name != nullptr &&
@@ -194,7 +205,6 @@ class UploadCheck {
       for (std::filesystem::directory_iterator each(at / ".pixi/envs", error); each != end(each);
            each.increment(error))
         origin.declared_by.push_back(each->path());
-      if (at == top_) break;
     }
     return origin;
   }
