@@ -466,9 +466,9 @@ These options need a cluster. See *gpl-launcher*(5).
 
 *--trust-project*
 	Allow the project's current defaults that need permission, and print them. Also allow
-	the uploads from outside the project that its Python environment or this job needs, and
-	those of the last refusal within an hour. The permission is stored. Without a command,
-	nothing is run.
+	the uploads from outside the project that this job needs, and those of the last refusal
+	within an hour. If there was no refusal, allow those of the project's Python environment.
+	The permission is stored. Without a command, nothing is run.
 
 *--dry-run*
 	Show the sizes of the files that would be staged, and the rule that excludes each

@@ -91,6 +91,17 @@ def test_every_command_passes_the_gate(laptop):
     assert b"--trust-project" in done.stderr
 
 
+def test_a_permission_after_a_refusal_covers_only_the_listed_paths(laptop):
+    make_environment(laptop, "pth")
+    track(laptop, ".")
+    needs_permission(laptop, *DRY_RUN)
+    write_files(laptop.work.parent, {"private2/key": ""})
+    (laptop.work / ".venv/share").symlink_to("../../private2")
+    track(laptop, ".")
+    assert "private2" not in succeeds(laptop, "run", "--trust-project").stderr
+    needs_permission(laptop, *DRY_RUN)
+
+
 def test_a_permission_can_come_first_and_covers_one_target(laptop):
     make_environment(laptop, "link")
     track(laptop, ".")

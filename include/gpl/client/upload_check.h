@@ -21,7 +21,7 @@ Status check_uploads(const SubmissionRequest& request, const std::vector<artifac
 /// The same for pixi's activation scripts, whose text is part of the job's requirement.
 Status check_activation_scripts(const SubmissionRequest& request, const Voice& voice);
 
-/// For --trust-project. Allows and prints the uploads of the last refusal, and those that the
+/// For --trust-project. Allows and prints the uploads of the last refusal, or else those that the
 /// request's Python environment would need on another machine. Returns true if there were any.
 Result<bool> allow_uploads(SubmissionRequest request, const Voice& voice);
 

@@ -121,8 +121,10 @@ class UploadCheck {
 
   Result<bool> allow_with_last_refusal(const Voice& voice) {
     artifact::UploadGate::Exits exits = gate_.refused();
-    for (const std::string& path : take_refusal(top_)) exits.emplace(path, "");
-    return allow(exits, voice);
+    // After a refusal, the user has agreed only to the paths that it listed.
+    artifact::UploadGate::Exits listed;
+    for (const std::string& path : take_refusal(top_)) listed.emplace(path, exits[path]);
+    return allow(listed.empty() ? exits : listed, voice);
   }
 
  private:
