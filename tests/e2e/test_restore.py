@@ -67,6 +67,7 @@ def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
         # The restored queue does not know this job.
         eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
         assert (lab2.work / "later").read_text() == "weights\n"
+        assert "discarded-job-2" in ok(lab2, "history")
 
 
 def test_a_job_that_runs_during_a_restore_keeps_its_files(gpl):

@@ -284,7 +284,9 @@ std::optional<JobHoldings> find_holdings(const SalvageSources& sources, const Cl
     held.job = *job;
   } else {
     held.job.id = id;
-    held.job.description = std::make_shared<const JobDescription>();
+    JobDescription unknown;
+    unknown.spec.name = "discarded-job-" + std::to_string(id.value);
+    held.job.description = std::make_shared<const JobDescription>(std::move(unknown));
   }
   const HandedOverItems handed_over(state, job, sources.local.identity.peer);
   for (const AttemptResults* results : sources.results.of_job(id))
