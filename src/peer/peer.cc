@@ -332,7 +332,8 @@ bool Peer::await_end(const std::string& state_folder, Duration at_most) {
   return lock(state_folder, at_most).ok();
 }
 
-Status Peer::clean_up(const std::string& state_folder) {
+Status Peer::clean_up(const std::string& state_folder,
+                      const std::function<void()>& remove_credentials) {
   Result<posix::Fd> folder = posix::open_folder(state_folder);
   if (!folder.ok()) return std::move(folder).error();
   const int at = folder.value().get();
@@ -340,6 +341,8 @@ Status Peer::clean_up(const std::string& state_folder) {
   if (Status removed = posix::remove_tree_at(at, "left"); !removed.ok()) return removed;
   if ((::renameat(at, "peer", at, "left") != 0 && errno != ENOENT) || !posix::sync_file(at))
     return posix::io_error("cannot move " + state_folder + "/peer away");
+  // `gpl leave` returns when the data is gone, and the next command must not find the old key.
+  if (remove_credentials) remove_credentials();
   if (Status removed = remove_cluster_data(state_folder); !removed.ok()) return removed;
   // A local run may be using its cache. What stays is evicted by a later run or worker.
   (void)attempt::trim_caches(state_folder, attempt::CacheLimits::keep_nothing());

@@ -171,15 +171,18 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   peer.reset();
   if (failure) return failed(*failure);
   if (!left) return restarts ? std::nullopt : std::optional(0);
-  if (const Status cleaned = peer::Peer::clean_up(service.options.state_folder); !cleaned.ok()) {
+  const auto remove_credentials = [&] {
+    if (const Status removed = remove_membership(service.folders.state, !key_is_of_no_use);
+        !removed.ok())
+      cli::complain(removed.error().message);
+    // With it every command would look for a cluster that is no more.
+    if (key_is_of_no_use) std::remove(config::key_file_path(service.folders.configuration).c_str());
+  };
+  if (const Status cleaned = peer::Peer::clean_up(service.options.state_folder, remove_credentials);
+      !cleaned.ok()) {
     cli::complain(cleaned.error().message);
     return exit_no_service;
   }
-  if (const Status removed = remove_membership(service.folders.state, !key_is_of_no_use);
-      !removed.ok())
-    cli::complain(removed.error().message);
-  // With it every command would look for a cluster that is no more.
-  if (key_is_of_no_use) std::remove(config::key_file_path(service.folders.configuration).c_str());
   return 0;
 }
 

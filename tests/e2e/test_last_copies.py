@@ -96,6 +96,31 @@ def test_the_last_machine_keeps_what_nobody_has_fetched(cluster):
     assert "d/model" in ok(node, "ls", "L1")
 
 
+def test_the_key_is_gone_when_the_last_machine_has_left(cluster):
+    [node] = cluster.nodes
+    finish(node, "echo m > model")
+    [key] = node.place.base.rglob("cluster.key")
+    ok(node, "leave")
+    assert not key.exists()
+    node.process.wait(30)
+
+
+def test_the_old_number_of_a_job_leads_to_its_local_run(cluster):
+    [node] = cluster.nodes
+    for command in ("true", "echo a > a", "echo b > b"):
+        finish(node, command)
+    leave(node)
+    assert b"job 2 are in local run L1" in node("get", "2").stderr
+    assert "job 3 are in local run L2" in refused(node, "get", "3", code=1)
+
+
+def test_a_leader_without_a_successor_reports_that_it_has_not_left(cluster):
+    [home] = cluster.nodes
+    add_worker(cluster).lose()
+    done = home("leave", text=True, timeout=60)
+    assert done.returncode == 1 and "has not left" in done.stderr and "gpl peers forget" in done.stderr
+
+
 def test_force_keeps_nothing(cluster):
     [node] = cluster.nodes
     finish(node, "echo m > model")

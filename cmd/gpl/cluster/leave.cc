@@ -140,7 +140,7 @@ int leave(Call& call) {
   std::vector<std::string> paths;
   if (socket.ok() && is_there(socket.value())) {
     paths = {socket.value()};
-    for (const char* name : {"/peer", "/attempts", "/store", "/secrets"})
+    for (const char* name : {"/peer", "/attempts", "/store", "/secrets", "/left"})
       paths.push_back(state + name);
   }
   const std::string worker_state = worker_state_directory(folders.value());

@@ -130,6 +130,21 @@ std::optional<client::SalvagedRun> find_salvaged_last(const Result<JobsAndRuns>&
   return found;
 }
 
+/// Without a cluster, a number means a local run, but the user may mean a job from before the
+/// leave.
+void report_salvaged_numbers(const std::vector<std::string>& words, bool has_chosen,
+                             const client::Voice& voice) {
+  const Result<config::Folders> folders = own_folders();
+  if (!folders.ok()) return;
+  for (const client::SalvagedRun& run : client::list_salvaged_runs(folders.value().state))
+    if (std::ranges::count(words, std::to_string(run.job.value)) > 0 &&
+        (!has_chosen || run.run != run.job))
+      voice.complain(
+          "the results of the former cluster's " + name_of_job(run.job) + " are in local run " +
+          client::local_name(run.run) +
+          (has_chosen ? ". The number alone now means " + client::local_name(run.job) : ""));
+}
+
 }  // namespace
 
 bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
@@ -137,6 +152,7 @@ bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).
 Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
                                          client::JobScope scope) {
   Result<JobsAndRuns> chosen = choose_as_typed(call, words, scope);
+  if (!call.session) report_salvaged_numbers(words, chosen.ok(), call.voice);
   // A command that needs a unique name deletes, so it gets no substitute.
   if (words.size() != 1 || words.front() != "last" || scope.needs_unique_name ||
       call.options.has("peers"))

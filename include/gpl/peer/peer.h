@@ -82,7 +82,8 @@ class Peer {
   /// Waits until no peer of that folder lives, in any process; whether that came.
   static bool await_end(const std::string& state_folder, Duration at_most);
   /// Removes what makes the state folder a peer's. Requires that no Peer of it lives.
-  static Status clean_up(const std::string& state_folder);
+  static Status clean_up(const std::string& state_folder,
+                         const std::function<void()>& remove_credentials = {});
 
  private:
   struct State;

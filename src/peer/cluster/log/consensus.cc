@@ -410,8 +410,12 @@ void Consensus::go_on_giving_up(Moment now) {
   if (now >= giving_up_->until)
     return given_up(
         Error{Code::busy,
-              "the other peers did not take over this peer's role in time. Its votes remain valid, "
-              "and the cluster will treat it as unreachable for a while"});
+              "the other peers did not take over this peer's role in time. " +
+                  std::string(giving_up_->leave
+                                  ? "This machine has not left. Start the other machines, or "
+                                    "remove lost ones with 'gpl peers forget NAME', and try again"
+                                  : "Its votes remain valid, and the cluster will treat it as "
+                                    "unreachable for a while")});
   const PeerId leader = peer_of(replica_->node().leader());
   if (leader == PeerId{} || is_elected() || !reach_.is_up(leader)) return;
   if (leader == giving_up_->asked && now < giving_up_->ask_at) return;
