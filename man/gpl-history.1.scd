@@ -35,7 +35,8 @@ Output files that were never downloaded are safe for *--keep* or a week, whichev
 even on a full disk. *gpl-forget*(1) deletes them earlier.
 
 A job with a checkpoint, or with a spawned value that nobody has read, is kept for *--keep*
-whatever *--keep-jobs* says. This applies to the newest 200,000 such jobs.
+whatever *--keep-jobs* says. This applies to the newest 200,000 such jobs. Lowering
+*--keep-jobs* deletes those that exceed the new limit at that moment.
 
 Ages count a machine's uptime, and are checked once an hour. Every peer holds a summary of
 each job in memory.

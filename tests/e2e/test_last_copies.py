@@ -235,7 +235,7 @@ def test_only_administrators_can_read_what_the_system_worker_keeps(gpl, tmp_path
 
 def test_the_history_drops_calls_first_and_irreplaceable_items_last(small_cluster):
     [home] = small_cluster.nodes
-    ok(home, "history", "--keep-jobs", "1000")
+    ok(home, "history", "--keep-jobs", "1001")
     lost = lose_after_checkpoint(home, add_worker(small_cluster), "echo weights > model")
     script(with_package(home.place), DO, """
         do.spawn("'unread'").wait()
@@ -256,3 +256,5 @@ def test_the_history_drops_calls_first_and_irreplaceable_items_last(small_cluste
     assert "no job" in refused(home, "status", read)
     assert downloaded(home, lost) == {"ck/model": "weights"}
     script(home.place, "", f"\nassert gpulayer.job({unread}).result() == 'unread'")
+    ok(home, "history", "--keep-jobs", "1000")
+    eventually(lambda: home("status", str(lost)).returncode == 1, 30)

@@ -26,6 +26,14 @@ bool has_irreplaceable_item(const ClusterState& state, const JobRecord& job, Dur
 
 }  // namespace
 
+void HistoryScan::restart() {
+  last_seen_ = {};
+  last_cut_off_ = 0;
+  calls_.clear();
+  others_.clear();
+  spared_.clear();
+}
+
 HistoryScan::Step HistoryScan::next(const ClusterState& state, const JobAges& ages,
                                     const std::function<bool(JobId)>& is_value_fetched) {
   constexpr std::size_t max_work = command::Prune::most_jobs;
@@ -33,17 +41,24 @@ HistoryScan::Step HistoryScan::next(const ClusterState& state, const JobAges& ag
   const HistoryLimits& limits = state.history_limits();
   // End numbers are reused once the newest job has been pruned.
   if (ends.empty() || *ends.rbegin() < last_seen_) *this = {};
+  if (limits.jobs < limit_ && ends.rbegin()->first > limits.jobs) {
+    restart();
+    last_cut_off_ = ends.rbegin()->first - limits.jobs;
+  }
+  limit_ = limits.jobs;
+  Step step;
   auto unseen = ends.upper_bound(last_seen_);
   for (std::size_t seen = 0; seen < max_work && unseen != ends.end(); ++seen) {
     last_seen_ = *unseen++;
-    if (is_attached_call(*state.find_job(last_seen_.second)))
+    if (last_seen_.first <= last_cut_off_)
+      step.jobs.push_back(last_seen_.second);
+    else if (is_attached_call(*state.find_job(last_seen_.second)))
       calls_.push_back(last_seen_);
     else
       others_.push_back(last_seen_.second);
   }
 
-  Step step;
-  std::size_t work = 0;
+  std::size_t work = step.jobs.size();
   for (; work < max_work && !calls_.empty(); ++work, calls_.pop_front()) {
     const auto [number, id] = calls_.front();
     if (ends.rbegin()->first - number < limits.jobs && !ages.is_old(id, limits.age)) break;

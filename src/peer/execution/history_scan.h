@@ -13,7 +13,7 @@ namespace gpl::peer {
 /// job once, and continues with the jobs that end later.
 ///
 /// An attached call exceeds the limit on jobs once that many jobs have ended after it. For any
-/// other job, later attached calls do not count.
+/// other job, later attached calls do not count. Lowering the limit spares nothing beyond it.
 class HistoryScan {
  public:
   struct Step {
@@ -25,11 +25,15 @@ class HistoryScan {
   /// The caller must check for output files, whose use only their holders know.
   Step next(const ClusterState& state, const JobAges& ages,
             const std::function<bool(JobId)>& is_value_fetched);
+  /// Starts a new pass, which still notices that the limit was lowered.
+  void restart();
 
  private:
   using End = ClusterState::Ends::value_type;
 
   End last_seen_;
+  std::uint64_t limit_ = 0;
+  std::uint64_t last_cut_off_ = 0;  ///< the newest end that a lowered limit has excluded
   // Oldest first.
   std::deque<End> calls_;
   std::deque<JobId> others_;

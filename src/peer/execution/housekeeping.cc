@@ -88,7 +88,7 @@ void Housekeeping::each_hour() {
       [this](std::pair<JobAges, Status> looked) {
         if (!looked.second.ok()) deps_.local.note(looked.second.error().message);
         ages_ = std::move(looked.first);
-        scan_ = {};
+        scan_.restart();
       },
       Pool::Length::lengthy);
 }
@@ -97,7 +97,9 @@ void Housekeeping::each_hour() {
 /// that is skipped is checked again in the next hour.
 void Housekeeping::prune() {
   const ClusterState* state = deps_.replicated.known_state();
-  if (state == nullptr || !deps_.replicated.consensus().leads() || pruning_) return;
+  const bool leads = state != nullptr && deps_.replicated.consensus().leads();
+  if (!leads) scan_ = {};
+  if (!leads || pruning_) return;
   HistoryScan::Step step =
       scan_.next(*state, ages_, [this](JobId job) { return deps_.results.is_value_fetched(job); });
   std::erase_if(step.jobs, [&](JobId job) {
