@@ -55,6 +55,8 @@ def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
         back_up(lab1)
         together(lab1, lab2.work_on())
         train("later")
+        copied = ok(lab2, "submit", "--on", "lab1", "--out", "copied", "--", "sh", "-c", "echo weights >copied")
+        eventually(lambda: lab1.told("status", copied)["jobs"][0]["file_copies"] == 2)
         lab2.stop()
         stop(lab1)
 
@@ -64,9 +66,9 @@ def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
         ok(lab1, "get", earlier)
         assert (lab1.work / "earlier").read_text() == "weights\n"
         assert int(train("new")) > 1_000_000
-        # The restored queue does not know this job.
-        eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
-        assert (lab2.work / "later").read_text() == "weights\n"
+        # The restored queue does not know these jobs.
+        eventually(lambda: lab2("get", "L1", "L2").returncode == 0, what="that the files become a local run")
+        assert (lab2.work / "later").read_text() == (lab2.work / "copied").read_text() == "weights\n"
         assert "discarded-job-2" in ok(lab2, "history")
 
 

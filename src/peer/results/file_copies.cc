@@ -150,7 +150,9 @@ void FileCopies::remove_copies(JobId job) {
   std::vector<Fence> copies;
   // The leader may not have heard of these files. Those that stay are evicted when they expire.
   for (const AttemptResults* results : deps_.copy.results.of_job(job)) {
-    const bool has_worker = state != nullptr && state->find_peer(results->worker) != nullptr;
+    // A recovery may have followed the worker's loss, or its return to a backup.
+    const bool has_worker = state != nullptr && state->find_peer(results->worker) != nullptr &&
+                            results->attempt.epoch == state->epoch();
     if (results->is_received() &&
         !is_irreplaceable({.has_other_copy = has_worker, .is_fetched = is_all_fetched(*results)}))
       copies.push_back(results->attempt);
