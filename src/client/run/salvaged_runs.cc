@@ -1,6 +1,7 @@
 #include "gpl/client/salvaged_runs.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstdint>
@@ -30,11 +31,15 @@ Status link_salvaged_files(const attempt::SalvagedJob& job, const attempt::Attem
   for (const auto& [path, file] : job.files) {
     if (file.content) manifest[path] = {file.entry.type, file.entry.size_bytes, *file.content};
     const Result<posix::Fd> source = posix::open_folder(file.directory);
-    if (!source.ok() && source.error().code == Code::not_found) continue;
+    if (!source.ok() && source.error().code == Code::not_found && file.content) continue;
     if (!source.ok()) return source.error();
     Status linked =
         artifact::link_or_copy(source.value().get(), file.entry.path, work.value().get(), path);
     if (!linked.ok()) return linked;
+    // The manifest reports a missing file only if it has a hash. The others may just have moved.
+    if (struct stat status{}; !file.content && ::fstatat(work.value().get(), path.c_str(), &status,
+                                                         AT_SYMLINK_NOFOLLOW) != 0)
+      return posix::io_error("cannot keep " + path);
   }
   return write_run_manifest(run, manifest);
 }
