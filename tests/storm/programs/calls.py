@@ -11,7 +11,7 @@ def main(action, argument):
         for number, future in enumerate(futures):
             assert future.result() == number
     elif action == "spawn":
-        print(gpulayer.function(name=argument)(str).spawn(argument).job)
+        print(gpulayer.function(name=argument)(str).spawn(argument).id)
     else:
         print(gpulayer.job(int(argument) if argument.isdecimal() else argument).result(trust=True))
 
