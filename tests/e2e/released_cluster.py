@@ -23,7 +23,9 @@ while True:
 """
 # Read now, because the recording hides the home directory, in which the checkout may be.
 FAKE_SLURM = pathlib.Path(__file__).with_name("fake_slurm.py").read_text()
-COPIED, COPIED_ARRAY, WEB, IDLE, OVER_QUOTA, POOLED = range(1, 7)
+COPIED, COPIED_ARRAY, WEB, IDLE, OVER_QUOTA, POOLED, GRID, CHECKPOINTED, BATCH, SPAWNED = range(1, 11)
+RESUMING = "cat saved/step && exec echo $COLOUR; mkdir -p saved; echo 1 >saved/step; exit 3"
+SCRIPT = "#!/bin/sh\n#SBATCH --signal=USR1@30 --time=10 --exclude=lab1 --requeue\necho batch $SLURM_JOB_ID\n"
 
 
 @contextlib.contextmanager
@@ -39,6 +41,25 @@ def lab(gpl):
             (login.bin / name).write_text(FAKE_SLURM)
             (login.bin / name).chmod(0o755)
         yield everyone
+
+
+def python(machine, code):
+    done = machine.command("/usr/bin/python3", "-Bc", f"import gpulayer; print({code})",
+                           env={"PYTHONPATH": ok(machine, "python", "--path")})
+    assert done.returncode == 0, done.stderr.decode()
+    return done.stdout.decode().strip()
+
+
+def populate_level_4(admin, ana):
+    """The cluster has a pool, so the log holds variables and Python arguments in encrypted form."""
+    ok(admin, "history", "--keep", "400d", "--keep-jobs", "5000")
+    ok(ana, "submit", "--grid", "lr=1,2", "--out", "loss", "--", "sh", "-c", "echo $0 >loss", "{lr}")
+    ok(ana, "submit", "--checkpoint", "saved", "--grace", "20s", "--signal", "USR1", "--exclude", "lab1", "--env",
+       "COLOUR=green", "--", "sh", "-c", RESUMING)
+    (ana.work / "batch.sh").write_text(SCRIPT)
+    ok(ana, "submit", "--after", OVER_QUOTA, "batch.sh")
+    assert python(ana, "gpulayer.function(abs).spawn(-7).id") == str(SPAWNED)
+    assert ana("wait", GRID, CHECKPOINTED, SPAWNED).returncode == 3
 
 
 def populate(everyone, with_snapshot):
@@ -73,6 +94,8 @@ def populate(everyone, with_snapshot):
     ok(ana, "submit", "--allow-pending", "--on", "lab2", "--memory", "2GiB", "--data", f"{COPIED}:model", "--",
        "wc", "-l", "model")
     assert int(ok(lab1, "submit", "--allow-pending", "--label", "pool=slurm", "--", "echo", "pooled")) == POOLED
+    if lab1.told("status")["feature_level"] >= 4:
+        populate_level_4(lab1, ana)
     for peer in (lab1, lab2, lab3) if with_snapshot else ():
         fill_log_until_snapshot(lab3, state_directory(peer) / "peer" / "log")
     for peer in (lab1, lab2, lab3):
@@ -164,3 +187,17 @@ def check(everyone):
     check_services(lab1, ana)
     check_quotas(lab1, ana)
     check_pool(lab1)
+
+
+def check_level_4(everyone):
+    """Continues after `check`."""
+    admin, _, _, ana, _ = everyone
+    limits = admin.told("history", "--limits")
+    assert (limits["keep_ms"], limits["keep_jobs"]) == (400 * 86400 * 1000, 5000)
+    ok(ana, "get", GRID)
+    assert [(ana.work / name / "loss").read_text() for name in ("0_lr=1", "1_lr=2")] == ["1\n", "2\n"]
+    resumed = ok(ana, "rerun", "--resume", "--as-it-was", CHECKPOINTED)
+    ok(ana, "wait", resumed, BATCH)
+    assert ok(ana, "logs", resumed) == "1\ngreen"
+    assert ok(ana, "logs", BATCH) == f"batch {BATCH}"
+    assert python(ana, f"gpulayer.job({SPAWNED}).result()") == "7"

@@ -14,12 +14,12 @@ CLUSTERS = [name for name in ARCHIVES if "-cluster" in name]
 
 def test_every_recorded_release_has_its_state_directories():
     releases = {path.stem for path in RELEASES.glob("*.txt")} - {"unreleased"}
-    assert releases >= {"78f5371", "21ac9a7", "cdfc4db0"}
+    assert releases >= {"78f5371", "21ac9a7", "cdfc4db0", "3b350c39"}
     names = releases | {f"{release}-cluster" for release in releases - {"78f5371", "21ac9a7"}}
     assert set(ARCHIVES) == names | {f"{name}-snapshot" for name in names}
 
 
-@pytest.mark.parametrize("level, digest", [(1, "7e5abc47a5ec4f8d"), (3, "b0fbe99925a99b3e")])
+@pytest.mark.parametrize("level, digest", [(1, "7e5abc47a5ec4f8d"), (3, "b0fbe99925a99b3e"), (4, "18bf3b7be51e7675")])
 def test_the_recorded_types_of_a_released_level_never_change(level, digest):
     """tests/wire/released_types_test.cc compares the types with these files."""
     assert hashlib.sha256((CASES / "wire" / f"level-{level}.txt").read_bytes()).hexdigest().startswith(digest)
@@ -43,6 +43,8 @@ def test_a_released_cluster_opens_whole(gpl, archive):
     with released_cluster.lab(gpl) as everyone:
         released_cluster.unpack(everyone, archive)
         released_cluster.check(everyone)
+        if not archive.startswith("cdfc4db0"):
+            released_cluster.check_level_4(everyone)
 
 
 @pytest.mark.keeps_files

@@ -13,7 +13,7 @@ from machines import machines
 from members import admit, refused
 
 Release = collections.namedtuple("Release", "commit version level")
-RELEASES = [Release("21ac9a7", "0.1.0", 1), Release("cdfc4db0", "0.2.0", 3)]
+RELEASES = [Release("21ac9a7", "0.1.0", 1), Release("cdfc4db0", "0.2.0", 3), Release("3b350c39", "0.3.0", 4)]
 every_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.commit)
 TASKS = 400
 
