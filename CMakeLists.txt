@@ -40,7 +40,7 @@ gpl_layer(client DEPENDS views config python probe attempt transfer artifact net
 gpl_layer(cli DEPENDS client migrate config wire posix core)
 gpl_layer(jobspec DEPENDS cli client views gang attempt slurm config probe artifact wire posix core)
 gpl_layer(slurm_commands DEPENDS jobspec cli client gang slurm config probe wire posix core)
-gpl_layer(bridge DEPENDS jobspec cli client peer views config probe posix core)
+gpl_layer(bridge DEPENDS jobspec cli client peer views attempt config probe posix core)
 gpl_layer(dev DEPENDS jobspec cli client attempt python config probe artifact wire posix core)
 gpl_layer(startup DEPENDS jobspec cli client views migrate peer attempt helper engine config probe net auth wire posix core)
 gpl_layer(doctor DEPENDS cli client peer views attempt config probe posix core)

@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "gpl/client/upload_consent.h"
 #include "gpl/core/text.h"
 #include "jobspec/project_settings.h"
 
