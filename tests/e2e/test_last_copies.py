@@ -112,6 +112,7 @@ def test_the_old_number_of_a_job_leads_to_its_local_run(cluster):
     leave(node)
     assert b"job 2 are in local run L1" in node("get", "2").stderr
     assert "job 3 are in local run L2" in refused(node, "get", "3", code=1)
+    assert b"has no tasks" in cluster.nodes[0]("ls", "L1.1").stderr
 
 
 def test_a_leader_without_a_successor_reports_that_it_has_not_left(cluster):

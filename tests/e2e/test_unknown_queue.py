@@ -19,7 +19,7 @@ def test_a_peer_that_restarts_without_a_leader_lists_nothing_until_it_has_one(gp
         assert "unknown" in overview and "No jobs" not in overview and "gpl peers recover" in overview
         cancel = other.start("cancel", "all")
         for command in ("status -q", "status --json", "status --all --json", f"status {job}", "peers", "usage",
-                        "pool list", "get last"):
+                        "pool list", "members", "get last"):
             assert "reached no leader" in refused(other, *command.split())
         assert "reached no leader" in refused(other, "wait", job, code=125)
         metrics = ok(other, "metrics")

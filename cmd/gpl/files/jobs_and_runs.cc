@@ -58,6 +58,9 @@ Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folde
                                        ? select_runs_by_name(runs, word, needs_unique_name, notes)
                                        : selector_of_any(word);
     if (!selector.ok()) return selector.error();
+    if (!client::is_job_name(word) || names_runs(word))
+      if (word.find('.') != std::string::npos)
+        notes.say("warning: a local run has no tasks, so " + word + " means all of its files");
     selectors.push_back(std::move(selector).value());
   }
   if (runs.empty()) return Error{Code::not_found, "no local run has output files"};

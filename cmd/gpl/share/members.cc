@@ -4,6 +4,7 @@
 
 #include "commands.h"
 #include "gpl/auth/join_ticket.h"
+#include "gpl/client/current_queue.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/text.h"
@@ -87,6 +88,9 @@ int print_members(Call& call) {
   const wire::Members& members = result.value();
   const std::optional<Instant>& retired = members.roster.key_retired_at;
   const std::vector<MemberRow> rows = member_rows(members, call.options.has("all"));
+  if (rows.empty())
+    if (const auto cluster = client::complete_cluster_status(*call.session); !cluster.ok())
+      return complain_of_answer(cluster.error(), *call.session);
   if (call.options.has("json"))
     return print(to_text({{"schema", 1},
                           {"you", or_null(members.you)},
