@@ -190,6 +190,8 @@ def test_typed_paths_need_no_permission_until_a_rerun_meets_a_new_tracked_link(l
     done = succeeds(laptop, *command)
     assert done.stdout == 3 * "MARKER" and "a link that git tracks uploads" in done.stderr
     succeeds(laptop, "rerun", "last")
+    # File times come from a coarse clock, which must pass the time of the submission first.
+    laptop.command("sleep", "0.05", check=True)
     (laptop.work / "d/pulled").symlink_to(laptop.private)
     track(laptop, ".")
     needs_permission(laptop, "rerun", "last", code=1)
