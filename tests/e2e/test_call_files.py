@@ -1,5 +1,6 @@
 """A Python call's files are visible while it runs, and outlive its keeper and its machine's power."""
 import contextlib
+import fcntl
 import os
 import signal
 import sys
@@ -77,9 +78,17 @@ def test_a_synced_file_survives_a_power_cut_that_takes_the_launch_spec(gpl, tmp_
             disk.cut(KEEP_JOURNAL)
             node.lose()
         disk.restore()
+        attempt = max(node.state().glob("attempts/[0-9]*"))
         if order == "missing":
-            max(node.state().glob("attempts/[0-9]*/order")).unlink()
-        node.boot()
+            (attempt / "order").unlink()
+        # The lock delays the keeper's report of the loss until the worker runs jobs again.
+        lock = os.open(attempt, os.O_RDONLY)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            node.boot()
+            ok(node, "run", "--cpus", "0", "--", "true")
+        finally:
+            os.close(lock)
         node("wait", job)
         node.restart(wait=True)
         assert b"may be incomplete" in node("get", job).stderr

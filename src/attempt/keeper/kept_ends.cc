@@ -4,6 +4,7 @@
 #include "attempt/keeper/recovered_files.h"
 #include "attempt/keeper/surviving_processes.h"
 #include "gpl/attempt/lent_work.h"
+#include "gpl/attempt/loss_reason.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/machine_info.h"
@@ -372,8 +373,7 @@ void KeptEnds::tell_ended(const Fence& fence) {
 void KeptEnds::step_inherited() {
   const Moment now{posix::boot_clock().since_epoch_ms};
   const bool patient = now - began_at_ < inherited_patience;
-  const char* why =
-      keeper_.beginning.restarted ? "its machine was restarted" : "its keeper was killed";
+  const char* why = keeper_.beginning.restarted ? lost_in_reboot : "its keeper was killed";
   for (const auto& [fence, inherited] : inherited_) {
     if (is_pending(fence)) continue;
     if (inherited.folder.try_lock()) {

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/loss_reason.h"
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/session_edits.h"
 #include "peer/base/job_news.h"
@@ -177,10 +178,14 @@ std::string EndedAttempts::doubt_about(const LocalAttempt& attempt) const {
   if (attempt.outcome_taken && known != nullptr && !known->has_manifest)
     return "the output files cannot be verified, because their manifest on " + name +
            " is missing or damaged";
-  // The state has the earlier incarnation until all of its attempts have been reported.
+  // The state has the earlier incarnation until the attempts that ended in it have been reported.
+  // The new keeper may report a lost attempt later than that.
   const PeerRecord* self = deps_.replicated.known_state()->find_peer(deps_.local.identity.peer);
-  if (attempt.outcome_taken || self == nullptr || !deps_.keeper.hello() ||
-      self->life == life_of(deps_.keeper.hello()->instance))
+  const bool ended_before_reboot = !attempt.outcome_taken && self != nullptr &&
+                                   deps_.keeper.hello() &&
+                                   self->life != life_of(deps_.keeper.hello()->instance);
+  const auto* lost = std::get_if<Lost>(&*attempt.outcome);
+  if (!ended_before_reboot && (lost == nullptr || !lost->why.starts_with(attempt::lost_in_reboot)))
     return "";
   const auto folder = attempt::AttemptFolder::open(
       attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), attempt.fence));
