@@ -49,9 +49,10 @@ version is saved beside it as _NAME.gpl-JOB_, and the exit code is 1. A file tha
 downloaded earlier, even while the job was running, counts as unchanged. Each file is
 replaced atomically, unless *--in-place* extends it.
 
-A file from a running job is never replaced by an older version, such as that of a checkpoint
-after the machine was lost. *gpl get* reports that it kept the file. *--force* without
-*--follow* replaces it.
+After the loss of a machine, the cluster may have only an older version of a file that was
+downloaded from the running job, such as that of a checkpoint. *--follow* and *--in-place* then
+keep the local file. Otherwise it is renamed to _FILE_*.gpl-*_JOB_*-newer*, and the older
+version is downloaded. *--force* without *--follow* replaces it.
 
 If an array or a grid replaces files that were downloaded from another one, *gpl* prints the
 command that downloads them again. A file that the cluster no longer has is kept as

@@ -12,7 +12,7 @@ def cluster(run, gpl):
         yield made
 
 
-def test_an_older_checkpoint_replaces_nothing(cluster):
+def test_an_older_checkpoint_destroys_nothing(cluster):
     home, worker = cluster.nodes
     job = Job(home, "--on-loss", "fail", "--checkpoint", "ck", "--checkpoint-every", "6s")
     # Both versions are from the same second.
@@ -24,8 +24,11 @@ def test_an_older_checkpoint_replaces_nothing(cluster):
         worker.lose()
         eventually(lambda: home("peers", "forget", "lab2").returncode == 0)
         finish(process)
-    ok(home, "get", job.id)
     assert (job.work / "ck/model").read_text() == "9\n"
+    aside = f"ck/model.gpl-{job.id}-newer"
+    (job.work / aside).write_text("taken\n")
+    assert f"{aside}2".encode() in home("get", job.id, check=True).stderr
+    assert [(job.work / name).read_text() for name in ("ck/model", aside, aside + "2")] == ["1\n", "taken\n", "9\n"]
 
 
 def test_a_resumed_attempt_neither_restores_nor_deletes_local_files(cluster):

@@ -7,10 +7,12 @@
 
 #include <bit>
 #include <cerrno>
+#include <cstdio>
 #include <filesystem>
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/write_gate.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/bytes.h"
 #include "gpl/core/text.h"
@@ -95,6 +97,19 @@ bool DownloadRecord::has_newer(JobId job, const WantedFile& file,
   const std::pair version(listed.mtime_ns, listed.size_bytes);
   const std::pair own(origin->job_mtime_ns, origin->size_bytes);
   return listed.attempt < origin->attempt ? version != own : is_saved && version < own;
+}
+
+std::optional<std::string> DownloadRecord::move_aside(const std::string& path,
+                                                      const artifact::Sparing& sparing) const {
+  const std::string root = target_ + "/";
+  const std::string first_choice = path + sparing.suffix + "-newer";
+  std::string aside = first_choice;
+  for (int number = 2; posix::exists_at(AT_FDCWD, root + aside).value_or(false); ++number)
+    aside = first_choice + std::to_string(number);
+  if (!artifact::WriteGate(target_, sparing.gate).allows(path) ||
+      ::rename((root + path).c_str(), (root + aside).c_str()) != 0)
+    return std::nullopt;
+  return aside;
 }
 
 Status DownloadRecord::add(JobId job, const std::vector<WantedFile>& files) {

@@ -225,18 +225,30 @@ void JobFiles::allow_replacing_damaged(const std::string& target,
   std::ranges::sort(sparing.replaceable);
 }
 
-/// Removes and returns the files whose local copies are newer.
+/// Removes and returns the files whose newer local copies stay in place. A plain download moves
+/// such copies aside instead, because one may be half written, while a checkpoint is consistent.
 std::vector<artifact::Entry> JobFiles::take_outdated(Selection& selection,
                                                      const DownloadRecord& record,
                                                      const artifact::Sparing& sparing) {
   std::vector<artifact::Entry> outdated;
+  std::vector<std::string> moved;
   std::erase_if(selection.files, [&](const WantedFile& file) {
     if (is_source_ || !record.has_newer(job_, file, sparing)) return false;
+    if (const auto aside = sparing.extends ? std::nullopt : record.move_aside(file.path, sparing)) {
+      moved.push_back(*aside);
+      return false;
+    }
     outdated.push_back(entry_of(*file.listed, file.path));
     if (const auto origin = record.origin_of(file.path))
       outdated.back().size_bytes = origin->size_bytes;
     return true;
   });
+  if (!moved.empty())
+    warnings_.push_back("the cluster has only an older version of " +
+                        counted(moved.size(), "file") +
+                        (moved.size() == 1 ? ". The newer local copy is now "
+                                           : ". The newer local copies now have names like ") +
+                        printable(moved.front()));
   if (!outdated.empty())
     notices_[newer_cause] =
         "kept the newer local copy of " + printable(outdated.front().path) +
