@@ -51,12 +51,10 @@ Result<artifact::Selection> select_project(const JobDescription& job) {
 }
 
 /// A path of --stage may have become a link since the session's files were selected.
-Status check_synced_files(const JobSpec& spec, const artifact::Selection& selection,
-                          Instant selected_at) {
+Status check_synced_files(const JobSpec& spec, const artifact::Selection& selection) {
   client::SubmissionRequest request;
   request.source = spec.folder;
   request.job.spec.stage = spec.stage;
-  request.consent.earlier_job_at = selected_at;
   for (const std::string& path : spec.stage)
     request.consent.paths[std::filesystem::path(spec.folder) / path] =
         client::UploadConsent::Namer::earlier_job;
@@ -104,7 +102,7 @@ class ProjectWatch {
 };
 
 /// Returns success when the connection ends.
-Status sync_over(int socket, SyncSender& sender, const JobDescription& job, Instant selected_at,
+Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
                  const client::Voice& voice) {
   ProjectWatch watch;
   std::string problem;
@@ -113,9 +111,8 @@ Status sync_over(int socket, SyncSender& sender, const JobDescription& job, Inst
   for (pollfd link{socket, POLLIN, 0}; ::poll(&link, 1, change_poll_ms) <= 0;) {
     if (!watch.is_due()) continue;
     const Result<artifact::Selection> selection = watch.scan(job);
-    if (const Status usable = selection.ok()
-                                  ? check_synced_files(job.spec, selection.value(), selected_at)
-                                  : Status(selection.error());
+    if (const Status usable = selection.ok() ? check_synced_files(job.spec, selection.value())
+                                             : Status(selection.error());
         !usable.ok()) {
       const std::string message = "syncing is paused: " + usable.error().message;
       // --trust-project allows the paths of the latest refusal, so each new one is shown.
@@ -179,9 +176,7 @@ Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry
       voice.say("syncing your edits to " + entry.host() +
                 ". Ctrl-C stops that, and leaves the session running");
       reported.clear();
-      if (Status synced = sync_over(socket.get(), sender, job, record.selected_at(), voice);
-          !synced.ok())
-        return synced;
+      if (Status synced = sync_over(socket.get(), sender, job, voice); !synced.ok()) return synced;
     }
     std::string output = posix::read_stream_file(errors.value());
     if (output.starts_with("gpl: ")) output.erase(0, output.find(' '));

@@ -189,9 +189,10 @@ def test_typed_paths_need_no_permission_until_a_rerun_meets_a_new_tracked_link(l
     (laptop.private / "more").touch()
     done = succeeds(laptop, *command)
     assert done.stdout == 3 * "MARKER" and "a link that git tracks uploads" in done.stderr
-    succeeds(laptop, "rerun", "last")
-    # File times come from a coarse clock, which must pass the time of the submission first.
-    laptop.command("sleep", "0.05", check=True)
+    # A checkout creates the same link again.
+    (laptop.work / "d/link").unlink()
+    (laptop.work / "d/link").symlink_to(laptop.private)
+    assert "Only the link" not in succeeds(laptop, "rerun", "last").stderr
     (laptop.work / "d/pulled").symlink_to(laptop.private)
     track(laptop, ".")
     needs_permission(laptop, "rerun", "last", code=1)

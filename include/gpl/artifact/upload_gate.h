@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -26,8 +27,8 @@ struct UploadOrigin {
   /// The files and directories from which gpl learned `path`. If one of them is tracked in the
   /// project, came from a job or lies behind a foreign link, `trust` counts as `project`.
   std::vector<std::string> declared_by = {};
-  /// The user accepted the tracked links that are older than this, in nanoseconds since 1970.
-  std::int64_t accepted_at_ns = 0;
+  /// Whether the user has accepted this tracked link with this target before. May be empty.
+  std::function<bool(const std::string& link, const std::string& target)> is_accepted = {};
 };
 
 /// Finds the uploads from outside a project that the user did not choose. It resolves every path
@@ -52,6 +53,8 @@ class UploadGate {
   const Exits& refused() const { return refused_; }
   /// The paths that a tracked link below a typed path adds.
   const Exits& notable() const { return notable_; }
+  /// The links, each with its target, that the user has accepted by typing a path.
+  const std::set<std::pair<std::string, std::string>>& accepted() const { return accepted_; }
 
  private:
   struct Hop {
@@ -86,6 +89,7 @@ class UploadGate {
   std::map<std::string, bool> declarations_;
   Exits refused_;
   Exits notable_;
+  std::set<std::pair<std::string, std::string>> accepted_;
 };
 
 /// Marks a downloaded file if it can add directories to a Python environment, as a .pth file can.

@@ -5,13 +5,19 @@
 
 #include "gpl/client/voice.h"
 
-/// What the client remembers about a project in its state directory. If that cannot be written, a
-/// notice is repeated, and a refusal is forgotten.
+/// Notes about a project in the client's state directory. If that cannot be written, a notice is
+/// repeated, and refusals and accepted links are forgotten.
 namespace gpl::client {
 
 /// Prints the lines, unless the same ones were printed for this project before.
 void say_once(const std::string& project, const std::vector<std::string>& lines,
               const Voice& voice);
+
+/// Remembers that a path that the user typed led through this link, so that a rerun may follow it.
+void record_accepted_link(const std::string& project, const std::string& link,
+                          const std::string& target);
+bool is_accepted_link(const std::string& project, const std::string& link,
+                      const std::string& target);
 
 /// Stores the paths that an error has just shown to the user, in place of the previous ones.
 void record_refusal(const std::string& project, const std::vector<std::string>& paths);

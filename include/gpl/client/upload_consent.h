@@ -4,8 +4,6 @@
 #include <map>
 #include <string>
 
-#include "gpl/core/time.h"
-
 namespace gpl::client {
 
 /// Who named the local paths of a submission. gpl found all other paths by itself.
@@ -14,7 +12,6 @@ struct UploadConsent {
   std::map<std::string, Namer> paths = {};  ///< by the current directory / the path as it was given
   std::string environment = {};             ///< the value of --environment
   Namer environment_namer = Namer::nobody;
-  Instant earlier_job_at = {};
   bool trusts_project = false;  ///< --trust-project: store the missing permissions
 };
 

@@ -177,15 +177,19 @@ void UploadGate::judge(const UploadOrigin& origin, const Route& route) {
   std::string outside = route.real;
   for (std::size_t i = route.hops.size(); i-- > 0;) {
     const Hop& hop = route.hops[i];
-    if (trust == Trust::typed && !hop.is_below_origin) break;
+    if (trust == Trust::typed && !hop.is_below_origin) {
+      accepted_.emplace(hop.link, hop.target);
+      continue;
+    }
     if (!lies_within(hop.target, project_)) outside = hop.target;
     struct stat status {};
     if (::lstat(hop.link.c_str(), &status) == 0 && !is_downloaded_link(status) &&
         !(trust == Trust::project && lies_within(hop.link, project_))) {
-      if (posix::ctime_ns(status) < origin.accepted_at_ns) continue;
       const std::string tree = tree_that_tracks(hop.link, status);
       if (tree.empty() || lies_within(route.real, tree)) continue;
+      if (origin.is_accepted && origin.is_accepted(hop.link, hop.target)) continue;
       if (trust == Trust::typed) {
+        accepted_.emplace(hop.link, hop.target);
         notable_.emplace(outside, hop.link);
         continue;
       }

@@ -38,6 +38,17 @@ void say_once(const std::string& project, const std::vector<std::string>& lines,
   write_project_note(path, "");
 }
 
+void record_accepted_link(const std::string& project, const std::string& link,
+                          const std::string& target) {
+  if (!is_accepted_link(project, link, target))
+    write_project_note(project_note_path(project, link + '\0' + target), "");
+}
+
+bool is_accepted_link(const std::string& project, const std::string& link,
+                      const std::string& target) {
+  return ::access(project_note_path(project, link + '\0' + target).c_str(), F_OK) == 0;
+}
+
 void record_refusal(const std::string& project, const std::vector<std::string>& paths) {
   write_project_note(project_note_path(project, ""), joined(paths, std::string_view("\0", 1)));
 }

@@ -108,7 +108,8 @@ Entries take_entries(artifact::Selection& selection, const std::string& name) {
   selection.entries.clear();
   std::erase_if(selection.notes, [&](const artifact::Note& note) {
     return note.path == name ||
-           (note.kind == artifact::Note::Kind::link && name.starts_with(note.path + "/"));
+           (note.kind == artifact::Note::Kind::link &&
+            (name.starts_with(note.path + "/") || note.path.starts_with(name + "/")));
   });
   std::erase_if(selection.ignored, [&](const artifact::Ignored& each) {
     return (each.path + "/").starts_with(name + "/");

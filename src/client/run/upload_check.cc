@@ -100,6 +100,7 @@ class UploadCheck {
     for (const auto& [path, link] : gate_.notable())
       notices.push_back("a link that git tracks uploads " + describe(path, link));
     say_once(top_, notices, voice);
+    for (const auto& [link, target] : gate_.accepted()) record_accepted_link(top_, link, target);
     if (request_.consent.trusts_project) {
       const Result<bool> allowed = allow(gate_.refused(), voice);
       return allowed.ok() ? success() : Status(allowed.error());
@@ -158,7 +159,9 @@ class UploadCheck {
         origin.trust = Trust::project;
         break;
       case Namer::earlier_job:
-        origin.accepted_at_ns = request_.consent.earlier_job_at.since_epoch_ms * 1'000'000;
+        origin.is_accepted = [top = top_](const std::string& link, const std::string& target) {
+          return is_accepted_link(top, link, target);
+        };
         break;
       case Namer::nobody:
         break;

@@ -92,7 +92,6 @@ Result<JobId> submit_rerun(client::Session& session, JobRequest request, const R
   auto whole = submission_of(request, around.folders, around.here);
   if (!whole.ok()) return whole.error();
   client::UploadConsent& consent = whole.value().consent;
-  consent.earlier_job_at = rerun.job.submitted_at;
   if (*request.job.spec.batch)
     consent.paths.emplace(std::filesystem::path(around.here) / request.job.spec.command.front(),
                           client::UploadConsent::Namer::earlier_job);
