@@ -17,7 +17,8 @@ Status make_call_path(const std::string& interpreter) {
   const std::string relative = call_path(interpreter.substr(interpreter.rfind('/') + 1));
   // The link lies one level deeper here than in an attempt. Its target is then this empty directory
   // instead of the link itself, which would fail the imports of threads that outlive a call.
-  for (const std::string& path : {interpreter + "/" + relative, interpreter + "/call"})
+  const std::string target = interpreter + "/" + relative;
+  for (const std::string& path : {target, interpreter + "/call"})
     if (Status made = posix::make_folders(path, 0700); !made.ok()) return made;
   const std::string link = call_path(interpreter);
   if (::symlink(("../" + relative).c_str(), link.c_str()) == 0) return success();

@@ -19,11 +19,11 @@ namespace {
 /// Passes each page of the response to `take`, which returns whether it was the last. Returns false
 /// after a failure or a timeout, neither of which may hold up the new session.
 template <class Page, class Take>
-bool request_briefly(client::Session& peer, wire::Question request, const Take& take) {
+bool request_briefly(client::Session& peer, const wire::Question& request, const Take& take) {
   bool is_complete = false;
   bool has_failed = false;
   const posix::Timer timeout = peer.loop().after(seconds(2), [&] { has_failed = true; });
-  const client::Asked pending = peer.ask(std::move(request), [&](const wire::Answer& response) {
+  const client::Asked pending = peer.ask(request, [&](const wire::Answer& response) {
     if (const auto* page = std::get_if<Page>(&response))
       is_complete = take(*page);
     else

@@ -17,7 +17,7 @@ enum class ItemKind : std::uint8_t {
   log,
 };
 
-/// What a deleter knows about one item. The defaults are the safe assumptions.
+/// The known facts about one item. The defaults are the safe assumptions.
 struct StoredItem {
   ItemKind kind = ItemKind::output_file;
   bool has_other_copy = false;  ///< one that remains available after this deletion
@@ -36,7 +36,7 @@ inline constexpr FeatureLevel spawn_record_level = 5;
 bool is_spawned_call(const JobSpec& spec);
 /// Whether the job is known to be a call whose value goes straight to a waiting caller.
 bool is_attached_call(const JobRecord& job);
-/// What the job's standard output holds.
+/// Returns the kind of item that the job's standard output is.
 ItemKind output_kind(const JobRecord& job);
 
 /// Whether the state records that the attempt's worker has deleted its originals. Requires a kind

@@ -6,7 +6,7 @@
 #include "attempt/attempt_folders.h"
 #include "gpl/attempt/temp_folder.h"
 
-/// What a new keeper checks before it deletes anything that an earlier one has left.
+/// Checks that a new keeper runs before it deletes anything that an earlier one has left.
 namespace gpl::attempt {
 
 /// Returns whether a command has created or changed files in the directory. True if in doubt.
