@@ -77,7 +77,7 @@ def test_a_client_stays_attached_while_its_peer_waits_long_for_a_leader_and_then
     slow_disk = ["strace", "-D", "-f", "-o", "/dev/null", "-e", "trace=fdatasync", "-e",
                  "inject=fdatasync:delay_exit=300000"]
     entry.start(before=slow_disk)
-    entry.status()  # This returns when the peer starts to serve without a leader.
+    entry("status")  # This returns when the peer starts to serve without a leader.
     time.sleep(6)  # Its timeout for unknown jobs passes.
     worker.start(before=slow_disk)
     gate.open()

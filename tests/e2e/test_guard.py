@@ -190,9 +190,12 @@ def test_the_guard_holds_nothing_of_the_callers_open(run):
                            stdout=subprocess.PIPE)
     assert job.stdout.readline() == b"ready\n"
     guard = guard_of(job.pid)
-    opened = {os.readlink(f"/proc/{guard}/fd/{fd}") for fd in os.listdir(f"/proc/{guard}/fd")}
-    assert str(run.base / "held") not in opened
-    assert not any(path.startswith("pipe:") for path in opened), opened
+
+    def opened():
+        return subprocess.run(["ls", "-l", f"/proc/{guard}/fd"], capture_output=True, text=True).stdout
+    # The guard closes the command's streams after it has started the command.
+    eventually(lambda: "pipe:" not in opened())
+    assert "/dev/null" in opened() and str(run.base / "held") not in opened()
     gate.open()
     assert job.wait(30) == 0
     job.communicate()
