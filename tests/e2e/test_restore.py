@@ -5,6 +5,7 @@ from conftest import eventually
 from machines import cluster, machines, together
 from members import ok, refused
 from released_state import state_directory
+from test_functions import script, with_package
 
 WARNING = "Revocations and key rotations since the backup are undone"
 
@@ -89,3 +90,29 @@ def test_a_job_that_runs_during_a_restore_keeps_its_files(gpl):
         together(lab1, lab2.work_on())
         eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
         assert (lab2.work / "model").read_text() == "weights\n"
+
+
+def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
+    with machines(gpl, 2) as (lab1, lab2):
+        cluster(lab1, lab2)
+        lab2.stop()
+        back_up(lab1)
+        together(lab1, lab2.work_on())
+        job = ok(lab2, "submit", "--on", "lab1", "--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
+                 "mkdir -p ck; echo weights >ck/model; sleep 99")
+        script(with_package(lab2), "", "gpulayer.function(int).options(on='lab2').spawn('42').wait()")
+        eventually(lambda: "on lab1 and lab2" in ok(lab2, "status", job))
+        lab2.stop()
+        ok(lab1, "cancel", job)
+        lab1("wait", job)
+        stop(lab1)
+
+        restore(lab1)
+        ok(lab1, "peers", "recover")
+        together(lab1, lab2.work_on())
+        eventually(lambda: "results of job 2" in lab2.said(), what="that the items become local runs")
+        assert not list(state_directory(lab2).glob("**/*held-before-*"))
+        ok(lab2, "data", "prune")
+        ok(lab2, "get", "L1")
+        assert (lab2.work / "ck/model").read_text() == "weights\n"
+        script(lab2, "", "assert gpulayer.job('L2').result(trust=True) == 42")

@@ -48,7 +48,6 @@ void add_ended_attempts(const SalvageSources& sources, const ClusterState& state
                         const HandedOverItems& handed_over, JobHoldings& held) {
   const JobRecord& job = held.job;
   const JobSpec& spec = job.description->spec;
-  const bool may_be_spawned = spec.calls && !is_attached_call(job) && !is_spread(*job.description);
   for (const Fence& fence : sources.attempts.of(job.id)) {
     const LocalAttempt& local = *sources.attempts.find(fence);
     const bool is_own = local.ran_on == PeerId{};
@@ -59,7 +58,7 @@ void add_ended_attempts(const SalvageSources& sources, const ClusterState& state
       held.attempts.push_back({directory, {}, false});
       held.attempts.back().results.attempt = fence;
     }
-    if (!may_be_spawned || local.out_bytes == 0 ||
+    if (!may_be_spawned(job) || local.out_bytes == 0 ||
         std::ranges::count(state.stored(job.id), fence.placing(), &StoredTasks::placing) == 0)
       continue;
     held.value_directory = directory;
@@ -276,6 +275,17 @@ attempt::SalvagedJob salvaged_job(const JobHoldings& held,
 
 }  // namespace
 
+bool may_be_spawned(const JobRecord& job) {
+  return job.description->spec.calls && !is_attached_call(job) && !is_spread(*job.description);
+}
+
+Outcome salvaged_outcome(const ClusterState& state, const JobRecord& job) {
+  if (!job.has_ended()) return Lost{};
+  for (const EndedTasks& ended : state.ended(job.id))
+    if (ended.outcome != Outcome{Exited{0}}) return ended.outcome;
+  return Exited{0};
+}
+
 std::optional<JobHoldings> find_holdings(const SalvageSources& sources, const ClusterState& state,
                                          JobId id) {
   const JobRecord* job = state.find_job(id);
@@ -301,9 +311,7 @@ std::optional<JobHoldings> find_holdings(const SalvageSources& sources, const Cl
       std::ranges::all_of(held.attempts, &JobHoldings::Attempt::has_full_copy) &&
       std::ranges::all_of(held.checkpoints, &JobHoldings::Checkpoint::has_other_copy))
     return std::nullopt;
-  held.outcome = held.job.has_ended() ? Outcome{Exited{0}} : Outcome{Lost{}};
-  for (const EndedTasks& ended : state.ended(id))
-    if (held.outcome == Outcome{Exited{0}}) held.outcome = ended.outcome;
+  held.outcome = salvaged_outcome(state, held.job);
   return held;
 }
 

@@ -16,7 +16,7 @@
 /// irreplaceable item. Age does not count, because a local run has its own retention time.
 namespace gpl::peer {
 
-/// What this peer stores of one job. It refers to nothing else, so any thread can use it.
+/// This peer's items of one job. It refers to nothing else, so any thread can use it.
 struct JobHoldings {
   struct Attempt {
     std::string directory;
@@ -45,6 +45,11 @@ struct SalvageSources {
   const LocalAttempts& attempts;
   const JobTrees& trees;
 };
+
+/// Whether the job's standard output may be the value of a spawned call.
+bool may_be_spawned(const JobRecord& job);
+/// Returns the first failure among the job's tasks. A job that has not ended counts as lost.
+Outcome salvaged_outcome(const ClusterState& state, const JobRecord& job);
 
 /// Returns nothing if the job cannot have an irreplaceable item here. It may have been pruned.
 std::optional<JobHoldings> find_holdings(const SalvageSources& sources, const ClusterState& state,

@@ -1,13 +1,38 @@
 #include "peer/results/stranded_results.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <vector>
 
+#include "gpl/core/irreplaceable.h"
 #include "peer/base/job_news.h"
-#include "peer/results/salvage.h"
+#include "peer/results/void_log.h"
 
 namespace gpl::peer {
+namespace {
+
+/// Whether the recovered cluster has this checkpoint or a successor, or no longer needs one.
+bool is_checkpoint_recovered(const ClusterState& state, const JobRecord& job,
+                             const command::Checkpoint& held) {
+  return state.outcome_of(job.id, held.attempt.task) == Outcome{Exited{0}} ||
+         std::ranges::any_of(job.checkpoints, [&](const command::Checkpoint& known) {
+           // An attempt of a later epoch may have started from an older checkpoint.
+           return known.tree == held.tree ||
+                  (known.attempt.task == held.attempt.task &&
+                   known.attempt.epoch == held.attempt.epoch && known.at >= held.at);
+         });
+}
+
+/// Without the job's name and submission time, its local run neither hides nor replaces another.
+void mark_discarded(JobRecord& job) {
+  JobDescription description = *job.description;
+  description.spec.name = "discarded-job-" + std::to_string(job.id.value);
+  job.description = std::make_shared<const JobDescription>(std::move(description));
+  job.submitted_at = {};
+}
+
+}  // namespace
 
 bool is_stranded_uncollected(const ClusterState& state, const ResultStore& results,
                              const LocalAttempt& attempt) {
@@ -25,11 +50,18 @@ StrandedResults::StrandedResults(const LocalPeer& local, Cluster& cluster, Stora
       results_(results),
       write_local_runs_(std::move(write_local_runs)) {
   cluster.events().tick.subscribe(ticket_, [this] { reconcile(); });
+  cluster.events().epoch_joined.subscribe(ticket_, [this](std::uint64_t epoch) {
+    if (!write_local_runs_ || local_.is_ephemeral) return;
+    if (const Status held = hold_logged_items(local_.state_folder, epoch, storage_.store());
+        !held.ok())
+      local_.note("cannot keep the checkpoints and values of discarded jobs: " +
+                  held.error().message);
+  });
 }
 
 void StrandedResults::reconcile() {
   const ClusterState* state = cluster_.replicated().known_state();
-  if (state == nullptr || state->epoch() == checked_epoch_ || !write_local_runs_ ||
+  if (state == nullptr || is_busy_ || state->epoch() == checked_epoch_ || !write_local_runs_ ||
       !cluster_.consensus().has_caught_up() || !storage_.attempts().complete())
     return;
   // Attempts that were running are stopped and collected first.
@@ -38,23 +70,69 @@ void StrandedResults::reconcile() {
         is_stranded_uncollected(*state, results_, local) && !local.not_collected)
       return;
   checked_epoch_ = state->epoch();
+  is_busy_ = true;
+  storage_.pool().ask(
+      ticket_,
+      [directory = local_.state_folder, &store = storage_.store()] {
+        return read_held_items(directory, store);
+      },
+      [this, epoch = checked_epoch_](Result<std::vector<JobHoldings>> logged) {
+        salvage(epoch, std::move(logged));
+      },
+      Pool::Length::lengthy);
+}
+
+void StrandedResults::salvage(std::uint64_t epoch, Result<std::vector<JobHoldings>> logged) {
+  const ClusterState* state = cluster_.replicated().known_state();
+  if (state == nullptr || state->epoch() != epoch || !cluster_.consensus().has_caught_up()) {
+    is_busy_ = false;
+    checked_epoch_ = 0;
+    return;
+  }
+  // Output files do not depend on the old log.
+  const bool releases = logged.ok();
+  if (!releases) retry_later(logged.error());
+  std::vector<JobHoldings> holdings;
+  if (releases) holdings = std::move(logged).value();
+  for (JobHoldings& held : holdings) {
+    if (const JobRecord* known = state->find_job(held.job.id)) {
+      if (state->outcome_of(known->id, TaskId{}) == held.outcome) held.value_directory.clear();
+      std::erase_if(held.checkpoints, [&](const JobHoldings::Checkpoint& each) {
+        return is_checkpoint_recovered(*state, *known, each.saved);
+      });
+    }
+    held.is_value_irreplaceable = is_irreplaceable(
+        {.kind = ItemKind::spawned_value, .is_fetched = results_.is_value_fetched(held.job.id)});
+    mark_discarded(held.job);
+  }
   const auto is_from_earlier_epoch = [&](const AttemptResults* results) {
-    return results->attempt.epoch < state->epoch();
+    return results->attempt.epoch < epoch;
   };
   const SalvageSources sources{local_, results_, storage_.attempts(), storage_.trees()};
-  std::vector<JobHoldings> holdings;
-  for (const JobId job : results_.jobs())
-    if (is_forgotten(*state, job) &&
-        std::ranges::any_of(results_.of_job(job), is_from_earlier_epoch))
-      if (auto held = find_holdings(sources, *state, job)) holdings.push_back(*std::move(held));
-  if (holdings.empty()) return;
+  for (const JobId job : results_.jobs()) {
+    if (!is_forgotten(*state, job) ||
+        std::ranges::none_of(results_.of_job(job), is_from_earlier_epoch))
+      continue;
+    std::optional<JobHoldings> files = find_holdings(sources, *state, job);
+    if (!files) continue;
+    const auto same =
+        std::ranges::find(holdings, job, [](const JobHoldings& each) { return each.job.id; });
+    if (same == holdings.end())
+      holdings.push_back(*std::move(files));
+    else
+      same->attempts = std::move(files->attempts);
+  }
   storage_.pool().ask(
       ticket_,
       [holdings = std::move(holdings), &store = storage_.store(), write = write_local_runs_,
+       directory = local_.state_folder, epoch, releases,
        self = local_.identity.peer]() -> Result<std::vector<JobId>> {
         const auto jobs = select_salvage(holdings, store);
         if (!jobs.ok()) return jobs.error();
-        if (const auto runs = write(self, jobs.value()); !runs.ok()) return runs.error();
+        if (!jobs.value().empty())
+          if (const auto runs = write(self, jobs.value()); !runs.ok()) return runs.error();
+        // After a failure, the next start keeps the same items once more.
+        if (releases) (void)release_held_items(directory, epoch, store);
         std::vector<JobId> kept;
         for (const attempt::SalvagedJob& job : jobs.value()) kept.push_back(job.job);
         return kept;
@@ -63,16 +141,19 @@ void StrandedResults::reconcile() {
       Pool::Length::lengthy);
 }
 
+void StrandedResults::retry_later(const Error& error) {
+  local_.note("cannot keep the results of discarded jobs as local runs yet: " + error.message);
+  retry_ = local_.loop.after(seconds(600), [this] { checked_epoch_ = 0; });
+}
+
 void StrandedResults::remove_originals(const Result<std::vector<JobId>>& kept) {
-  if (!kept.ok()) {
-    local_.note("cannot keep the files of discarded jobs as local runs yet: " +
-                kept.error().message);
-    retry_ = local_.loop.after(seconds(600), [this] { checked_epoch_ = 0; });
-    return;
-  }
+  is_busy_ = false;
+  if (!kept.ok()) return retry_later(kept.error());
+  const ClusterState* state = cluster_.replicated().known_state();
   for (const JobId job : kept.value()) {
-    local_.note("the recovered cluster does not know " + name_of_job(job) +
-                ". Its output files are now a local run: see 'gpl history' on this machine");
+    local_.note("the recovered cluster does not know the latest results of " + name_of_job(job) +
+                ". They are now a local run: see 'gpl history' on this machine");
+    if (state == nullptr || !is_forgotten(*state, job)) continue;
     results_.remove_job(job, {}, ticket_.guard([this](const Status& removed) {
       if (!removed.ok()) local_.note(removed.error().message);
     }));

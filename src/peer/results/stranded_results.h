@@ -5,6 +5,7 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster.h"
 #include "peer/results/result_store.h"
+#include "peer/results/salvage.h"
 #include "peer/storage/storage.h"
 
 namespace gpl::peer {
@@ -14,7 +15,8 @@ bool is_stranded_uncollected(const ClusterState& state, const ResultStore& resul
                              const LocalAttempt& attempt);
 
 /// `gpl peers recover` discards the jobs that the recovered peer did not know, so no request can
-/// reach their files. This turns the irreplaceable ones into local runs. Used on the loop's thread.
+/// reach their results. This turns the irreplaceable ones into local runs. Used on the loop's
+/// thread.
 class StrandedResults {
  public:
   StrandedResults(const LocalPeer& local, Cluster& cluster, Storage& storage, ResultStore& results,
@@ -24,6 +26,8 @@ class StrandedResults {
 
  private:
   void reconcile();
+  void salvage(std::uint64_t epoch, Result<std::vector<JobHoldings>> logged);
+  void retry_later(const Error& error);
   void remove_originals(const Result<std::vector<JobId>>& kept);
 
   const LocalPeer& local_;
@@ -32,6 +36,7 @@ class StrandedResults {
   ResultStore& results_;
   attempt::LocalRunWriter write_local_runs_;
   std::uint64_t checked_epoch_ = 0;
+  bool is_busy_ = false;
   posix::Timer retry_;
   Ticket ticket_;
 };

@@ -1,0 +1,149 @@
+#include "peer/results/void_log.h"
+
+#include <fcntl.h>
+
+#include <utility>
+
+#include "gpl/artifact/hard_links.h"
+#include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/file_system.h"
+#include "gpl/store/disk.h"
+#include "gpl/store/wal.h"
+#include "gpl/wire/codec.h"
+#include "peer/cluster/log/snapshots.h"
+
+namespace gpl::peer {
+namespace {
+
+/// With an epoch, this names the owner of the pins and the directory of the values.
+constexpr std::string_view hold_prefix = "held-before-";
+
+std::string hold_name(std::uint64_t epoch) {
+  return std::string(hold_prefix) + std::to_string(epoch);
+}
+
+std::string hold_path(const std::string& state_directory, std::uint64_t epoch) {
+  return state_directory + "/peer/" + hold_name(epoch);
+}
+
+std::vector<std::uint64_t> held_epochs(const std::string& state_directory) {
+  std::vector<std::uint64_t> epochs;
+  if (const Result<posix::Fd> directory = posix::open_folder(state_directory + "/peer");
+      directory.ok())
+    for (const std::string& name : posix::names_in(directory.value().get()).value_or({}))
+      if (name.starts_with(hold_prefix))
+        if (const auto epoch = number_in<std::uint64_t>(name.substr(hold_prefix.size())))
+          epochs.push_back(*epoch);
+  return epochs;
+}
+
+/// Applies uncommitted entries too, because the log does not record which ones were committed.
+Result<ClusterState> replay_void_log(const std::string& path) {
+  const auto disk = store::FolderDisk::open(path);
+  if (!disk.ok()) return disk.error();
+  store::WalOptions options;
+  options.must_exist = true;
+  const auto opened = store::Wal::open(*disk.value(), {}, options);
+  if (!opened.ok()) return opened.error();
+  const auto& [wal, restored, snapshot_name, notes] = opened.value();
+  ClusterState state;
+  if (!snapshot_name.empty()) {
+    auto loaded = Snapshots::load(*disk.value(), snapshot_name);
+    if (!loaded.ok()) return loaded.error();
+    state = std::move(loaded.value().state);
+  }
+  for (const raft::Entry& entry : restored.entries) {
+    if (entry.kind != raft::EntryKind::command) continue;
+    const auto commands = wire::decode<std::vector<Command>>(entry.data);
+    if (!commands.ok()) return commands.error();
+    for (const Command& command : commands.value()) (void)state.apply(command);
+  }
+  return state;
+}
+
+Status hold_spawned_value(const std::string& state_directory, const StoredTasks& row, int hold) {
+  const std::string name = std::to_string(row.job.value) + "/stdout";
+  const Fence fence{row.placing.epoch, row.placing.attempt, row.tasks.first};
+  for (const char* place : {"/attempts", "/mirrors"}) {
+    const Result<posix::Fd> source =
+        posix::open_folder(attempt::AttemptFolder::path_of(state_directory + place, fence));
+    if (!source.ok() || posix::exists_at(hold, name).value_or(false)) continue;
+    if (Status linked = artifact::link_or_copy(source.value().get(), "stdout", hold, name);
+        !linked.ok())
+      return linked;
+  }
+  return success();
+}
+
+}  // namespace
+
+Status hold_logged_items(const std::string& state_directory, std::uint64_t epoch,
+                         const artifact::ChunkStore& store) {
+  const Result<ClusterState> state = replay_void_log(state_directory + "/peer/log");
+  if (!state.ok()) return state.error();
+  const std::string path = hold_path(state_directory, epoch);
+  Status status = posix::make_folders(path, 0700);
+  const Result<posix::Fd> hold = status.ok() ? posix::open_folder(path) : status.error();
+  if (!hold.ok()) return hold.error();
+  const auto note = [&](Status step) {
+    if (status.ok()) status = std::move(step);
+  };
+  state.value().for_each_job([&](const JobRecord& job) {
+    for (const command::Checkpoint& saved : job.checkpoints)
+      if (const auto tree = artifact::Digest::from_bytes(saved.tree))
+        note(store.pin({*tree, hold_name(epoch)}, posix::Durability::none));
+    if (may_be_spawned(job))
+      for (const StoredTasks& row : state.value().stored(job.id))
+        note(hold_spawned_value(state_directory, row, hold.value().get()));
+  });
+  if (!posix::sync_file_system(hold.value().get())) note(posix::io_error("cannot sync " + path));
+  return status;
+}
+
+Result<std::vector<JobHoldings>> read_held_items(const std::string& state_directory,
+                                                 const artifact::ChunkStore& store) {
+  std::vector<JobHoldings> holdings;
+  for (const std::uint64_t epoch : held_epochs(state_directory)) {
+    const std::string log = state_directory + "/peer/log-before-" + std::to_string(epoch);
+    if (!posix::exists_at(AT_FDCWD, log).value_or(true)) continue;
+    const Result<ClusterState> state = replay_void_log(log);
+    if (!state.ok()) return state.error();
+    state.value().for_each_job([&](const JobRecord& job) {
+      JobHoldings held;
+      for (const command::Checkpoint& saved : job.checkpoints)
+        if (const auto tree = artifact::Digest::from_bytes(saved.tree);
+            tree && store.is_whole(*tree).value_or(false))
+          held.checkpoints.push_back({saved});
+      const std::string value =
+          hold_path(state_directory, epoch) + "/" + std::to_string(job.id.value);
+      if (posix::exists_at(AT_FDCWD, value + "/stdout").value_or(false))
+        held.value_directory = value;
+      if (held.checkpoints.empty() && held.value_directory.empty()) return;
+      held.job = job;
+      held.outcome = salvaged_outcome(state.value(), job);
+      holdings.push_back(std::move(held));
+    });
+  }
+  return holdings;
+}
+
+Status release_held_items(const std::string& state_directory, std::uint64_t epoch,
+                          const artifact::ChunkStore& store) {
+  for (const std::uint64_t held : held_epochs(state_directory)) {
+    if (held > epoch) continue;
+    const Result<std::vector<artifact::Pin>> pins = store.pins();
+    if (!pins.ok()) return pins.error();
+    for (const artifact::Pin& pin : pins.value())
+      if (pin.owner == hold_name(held))
+        if (Status removed = store.unpin(pin); !removed.ok()) return removed;
+    if (Status removed = posix::remove_tree_at(AT_FDCWD, hold_path(state_directory, held));
+        !removed.ok())
+      return removed;
+  }
+  return success();
+}
+
+}  // namespace gpl::peer
