@@ -3,6 +3,14 @@ from conftest import eventually
 from gates import Gate
 from machines import cluster, machines
 from members import ok, refused
+from test_web import Web
+
+GET = """
+import http.client, sys
+connection = http.client.HTTPConnection("127.0.0.1", int(sys.argv[1]))
+connection.request("GET", sys.argv[3], headers={"Authorization": "Bearer " + sys.argv[2]})
+print(connection.getresponse().read())
+"""
 
 
 def test_a_peer_that_restarts_without_a_leader_lists_nothing_until_it_has_one(gpl):
@@ -22,6 +30,9 @@ def test_a_peer_that_restarts_without_a_leader_lists_nothing_until_it_has_one(gp
                         "pool list", "members", "get last"):
             assert "reached no leader" in refused(other, *command.split())
         assert "reached no leader" in refused(other, "wait", job, code=125)
+        with Web(other) as web:
+            for path in ("/api/cluster", "/api/gpus", "/api/queue"):
+                assert b"reached no leader" in other.command("python3", "-c", GET, str(web.port), web.token, path).stdout
         metrics = ok(other, "metrics")
         assert "gpl_cluster_has_leader 0" in metrics and "gpl_jobs" not in metrics
         assert "timed out" in refused(other, "wait", "all", "--timeout", "1s")

@@ -5,6 +5,7 @@
 #include "gpl/client/metrics.h"
 #include "gpl/client/status_table.h"
 #include "gpl/core/text.h"
+#include "gpl/core/unknown_queue.h"
 #include "gpl/views/pools_json.h"
 #include "gpl/views/usage_json.h"
 #include "web/api/web_endpoints.h"
@@ -86,11 +87,18 @@ void query_gpu_load(WebExchange& exchange, wire::ClusterStatus status, wire::Ask
   exchange.query<wire::ClusterLoad>(request, std::move(respond));
 }
 
+bool refuse_unknown_machines(WebExchange& exchange, const wire::ClusterStatus& status) {
+  if (!*status.is_incomplete || !status.peers.empty()) return false;
+  exchange.fail(HttpStatus::bad_gateway, unknown_queue_error().message);
+  return true;
+}
+
 }  // namespace
 
 void get_web_cluster(WebExchange& exchange, const std::string& peers) {
   exchange.query<wire::ClusterStatus>(
       wire::AskCluster{}, [&exchange, peers](const wire::ClusterStatus& status) {
+        if (refuse_unknown_machines(exchange, status)) return;
         exchange.succeed({{"headline", trimmed(client::cluster_line(status))},
                           {"cluster", or_null(status.cluster)},
                           {"leader", or_null(status.leader)},
@@ -114,7 +122,8 @@ void get_web_gpus(WebExchange& exchange) {
                               static_cast<std::uint32_t>(*points)};
   exchange.query<wire::ClusterStatus>(wire::AskCluster{},
                                       [&exchange, request](wire::ClusterStatus& status) {
-                                        query_gpu_load(exchange, std::move(status), request);
+                                        if (!refuse_unknown_machines(exchange, status))
+                                          query_gpu_load(exchange, std::move(status), request);
                                       });
 }
 
