@@ -52,7 +52,7 @@ replaced atomically, unless *--in-place* extends it.
 After the loss of a machine, the cluster may have only an older version of a file that was
 downloaded from the running job, such as that of a checkpoint. *--follow* and *--in-place* then
 keep the local file. Otherwise it is renamed to _FILE_*.gpl-*_JOB_*-newer*, and the older
-version is downloaded. *--force* without *--follow* replaces it.
+version is downloaded. *--force* without *--follow* replaces the local file.
 
 If an array or a grid replaces files that were downloaded from another one, *gpl* prints the
 command that downloads them again. A file that the cluster no longer has is kept as

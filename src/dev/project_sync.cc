@@ -45,7 +45,9 @@ Result<artifact::Selection> select_project(const JobDescription& job) {
     std::erase_if(selection.value().entries, [](const artifact::Entry& entry) {
       constexpr std::string_view mark = ".gpl-";
       const std::size_t at = entry.path.rfind(mark);
-      return at != entry.path.npos && number_in<std::uint64_t>(entry.path.substr(at + mark.size()));
+      if (at == entry.path.npos) return false;
+      const std::string suffix = entry.path.substr(at + mark.size());
+      return number_in<std::uint64_t>(suffix.substr(0, suffix.find("-newer"))).has_value();
     });
   return selection;
 }

@@ -9,13 +9,14 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <set>
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
-#include "gpl/artifact/write_gate.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/bytes.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/error.h"
 
 namespace gpl::client {
 namespace {
@@ -99,17 +100,30 @@ bool DownloadRecord::has_newer(JobId job, const WantedFile& file,
   return listed.attempt < origin->attempt ? version != own : is_saved && version < own;
 }
 
-std::optional<std::string> DownloadRecord::move_aside(const std::string& path,
-                                                      const artifact::Sparing& sparing) const {
+Result<std::string> DownloadRecord::set_newer_aside(JobId job, const std::vector<WantedFile>& files,
+                                                    const std::vector<artifact::Entry>& arrived,
+                                                    const artifact::Sparing& sparing) const {
+  std::set<std::string_view> newer;
+  for (const WantedFile& file : files)
+    if (has_newer(job, file, sparing)) newer.insert(file.path);
   const std::string root = target_ + "/";
-  const std::string first_choice = path + sparing.suffix + "-newer";
-  std::string aside = first_choice;
-  for (int number = 2; posix::exists_at(AT_FDCWD, root + aside).value_or(false); ++number)
-    aside = first_choice + std::to_string(number);
-  if (!artifact::WriteGate(target_, sparing.gate).allows(path) ||
-      ::rename((root + path).c_str(), (root + aside).c_str()) != 0)
-    return std::nullopt;
-  return aside;
+  std::vector<std::string> names;
+  for (const artifact::Entry& file : arrived) {
+    if (!newer.contains(file.path)) continue;
+    const std::string first_choice = file.path + sparing.suffix + "-newer";
+    std::string& name = names.emplace_back(first_choice);
+    for (int number = 2; posix::exists_at(AT_FDCWD, root + name).value_or(false); ++number)
+      name = first_choice + std::to_string(number);
+    const std::string from = root + file.path;
+    const std::string to = root + name;
+    if (::link(from.c_str(), to.c_str()) != 0 && ::rename(from.c_str(), to.c_str()) != 0)
+      return posix::io_error("cannot keep the newer local copy of " + printable(file.path));
+  }
+  if (names.empty()) return std::string();
+  return "the cluster has only an older version of " + counted(names.size(), "file") +
+         (names.size() == 1 ? ". The newer local copy is now "
+                            : ". The newer local copies now have names like ") +
+         printable(names.front());
 }
 
 Status DownloadRecord::add(JobId job, const std::vector<WantedFile>& files) {

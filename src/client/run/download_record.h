@@ -28,9 +28,11 @@ class DownloadRecord {
   std::optional<Origin> origin_of(const std::string& path) const;
   /// Whether the local file is a later version of the listed one, from the same task.
   bool has_newer(JobId job, const WantedFile& file, const artifact::Sparing& sparing) const;
-  /// Renames a local file to make room for an older version. Returns its new path, if that worked.
-  std::optional<std::string> move_aside(const std::string& path,
-                                        const artifact::Sparing& sparing) const;
+  /// Gives a second name to each local file that an older version in `arrived` is about to replace.
+  /// Returns a notice for the user, or "" if there is no such file.
+  Result<std::string> set_newer_aside(JobId job, const std::vector<WantedFile>& files,
+                                      const std::vector<artifact::Entry>& arrived,
+                                      const artifact::Sparing& sparing) const;
   /// Records files that have just been downloaded.
   Status add(JobId job, const std::vector<WantedFile>& files);
 

@@ -225,30 +225,19 @@ void JobFiles::allow_replacing_damaged(const std::string& target,
   std::ranges::sort(sparing.replaceable);
 }
 
-/// Removes and returns the files whose newer local copies stay in place. A plain download moves
+/// Removes and returns the files whose newer local copies stay in place. A plain download sets
 /// such copies aside instead, because one may be half written, while a checkpoint is consistent.
 std::vector<artifact::Entry> JobFiles::take_outdated(Selection& selection,
                                                      const DownloadRecord& record,
                                                      const artifact::Sparing& sparing) {
   std::vector<artifact::Entry> outdated;
-  std::vector<std::string> moved;
   std::erase_if(selection.files, [&](const WantedFile& file) {
-    if (is_source_ || !record.has_newer(job_, file, sparing)) return false;
-    if (const auto aside = sparing.extends ? std::nullopt : record.move_aside(file.path, sparing)) {
-      moved.push_back(*aside);
-      return false;
-    }
+    if (is_source_ || !sparing.extends || !record.has_newer(job_, file, sparing)) return false;
     outdated.push_back(entry_of(*file.listed, file.path));
     if (const auto origin = record.origin_of(file.path))
       outdated.back().size_bytes = origin->size_bytes;
     return true;
   });
-  if (!moved.empty())
-    warnings_.push_back("the cluster has only an older version of " +
-                        counted(moved.size(), "file") +
-                        (moved.size() == 1 ? ". The newer local copy is now "
-                                           : ". The newer local copies now have names like ") +
-                        printable(moved.front()));
   if (!outdated.empty())
     notices_[newer_cause] =
         "kept the newer local copy of " + printable(outdated.front().path) +
@@ -346,7 +335,13 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
     may_resume = may_resume || failures[i]->code == Code::busy;
   }
   const std::string& from = landing.value().path();
-  const auto write = [&](const std::vector<artifact::Entry>& admitted) {
+  const auto write =
+      [&](const std::vector<artifact::Entry>& admitted) -> Result<artifact::Delivered> {
+    if (!is_source_ && !sparing.extends) {
+      Result<std::string> notice = record.set_newer_aside(job_, files, admitted, sparing);
+      if (!notice.ok()) return notice.error();
+      if (!notice.value().empty()) notices_[newer_cause] = std::move(notice).value();
+    }
     const Status ready =
         is_array_ ? prepare_replacement(session_, record, {job_, from, target, admitted, sparing},
                                         notices_)
