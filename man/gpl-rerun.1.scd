@@ -27,8 +27,9 @@ In the directory where you submitted the job, the new job gets the current files
 paths, Python environment and secrets. You can therefore fix a script and rerun the failed
 tasks. Project defaults, job files, environment
 files, the list of *--each-line* and #SBATCH lines are not read again. Uploads from outside the
-project need the same permission as for *gpl run*, and so does a tracked link that no path typed
-on this machine has led through; see *gpl-job*(5).
+project need the same permission as for *gpl run*. So does a tracked link, unless you have
+uploaded through it from this machine with gpl 0.4.0 or later, and its target is unchanged;
+see *gpl-job*(5).
 
 Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, even if those jobs failed.
 The rerun is rejected if such a job is no longer in the cluster's history, and fails if its

@@ -198,6 +198,18 @@ def test_typed_paths_need_no_permission_until_a_rerun_meets_a_new_tracked_link(l
     needs_permission(laptop, "rerun", "last", code=1)
 
 
+def test_a_rerun_follows_the_link_to_a_typed_batch_script_until_its_target_changes(laptop):
+    write_files(laptop.private, {name: "#!/bin/sh\n#SBATCH -c 1\n" for name in ("first", "second")})
+    script = laptop.work / "job.sbatch"
+    script.symlink_to(laptop.private / "first")
+    track(laptop, ".")
+    succeeds(laptop, "submit", "job.sbatch")
+    succeeds(laptop, "rerun", "last")
+    script.unlink()
+    script.symlink_to(laptop.private / "second")
+    needs_permission(laptop, "rerun", "last", code=1)
+
+
 @pytest.mark.parametrize("route", ["pth", "venv link", "activation"])
 def test_the_environment_of_a_superproject_needs_permission_only_if_tracked(laptop, route):
     top = laptop.work

@@ -49,8 +49,10 @@ class UploadCheck {
     if (!request_.skips_directory) {
       for (const std::string& path : spec.stage) gate_.check_path(named("stage", path));
       // A rerun reads the batch script again.
-      if (*spec.batch && namer_of(spec.command.front()) == Namer::earlier_job)
-        gate_.check_path(named("", spec.command.front()));
+      if (*spec.batch)
+        gate_.check_path(namer_of(spec.command.front()) == Namer::earlier_job
+                             ? named("", spec.command.front())
+                             : Origin{source_ / spec.command.front(), Trust::typed});
     }
     Origins origins = {{"", {source_, Trust::found}}};
     for (const DataWish& module : request_.modules)
@@ -100,10 +102,9 @@ class UploadCheck {
     for (const auto& [path, link] : gate_.notable())
       notices.push_back("a link that git tracks uploads " + describe(path, link));
     say_once(top_, notices, voice);
-    for (const auto& [link, target] : gate_.accepted()) record_accepted_link(top_, link, target);
     if (request_.consent.trusts_project) {
       const Result<bool> allowed = allow(gate_.refused(), voice);
-      return allowed.ok() ? success() : Status(allowed.error());
+      return allowed.ok() ? accept() : Status(allowed.error());
     }
     std::vector<std::string> paths;
     std::string message = "these uploads from outside the project need your permission:\n";
@@ -112,7 +113,7 @@ class UploadCheck {
       paths.push_back(path);
       message += "  " + printable(describe(path, cause)) + "\n";
     }
-    if (paths.empty()) return success();
+    if (paths.empty()) return accept();
     record_refusal(top_, paths);
     return Error{Code::invalid,
                  message +
@@ -133,6 +134,11 @@ class UploadCheck {
   using Origins = artifact::UploadGate::Origins;
   using Trust = Origin::Trust;
   using Namer = UploadConsent::Namer;
+
+  Status accept() const {
+    for (const auto& [link, target] : gate_.accepted()) record_accepted_link(top_, link, target);
+    return success();
+  }
 
   Namer namer_of(const std::string& path) const {
     const auto found = request_.consent.paths.find(source_ / path);
