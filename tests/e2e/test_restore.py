@@ -2,6 +2,7 @@
 import shutil
 
 from conftest import eventually
+from gates import Gate
 from machines import cluster, machines, together
 from members import ok, refused
 from released_state import state_directory
@@ -101,8 +102,12 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
         job = ok(lab2, "submit", "--on", "lab1", "--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
                  "mkdir -p ck; echo weights >ck/model; sleep 99")
         script(with_package(lab2), "", "gpulayer.function(int).options(on='lab2').spawn('42').wait()")
-        eventually(lambda: "on lab1 and lab2" in ok(lab2, "status", job))
-        lab2.stop()
+        gate = Gate(lab2)
+        script(lab2, "", f"gpulayer.function(os.system).options(on='lab2').spawn({gate.wait + '; exit 1'!r})")
+        eventually(lambda: "on lab1 and lab2" in ok(lab2, "status", job) and lab2("exec", "3", "true").returncode == 0)
+        lab2.worker.kill()
+        lab2.worker.wait()
+        gate.open()  # The end of this call reaches no log.
         ok(lab1, "cancel", job)
         lab1("wait", job)
         stop(lab1)
@@ -110,9 +115,9 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
         restore(lab1)
         ok(lab1, "peers", "recover")
         together(lab1, lab2.work_on())
-        eventually(lambda: "results of job 2" in lab2.said(), what="that the items become local runs")
+        eventually(lambda: "results of job 3" in lab2.said(), what="that the items become local runs")
         assert not list(state_directory(lab2).glob("**/*held-before-*"))
         ok(lab2, "data", "prune")
         ok(lab2, "get", "L1")
         assert (lab2.work / "ck/model").read_text() == "weights\n"
-        script(lab2, "", "assert gpulayer.job('L2').result(trust=True) == 42")
+        script(lab2, "", "assert [gpulayer.job(run).result(trust=True) for run in ('L2', 'L3')] == [42, 256]")

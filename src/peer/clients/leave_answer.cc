@@ -18,6 +18,7 @@
 #include "peer/clients/answers.h"
 #include "peer/results/last_copies.h"
 #include "peer/results/salvage.h"
+#include "peer/results/void_log.h"
 
 namespace gpl::peer {
 namespace {
@@ -223,6 +224,12 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       if (context().local.loop.now() < progress_at_ + leave_lag_timeout)
         return hand_over_after(leave_poll_interval);
       return refuse_salvage("the worker has not caught up with its keeper and its cluster");
+    }
+    if (has_held_items(context().local.state_folder)) {
+      if (context().local.loop.now() < progress_at_ + leave_lag_timeout)
+        return hand_over_after(leave_poll_interval);
+      return refuse_salvage(
+          "the worker has not yet saved the results from before the cluster's recovery");
     }
     holdings_.clear();
     const auto visit = [this](const JobRecord& job) { add_holdings(job.id); };

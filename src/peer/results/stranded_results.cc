@@ -96,7 +96,8 @@ void StrandedResults::salvage(std::uint64_t epoch, Result<std::vector<JobHolding
   if (releases) holdings = std::move(logged).value();
   for (JobHoldings& held : holdings) {
     if (const JobRecord* known = state->find_job(held.job.id)) {
-      if (state->outcome_of(known->id, TaskId{}) == held.outcome) held.value_directory.clear();
+      if (!held.job.has_ended() || state->outcome_of(known->id, TaskId{}) == held.outcome)
+        held.value_directory.clear();
       std::erase_if(held.checkpoints, [&](const JobHoldings::Checkpoint& each) {
         return is_checkpoint_recovered(*state, *known, each.saved);
       });
@@ -131,7 +132,7 @@ void StrandedResults::salvage(std::uint64_t epoch, Result<std::vector<JobHolding
         if (!jobs.ok()) return jobs.error();
         if (!jobs.value().empty())
           if (const auto runs = write(self, jobs.value()); !runs.ok()) return runs.error();
-        // After a failure, the next start keeps the same items once more.
+        // If the release fails, the next start creates duplicate runs.
         if (releases) (void)release_held_items(directory, epoch, store);
         std::vector<JobId> kept;
         for (const attempt::SalvagedJob& job : jobs.value()) kept.push_back(job.job);

@@ -1,7 +1,11 @@
 #include "peer/results/void_log.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
+#include <algorithm>
+#include <cerrno>
+#include <map>
 #include <utility>
 
 #include "gpl/artifact/hard_links.h"
@@ -64,9 +68,28 @@ Result<ClusterState> replay_void_log(const std::string& path) {
   return state;
 }
 
-Status hold_spawned_value(const std::string& state_directory, const StoredTasks& row, int hold) {
-  const std::string name = std::to_string(row.job.value) + "/stdout";
-  const Fence fence{row.placing.epoch, row.placing.attempt, row.tasks.first};
+/// Returns the newest attempt of each spawned call. One that ended while the cluster had no leader
+/// is still placed.
+std::map<JobId, Fence> spawned_attempts(const ClusterState& state) {
+  std::map<JobId, Fence> newest;
+  const auto add = [&](JobId job, PlacingName placing) {
+    newest[job] = std::max(newest[job], Fence{placing.epoch, placing.attempt});
+  };
+  state.for_each_job([&](const JobRecord& job) {
+    if (may_be_spawned(job))
+      for (const StoredTasks& row : state.stored(job.id)) add(job.id, row.placing);
+  });
+  for (const PeerId peer : state.peers())
+    for (const AttemptId id : state.placed_on(peer))
+      if (const PlacedTasks& placed = *state.find_placed(id);
+          may_be_spawned(*state.find_job(placed.job)))
+        add(placed.job, placed.name);
+  return newest;
+}
+
+Status hold_spawned_value(const std::string& state_directory, JobId job, const Fence& fence,
+                          int hold) {
+  const std::string name = std::to_string(job.value) + "/stdout";
   for (const char* place : {"/attempts", "/mirrors"}) {
     const Result<posix::Fd> source =
         posix::open_folder(attempt::AttemptFolder::path_of(state_directory + place, fence));
@@ -75,6 +98,23 @@ Status hold_spawned_value(const std::string& state_directory, const StoredTasks&
         !linked.ok())
       return linked;
   }
+  return success();
+}
+
+Status find_held_items(const std::string& hold, const artifact::ChunkStore& store,
+                       JobHoldings& held) {
+  for (const command::Checkpoint& saved : held.job.checkpoints) {
+    const auto tree = artifact::Digest::from_bytes(saved.tree);
+    const Result<bool> is_here = tree ? store.is_whole(*tree) : false;
+    if (!is_here.ok()) return is_here.error();
+    if (is_here.value()) held.checkpoints.push_back({saved});
+  }
+  const std::string directory = hold + "/" + std::to_string(held.job.id.value);
+  struct stat value {};
+  if (::stat((directory + "/stdout").c_str(), &value) != 0 && errno != ENOENT)
+    return posix::io_error("cannot read " + directory);
+  held.is_value_irreplaceable = value.st_size > 0;
+  if (held.is_value_irreplaceable) held.value_directory = directory;
   return success();
 }
 
@@ -91,15 +131,18 @@ Status hold_logged_items(const std::string& state_directory, std::uint64_t epoch
   const auto note = [&](Status step) {
     if (status.ok()) status = std::move(step);
   };
+  std::vector<artifact::Pin> pins;
   state.value().for_each_job([&](const JobRecord& job) {
     for (const command::Checkpoint& saved : job.checkpoints)
       if (const auto tree = artifact::Digest::from_bytes(saved.tree))
-        note(store.pin({*tree, hold_name(epoch)}, posix::Durability::none));
-    if (may_be_spawned(job))
-      for (const StoredTasks& row : state.value().stored(job.id))
-        note(hold_spawned_value(state_directory, row, hold.value().get()));
+        pins.push_back({*tree, hold_name(epoch)});
   });
-  if (!posix::sync_file_system(hold.value().get())) note(posix::io_error("cannot sync " + path));
+  const std::map<JobId, Fence> calls = spawned_attempts(state.value());
+  for (const artifact::Pin& pin : pins) note(store.pin(pin, posix::Durability::none));
+  for (const auto& [job, fence] : calls)
+    note(hold_spawned_value(state_directory, job, fence, hold.value().get()));
+  if (pins.size() + calls.size() > 0 && !posix::sync_file_system(hold.value().get()))
+    note(posix::io_error("cannot sync " + path));
   return status;
 }
 
@@ -111,23 +154,23 @@ Result<std::vector<JobHoldings>> read_held_items(const std::string& state_direct
     if (!posix::exists_at(AT_FDCWD, log).value_or(true)) continue;
     const Result<ClusterState> state = replay_void_log(log);
     if (!state.ok()) return state.error();
+    Status status = success();
     state.value().for_each_job([&](const JobRecord& job) {
+      if (!status.ok()) return;
       JobHoldings held;
-      for (const command::Checkpoint& saved : job.checkpoints)
-        if (const auto tree = artifact::Digest::from_bytes(saved.tree);
-            tree && store.is_whole(*tree).value_or(false))
-          held.checkpoints.push_back({saved});
-      const std::string value =
-          hold_path(state_directory, epoch) + "/" + std::to_string(job.id.value);
-      if (posix::exists_at(AT_FDCWD, value + "/stdout").value_or(false))
-        held.value_directory = value;
-      if (held.checkpoints.empty() && held.value_directory.empty()) return;
       held.job = job;
       held.outcome = salvaged_outcome(state.value(), job);
-      holdings.push_back(std::move(held));
+      status = find_held_items(hold_path(state_directory, epoch), store, held);
+      if (!held.checkpoints.empty() || held.is_value_irreplaceable)
+        holdings.push_back(std::move(held));
     });
+    if (!status.ok()) return status.error();
   }
   return holdings;
+}
+
+bool has_held_items(const std::string& state_directory) {
+  return !held_epochs(state_directory).empty();
 }
 
 Status release_held_items(const std::string& state_directory, std::uint64_t epoch,
