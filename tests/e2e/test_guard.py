@@ -246,4 +246,6 @@ def test_a_shell_pipeline_of_killed_jobs_leaves_nothing(run):
     os.killpg(job.pid, signal.SIGKILL)
     job.wait()
     eventually(lambda: not alive(), 30, "the end of both jobs")
+    # One scan of /proc can miss a process that forks or exits meanwhile, and that still has its run's lock.
+    eventually(lambda: run("history").returncode == 0 and not list(run.state.glob("gpl/*/jobs/[0-9]*")))
     assert lines(run("history").stdout) == []
