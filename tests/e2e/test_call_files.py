@@ -86,7 +86,7 @@ def test_a_synced_file_survives_a_power_cut_that_takes_the_launch_spec(gpl, tmp_
         try:
             fcntl.flock(lock, fcntl.LOCK_EX)
             node.boot()
-            ok(node, "run", "--cpus", "0", "--", "true")
+            ok(node, "run", "--", "true")
         finally:
             os.close(lock)
         node("wait", job)
