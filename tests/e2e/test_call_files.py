@@ -90,6 +90,7 @@ def test_a_synced_file_survives_a_power_cut_that_takes_the_launch_spec(gpl, tmp_
         finally:
             os.close(lock)
         node("wait", job)
+        assert "its machine was restarted" in ok(node, "status", job)
         node.restart(wait=True)
         assert b"may be incomplete" in node("get", job).stderr
         assert (node.place.work / "model.pt").read_text() == "weights"

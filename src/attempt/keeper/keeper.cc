@@ -55,8 +55,9 @@ Result<std::string> read_instance(int lock) {
 }
 
 void write_instance(int lock, const std::string& instance) {
-  (void)!::ftruncate(lock, 0);
+  // In this order, a kill never leaves the file empty.
   (void)!::pwrite(lock, instance.data(), instance.size(), 0);
+  (void)!::ftruncate(lock, static_cast<off_t>(instance.size()));
 }
 
 void take_signals_over() {
@@ -79,7 +80,8 @@ Result<KeeperBeginning> begin(const std::string& state_folder, int lock) {
       boot + " " + posix::pid_namespace() + " " + std::to_string(posix::some_number());
   const Result<std::string> before = read_instance(lock);
   if (!before.ok()) return before.error();
-  const bool restarted = !before.value().empty() && !before.value().starts_with(boot + " ");
+  // The file is not synced, so a power cut can empty it. The first keeper inherits no attempts.
+  const bool restarted = !before.value().starts_with(boot + " ");
   return KeeperBeginning{std::move(folders).value(), std::move(journal).value(),
                          std::move(loop).value(), instance, restarted};
 }
