@@ -32,7 +32,8 @@ def test_a_peer_that_restarts_without_a_leader_lists_nothing_until_it_has_one(gp
         assert "reached no leader" in refused(other, "wait", job, code=125)
         with Web(other) as web:
             for path in ("/api/cluster", "/api/gpus", "/api/queue"):
-                assert b"reached no leader" in other.command("python3", "-c", GET, str(web.port), web.token, path).stdout
+                response = other.command("python3", "-c", GET, str(web.port), web.token, path).stdout
+                assert b"reached no leader" in response
         metrics = ok(other, "metrics")
         assert "gpl_cluster_has_leader 0" in metrics and "gpl_jobs" not in metrics
         assert "timed out" in refused(other, "wait", "all", "--timeout", "1s")
