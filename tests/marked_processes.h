@@ -10,6 +10,7 @@
 #include <fstream>
 #include <iterator>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -34,7 +35,10 @@ inline std::string unique_mark() {
 
 inline std::string proc_file(pid_t pid, const std::string& name) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/" + name, std::ios::binary);
-  return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+  // Unlike an iterator, this does not throw if the process exits during the read.
+  std::ostringstream text;
+  text << file.rdbuf();
+  return text.str();
 }
 
 /// Field `index` of /proc/PID/stat, counted from STATE = 0 (then PPID, PGRP, SESSION); "" when
