@@ -11,6 +11,7 @@
 
 #include "gpl/attempt/cache_eviction.h"
 #include "gpl/config/folders.h"
+#include "gpl/core/slot_return.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -237,11 +238,7 @@ void Peer::State::stop() { return_jobs_and_stop(local.loop.now() + stop_at_most)
 
 bool Peer::State::has_jobs_ahead() {
   const ClusterState* state = cluster->replicated().known_state();
-  return state != nullptr &&
-         std::ranges::any_of(state->placed_on(local.identity.peer), [&](AttemptId id) {
-           const PlacedTasks& placed = *state->find_placed(id);
-           return !placed.slot.is_default() && !placed.begun;
-         });
+  return state != nullptr && may_have_jobs_ahead(*state, local.identity.peer);
 }
 
 /// Jobs that were assigned ahead would wait for this worker's return. A closed offer revokes them.

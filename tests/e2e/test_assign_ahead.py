@@ -121,6 +121,16 @@ def test_a_stopping_worker_returns_the_jobs_that_wait_in_a_slot(cluster):
     assert sorted(slot.ran()) == [slot.first, *slot.jobs]
 
 
+def test_a_stopping_worker_closes_its_offer_although_it_sees_no_job_in_its_slot(cluster):
+    """The leader may have filled the slot in an entry that the worker has not applied yet."""
+    leader = start(cluster)
+    ok(leader, "peers", "drain")
+    slot = Slot(cluster, "--assign-ahead", "--no-stage", count=0)
+    slot.node.stop()
+    slot.gate.open()
+    assert any(b"shutting down" in path.read_bytes() for path in (leader.state() / "peer" / "log").iterdir())
+
+
 def test_hold_warns_about_a_job_that_is_already_assigned(cluster):
     node, silent = start(cluster), start(cluster)
     ok(node, "run", "--on", silent.name, "--no-stage", "--", "true")

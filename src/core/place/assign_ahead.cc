@@ -9,6 +9,7 @@
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/scheduler.h"
+#include "gpl/core/slot_return.h"
 
 namespace gpl {
 namespace {
@@ -116,6 +117,16 @@ bool can_share_slot(const JobRecord& holder, const JobRecord& job) {
          holder.submitter == job.submitter && person_of(holder) == person_of(job) &&
          first.priority == next.priority && first.on_loss == next.on_loss &&
          first.lease == next.lease && first.requirement == next.requirement;
+}
+
+bool may_have_jobs_ahead(const ClusterState& state, PeerId peer) {
+  return std::ranges::any_of(state.placed_on(peer), [&](AttemptId id) {
+    const PlacedTasks& placed = *state.find_placed(id);
+    if (!placed.slot.is_default() && !placed.begun) return true;
+    const PeerOffer& offer = state.find_peer(peer)->offer;
+    return state.feature_level() >= command::PlaceAhead::added_in && offer.closed.empty() &&
+           !*offer.ephemeral && allows_assigning_ahead(*state.find_job(placed.job)->description);
+  });
 }
 
 bool has_rival(const ClusterState& state, const JobRecord& job, const QueuePlace& place,
