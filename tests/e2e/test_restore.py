@@ -1,4 +1,5 @@
 """The procedures of docs/backup.md, with rootless workers."""
+import contextlib
 import shutil
 
 from conftest import eventually
@@ -105,9 +106,11 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
         gate = Gate(lab2)
         script(lab2, "", f"gpulayer.function(os.system).options(on='lab2').spawn({gate.wait + '; exit 1'!r})")
         eventually(lambda: "on lab1 and lab2" in ok(lab2, "status", job) and lab2("exec", "3", "true").returncode == 0)
+        state = state_directory(lab2)
         lab2.worker.kill()
         lab2.worker.wait()
         gate.open()  # The end of this call reaches no log.
+        eventually(lambda: sum(path.stat().st_size > 0 for path in state.glob("attempts/[!.]*/stdout")) == 2)
         ok(lab1, "cancel", job)
         lab1("wait", job)
         stop(lab1)
@@ -115,7 +118,9 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
         restore(lab1)
         ok(lab1, "peers", "recover")
         together(lab1, lab2.work_on())
-        eventually(lambda: "results of job 3" in lab2.said(), what="that the items become local runs")
+        with contextlib.suppress(AssertionError):
+            eventually(lambda: "results of job 3" in lab2.said())
+        assert "results of job 3" in lab2.said(), lab2.said()
         assert not list(state_directory(lab2).glob("**/*held-before-*"))
         ok(lab2, "data", "prune")
         ok(lab2, "get", "L1")
