@@ -1,4 +1,4 @@
-#include "client/run/embedded_attempt.h"
+#include "client/local/embedded_attempt.h"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "../temporary_folder.h"
-#include "client/run/embedded_attempt.h"
+#include "client/local/embedded_attempt.h"
 #include "fake_runner.h"
 
 /// One embedded attempt over a runner that records, and all that it needs.

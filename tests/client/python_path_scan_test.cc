@@ -1,4 +1,4 @@
-#include "client/run/python_path_scan.h"
+#include "client/environments/python_path_scan.h"
 
 #include <doctest/doctest.h>
 

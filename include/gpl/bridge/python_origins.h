@@ -6,8 +6,8 @@
 namespace gpl::bridge {
 
 /// Adds `origins` to the header of a function's calls. It maps directories of the job's Python
-/// environment to the caller's paths, for tracebacks. client/run/python_files.cc defines the
-/// layout.
+/// environment to the caller's paths, for tracebacks. client/environments/python_files.cc defines
+/// the layout.
 inline void add_python_origins(Json& header, const client::SubmissionRequest& request) {
   const Boxed<JobPython>& python = request.job.requirement.python;
   if (!python || !request.python) return;

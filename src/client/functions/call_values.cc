@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/run/tree_upload.h"
+#include "client/inputs/tree_upload.h"
 #include "gpl/artifact/tree_snapshot.h"
 #include "gpl/client/submission.h"
 #include "gpl/core/text.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "client/run/python_files.h"
+#include "client/environments/python_files.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {

@@ -1,0 +1,443 @@
+#include "gpl/client/fetch.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <list>
+#include <set>
+#include <variant>
+
+#include "client/downloads/chunk_download.h"
+#include "client/downloads/download_record.h"
+#include "client/downloads/landing.h"
+#include "client/downloads/piece_download.h"
+#include "client/downloads/replaced_downloads.h"
+#include "client/downloads/tail_download.h"
+#include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/artifact/unnamed_environments.h"
+#include "gpl/artifact/write_gate.h"
+#include "gpl/client/progress_line.h"
+#include "gpl/core/job.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/signals.h"
+#include "gpl/transfer/download.h"
+
+namespace gpl::client {
+namespace {
+
+constexpr std::size_t max_paths_per_report = 2000;  // of up to 4 KiB each, in one frame
+constexpr std::size_t max_open_reports = 64;
+
+artifact::Entry entry_of(const wire::ResultFile& file, const std::string& path) {
+  artifact::Entry entry;
+  entry.path = path;
+  entry.type = file.is_link ? artifact::EntryType::symlink : artifact::EntryType::file;
+  entry.mode = file.mode & 0777U;
+  entry.size_bytes = file.size_bytes;
+  entry.mtime_ns = file.mtime_ns;
+  return entry;
+}
+
+bool have_same_content(const wire::ResultFile& one, const wire::ResultFile& other) {
+  return *one.stored && *other.stored && one.is_link == other.is_link &&
+         one.stored->value().content == other.stored->value().content;
+}
+
+/// Returns a path in `files` that `path` needs as a directory, or nothing.
+std::optional<std::string> file_above(const std::map<std::string, const wire::ResultFile*>& files,
+                                      const std::string& path) {
+  for (std::size_t end = path.find('/'); end != std::string::npos; end = path.find('/', end + 1))
+    if (std::string above = path.substr(0, end); files.contains(above)) return above;
+  return std::nullopt;
+}
+
+/// Rewriting other files, such as a model, is what a resumed attempt is meant to do.
+bool is_named_like_a_log(const std::string& path) {
+  static const artifact::PathPatterns logs(
+      {"**/*.csv", "**/*.tsv", "**/*.jsonl", "**/*.ndjson", "**/*.log", "**/*log*.txt"});
+  return logs.matches(path);
+}
+
+}  // namespace
+
+wire::AskResults results_so_far(const ChosenJob& chosen) {
+  const auto& [job, tasks] = chosen;
+  wire::AskResults request{
+      job.id, tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt, false,
+      true};
+  request.tasks = tasks;
+  return request;
+}
+
+/// The files to download, each path once.
+struct JobFiles::Selection {
+  std::vector<WantedFile> files;
+  std::multimap<std::string, const wire::ResultFile*> duplicates;  ///< equal files of other tasks
+  std::vector<artifact::Undelivered> conflicts;
+};
+
+Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
+                               std::optional<TaskRange> tasks) {
+  request.tasks = tasks;
+  std::vector<wire::ResultFile> files;
+  std::optional<wire::Answer> last;
+  const Asked asked = session.ask(
+      request,
+      [&](wire::Answer&& answer) {
+        auto* page = std::get_if<wire::Results>(&answer);
+        if (page != nullptr) std::ranges::move(page->files, std::back_inserter(files));
+        if (page == nullptr || !*page->has_more) last.emplace(std::move(answer));
+      },
+      [&]() -> wire::Question {
+        files.clear();
+        return request;
+      });
+  if (Status waited = session.run_until([&] { return last.has_value(); }); !waited.ok())
+    return std::move(waited).error();
+  auto* results = std::get_if<wire::Results>(&*last);
+  if (results == nullptr) return Session::unexpected(*last);
+  std::vector<std::string> directories;
+  for (const wire::ResultFile& file : files)
+    if (file.is_folder && *request.source) directories.push_back(file.path);
+  // Directories are created with the files in them.
+  std::erase_if(files, [&](const wire::ResultFile& file) {
+    return file.is_folder || (tasks && !tasks->contains(file.task));
+  });
+  results->files = std::move(files);
+  JobFiles listing(session, request.job, std::move(*results));
+  listing.is_source_ = *request.source;
+  listing.is_array_ = std::ranges::any_of(listing.listed(), [](const wire::ResultFile& file) {
+    return file.task != TaskId{} || !file.directory->empty();
+  });
+  listing.directories_ = std::move(directories);
+  return listing;
+}
+
+void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept) {
+  for (wire::ResultFile& file : std::exchange(results_.files, {}))
+    if (is_kept(file)) results_.files.push_back(std::move(file));
+}
+
+void JobFiles::separate_tasks() {
+  for (wire::ResultFile& file : results_.files)
+    if (file.directory->empty())
+      file.directory = std::to_string(job_.value) + "." + std::to_string(file.task.value);
+}
+
+std::vector<artifact::Entry> JobFiles::entries() const {
+  std::vector<artifact::Entry> entries;
+  entries.reserve(results_.files.size());
+  for (const wire::ResultFile& file : results_.files) entries.push_back(entry_of(file, file.path));
+  return entries;
+}
+
+bool JobFiles::has_declared() const {
+  return has_delivered() || std::ranges::any_of(results_.files, [](const wire::ResultFile& file) {
+           return *file.stored && file.stored->value().is_declared;
+         });
+}
+
+bool JobFiles::has_delivered() const {
+  return std::ranges::any_of(results_.files, [](const wire::ResultFile& file) {
+    return *file.stored && file.stored->value().use == wire::FileUse::delivered;
+  });
+}
+
+void JobFiles::exclude_delivered(const std::string& directory) {
+  std::erase_if(results_.files, [&](const wire::ResultFile& file) {
+    const std::optional<wire::StoredFile>& stored = *file.stored;
+    const std::string path = file.local_path();
+    struct stat status = {};
+    if (!stored || stored->use != wire::FileUse::delivered || !lies_in_a_folder(path) ||
+        ::lstat((directory + "/" + path).c_str(), &status) != 0)
+      return false;
+    const artifact::Entry local = artifact::entry_of(path, status);
+    const bool has_shape = file.is_link
+                               ? S_ISLNK(status.st_mode)
+                               : S_ISREG(status.st_mode) && local.size_bytes == file.size_bytes;
+    if (has_shape) {
+      const Result<std::vector<std::string>> hash = artifact::hash_files(directory, {local});
+      if (hash.ok() && hash.value().front() == stored->content) return true;
+    }
+    // An edit changes the modification time. Damage does not, or it leaves nothing worth keeping.
+    if (S_ISREG(status.st_mode) && (local.mtime_ns == file.mtime_ns || local.size_bytes == 0))
+      damaged_[path] = {status.st_dev, status.st_ino};
+    return false;
+  });
+}
+
+JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted) const {
+  std::set<std::string> paths;
+  for (const artifact::Entry& entry : wanted) paths.insert(entry.path);
+  Selection selection;
+  std::map<std::string, const wire::ResultFile*> by_path;
+  const artifact::UnnamedEnvironments environments(wanted, {});
+  const auto conflict = [&](const wire::ResultFile& file, const std::string& reason) {
+    std::string pattern;
+    for (const std::string& root : environments.roots())
+      if (file.path.starts_with(root + "/")) pattern = " " + shell_words({"./" + root});
+    selection.conflicts.push_back(
+        {entry_of(file, file.local_path()),
+         reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) + "." +
+             std::to_string(file.task.value) + pattern + " --into DIR'" +
+             (file.directory->empty() ? ", or all with --per-task" : "")});
+  };
+  for (const wire::ResultFile& file : results_.files) {
+    // A download that is repeated names its files by the paths that `bring` returned.
+    if (!paths.contains(file.path) && !paths.contains(file.local_path())) continue;
+    if (!lies_in_a_folder(file.local_path())) {
+      selection.conflicts.push_back(
+          {entry_of(file, file.local_path()), "has a path that leads out of the target directory"});
+      continue;
+    }
+    const auto [first, is_new] = by_path.try_emplace(file.local_path(), &file);
+    if (is_new) continue;
+    if (!have_same_content(*first->second, file)) {
+      conflict(file, "was also written by task " + std::to_string(first->second->task.value));
+      continue;
+    }
+    const bool replaces = first->second->stored->value().holders.empty();
+    selection.duplicates.emplace(file.path, replaces ? std::exchange(first->second, &file) : &file);
+  }
+  for (const auto& [path, file] : by_path) {
+    if (const std::optional<std::string> above = file_above(by_path, path))
+      conflict(*file, "is below " + *above + ", which the job also wrote as a file or link");
+    else
+      selection.files.push_back({file, path});
+  }
+  return selection;
+}
+
+/// Otherwise a damaged file would be taken for the user's edit, and be spared.
+void JobFiles::allow_replacing_damaged(const std::string& target,
+                                       artifact::Sparing& sparing) const {
+  if (sparing.replaceable.empty()) sparing.replaceable_at = posix::wall_clock();
+  for (const auto& [path, id] : damaged_)
+    if (struct stat status{}; ::lstat(joined({target, path}, "/").c_str(), &status) == 0 &&
+                              id == FileId(status.st_dev, status.st_ino))
+      sparing.replaceable.push_back(path);
+  std::ranges::sort(sparing.replaceable);
+}
+
+/// Removes and returns the files whose newer local copies stay in place. A plain download sets
+/// such copies aside instead, because one may be half written, while a checkpoint is consistent.
+std::vector<artifact::Entry> JobFiles::take_outdated(Selection& selection,
+                                                     const DownloadRecord& record,
+                                                     const artifact::Sparing& sparing) {
+  std::vector<artifact::Entry> outdated;
+  std::erase_if(selection.files, [&](const WantedFile& file) {
+    if (is_source_ || !sparing.extends || !record.has_newer(job_, file, sparing)) return false;
+    outdated.push_back(entry_of(*file.listed, file.path));
+    if (const auto origin = record.origin_of(file.path))
+      outdated.back().size_bytes = origin->size_bytes;
+    return true;
+  });
+  if (!outdated.empty())
+    notices_[newer_cause] =
+        "kept the newer local copy of " + printable(outdated.front().path) +
+        (outdated.size() > 1 ? " and " + counted(outdated.size() - 1, "other file") : "") +
+        ". The cluster has only an older version. To download that, run 'gpl get " +
+        std::to_string(job_.value) + " --into DIR'";
+  return outdated;
+}
+
+Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& wanted,
+                                            const std::string& target) {
+  artifact::Sparing sparing;
+  sparing.gate.is_private_target = true;
+  return bring(wanted, target, false, sparing);
+}
+
+Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& wanted,
+                                            const std::string& target, bool shows_progress,
+                                            const artifact::Sparing& sparing) {
+  notices_.clear();
+  Selection selection = select(wanted);
+  DownloadRecord record(target);
+  const std::vector<artifact::Entry> outdated = take_outdated(selection, record, sparing);
+  Result<artifact::Delivered> delivered =
+      download(selection, target, shows_progress, sparing, record);
+  if (delivered.ok()) {
+    const bool needs_record =
+        (is_array_ || sparing.is_provisional) && !sparing.gate.is_private_target;
+    record_downloaded(selection, delivered.value(), needs_record ? &record : nullptr);
+    warn_of_restarted_logs(selection);
+    std::ranges::copy(outdated, std::back_inserter(delivered.value().done));
+    std::ranges::stable_sort(delivered.value().done, {}, &artifact::Entry::path);
+  }
+  for (const auto& notice : notices_) warnings_.push_back(notice.second);
+  return delivered;
+}
+
+Result<artifact::Delivered> JobFiles::download(const Selection& selection,
+                                               const std::string& target, bool shows_progress,
+                                               artifact::Sparing sparing,
+                                               const DownloadRecord& record) {
+  // The peer chooses these names, so a pattern must not extend to whatever they contain.
+  sparing.gate.has_task_directories =
+      std::ranges::all_of(selection.files, [](const WantedFile& file) {
+        return !file.listed->directory->empty() && is_digit(file.path.front());
+      });
+  allow_replacing_damaged(target, sparing);
+  bool interrupted = false;
+  const Result<posix::Signals> signals =
+      posix::Signals::create(session_.loop(), {SIGINT, SIGTERM, SIGHUP}, [&](int number) {
+        interrupted = true;
+        caught_signal_ = number;
+      });
+  if (!signals.ok()) return signals.error();
+
+  std::set<std::string> paths;
+  for (const WantedFile& file : selection.files) paths.insert(file.path);
+  Result<Landing> landing = Landing::open(target, job_, paths, sparing.links);
+  if (!landing.ok()) return std::move(landing).error();
+
+  artifact::WriteGate tail_gate(target, sparing.gate);
+  TransferLine line(shows_progress);
+  std::vector<WantedFile> files = selection.files;
+  const Result<std::vector<WantedFile>> extended =
+      sparing.extends ? download_tails({session_, job_, target, landing.value().path(), sparing,
+                                        tail_gate, line, interrupted},
+                                       files)
+                      : std::vector<WantedFile>();
+  if (!extended.ok()) return extended.error();
+  const auto first_unverified = std::stable_partition(
+      files.begin(), files.end(),
+      [](const WantedFile& file) { return file.listed->stored->has_value(); });
+  transfer::Failures failures =
+      download_chunks(session_, job_, is_source_, {files.begin(), first_unverified},
+                      landing.value(), line, interrupted);
+  const std::span<const WantedFile> unverified(first_unverified, files.end());
+  PieceDownload pieces(session_, job_, unverified, line, interrupted);
+  for (const WantedFile& file : unverified) {
+    Status brought = pieces.bring(file, landing.value().path());
+    if (brought.ok() && pieces.was_changing())
+      warnings_.push_back(file.path + " changed during the download and may be incomplete");
+    failures.push_back(brought.ok() ? std::nullopt : std::optional(std::move(brought).error()));
+  }
+
+  std::vector<artifact::Entry> arrived;
+  std::vector<artifact::Undelivered> failed = selection.conflicts;
+  bool may_resume = false;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    const artifact::Entry file = entry_of(*files[i].listed, files[i].path);
+    if (!failures[i]) {
+      arrived.push_back(file);
+      continue;
+    }
+    failed.push_back({file, failures[i]->message});
+    may_resume = may_resume || failures[i]->code == Code::busy;
+  }
+  const std::string& from = landing.value().path();
+  const auto write =
+      [&](const std::vector<artifact::Entry>& admitted) -> Result<artifact::Delivered> {
+    if (!is_source_ && !sparing.extends) {
+      Result<std::string> notice = record.set_newer_aside(job_, files, admitted, sparing);
+      if (!notice.ok()) return notice.error();
+      if (!notice.value().empty()) notices_[newer_cause] = std::move(notice).value();
+    }
+    const Status ready =
+        is_array_ ? prepare_replacement(session_, record, {job_, from, target, admitted, sparing},
+                                        notices_)
+                  : success();
+    return ready.ok() ? landing.value().deliver(admitted, sparing) : ready.error();
+  };
+  if (interrupted) sparing.gate.postpones_repositories = true;
+  Result<artifact::Delivered> delivered =
+      artifact::WriteGate(target, sparing.gate).pass(from, arrived, write);
+  if (!delivered.ok()) return delivered;
+  for (const WantedFile& file : extended.value())
+    delivered.value().done.push_back(entry_of(*file.listed, file.path));
+  for (const artifact::Withheld& file : delivered.value().withheld)
+    ::unlink((from + "/" + file.entry.path).c_str());
+  if (interrupted) delivered.value().withheld.clear();
+  std::ranges::move(failed, std::back_inserter(delivered.value().failed));
+  if (may_resume && landing.value().keep_for_resuming())
+    warnings_.push_back("the partial download is kept in " + landing.value().path() +
+                        ". Run 'gpl get " + (is_source_ ? "--source " : "") +
+                        std::to_string(job_.value) +
+                        "' with the same target directory to resume it, or delete it");
+
+  return delivered;
+}
+
+void JobFiles::warn_of_restarted_logs(const Selection& selection) {
+  std::set<std::string> logs;
+  for (const WantedFile& file : selection.files)
+    if (*file.listed->was_restarted && is_named_like_a_log(file.path))
+      logs.insert(file.listed->path);
+  if (logs.empty()) return;
+  notices_[restart_cause] =
+      "warning: " + *logs.begin() +
+      (logs.size() == 1 ? " has" : " and " + counted(logs.size() - 1, "other file") + " have") +
+      " only what the last attempt wrote. To append across attempts, keep a log inside the "
+      "--checkpoint directory";
+}
+
+void JobFiles::record_downloaded(const Selection& selection, const artifact::Delivered& delivered,
+                                 DownloadRecord* origins) {
+  std::set<std::string> in_place;
+  for (const artifact::Entry& entry : delivered.done) in_place.insert(entry.path);
+  for (const auto& [path, beside] : delivered.spared) in_place.erase(beside);
+  const auto record = [&](const wire::ResultFile& file) {
+    const bool is_from_checkpoint = *file.stored && file.stored->value().is_from_checkpoint;
+    if (in_place.contains(file.local_path()) && !is_from_checkpoint)
+      downloaded_.push_back({file.task, file.attempt, file.path, file.stored->has_value()});
+  };
+  for (const WantedFile& file : selection.files) record(*file.listed);
+  for (const auto& [path, file] : selection.duplicates) record(*file);
+  if (origins == nullptr) return;
+  std::vector<WantedFile> written = selection.files;
+  std::erase_if(written, [&](const WantedFile& file) { return !in_place.contains(file.path); });
+  // Without the record, later downloads fall back on the files' times.
+  (void)origins->add(job_, written);
+}
+
+std::optional<wire::FetchChunks> JobFiles::sole_request(
+    const std::vector<artifact::Entry>& wanted) const {
+  transfer::Files verified;
+  for (const WantedFile& file : select(wanted).files)
+    if (*file.listed->stored) verified.push_back(*file.listed);
+  return transfer::Download::sole_request(job_, verified);
+}
+
+std::vector<wire::ForgetFiles> JobFiles::take_reports(wire::FileUse use) {
+  const bool only_fetched = use == wire::FileUse::fetched;
+  std::vector<wire::ForgetFiles> reports;
+  std::ranges::stable_sort(downloaded_, {}, &Downloaded::attempt);
+  for (Downloaded& file : std::exchange(downloaded_, {})) {
+    // A peer of gpl 0.1.0 knows no other use than delivery.
+    if (only_fetched && !file.has_manifest) continue;
+    if (reports.empty() || reports.back().task != file.task ||
+        *reports.back().attempt != file.attempt ||
+        reports.back().paths.size() == max_paths_per_report)
+      reports.push_back({job_, file.task, {}, only_fetched, std::optional(file.attempt)});
+    reports.back().paths.push_back(std::move(file.path));
+  }
+  return reports;
+}
+
+Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports) {
+  Status status = success();
+  std::list<Asked> requests;
+  std::size_t open = 0;
+  for (wire::ForgetFiles& report : reports) {
+    ++open;
+    requests.push_back(session.ask(std::move(report), [&](wire::Answer&& answer) {
+      --open;
+      if (!std::holds_alternative<wire::Done>(answer)) status = Session::unexpected(answer);
+    }));
+    if (Status waited = session.run_until([&] { return open < max_open_reports; }); !waited.ok())
+      return waited;
+  }
+  const Status waited = session.run_until([&] { return open == 0; });
+  return waited.ok() ? status : waited;
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,284 @@
+#include "client/environments/locked_python.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "client/environments/project_python.h"
+#include "client/environments/uv_selection.h"
+#include "gpl/artifact/chunk.h"
+#include "gpl/attempt/environment_recipe.h"
+#include "gpl/core/text.h"
+#include "gpl/probe/pixi_project.h"
+#include "gpl/probe/toml_table.h"
+
+namespace gpl::client {
+namespace {
+
+LockedEnvironment unread_lock(std::string file) {
+  return {std::move(file), std::string(locked_key_digits, '0')};
+}
+
+bool has_project_file(const SubmissionRequest& request, const std::string& path) {
+  return ::access((request.source + "/" + path).c_str(), F_OK) == 0;
+}
+
+/// The build needs these files even if git ignores them.
+void stage_project_file(SubmissionRequest& request, const std::string& path) {
+  JobSpec& spec = request.job.spec;
+  if (spec.staging == StagingMode::copy && has_project_file(request, path) &&
+      std::ranges::count(spec.stage, path) == 0)
+    spec.stage.push_back(path);
+}
+
+/// The version in .python-version; "" if it is not a plain number or the job overrides it.
+std::string pinned_python(const SubmissionRequest& request, const LockedEnvironment& locked) {
+  constexpr std::size_t max_version_bytes = 16;
+  for (const auto& [name, value] : request.job.spec.env)
+    if (name == "UV_PYTHON" || name == "UV_NO_CONFIG") return "";
+  for (const std::string& option : locked.options)
+    if (option.starts_with("--python=")) return "";
+  const std::string text =
+      probe::read_toml_file(request.source + "/" + project_prefix(locked) + ".python-version")
+          .value_or("");
+  const std::string version(trimmed(text));
+  return version.size() <= max_version_bytes &&
+                 version.find_first_not_of("0123456789.") == std::string::npos
+             ? version
+             : "";
+}
+
+Status settle_uv_options(const SubmissionRequest& request, const probe::LockFile& lock,
+                         LockedEnvironment& locked) {
+  constexpr std::string_view extra = "--extra=";
+  std::vector<std::string>& options = locked.options;
+  if (!has_project_file(request, project_prefix(locked) + "pyproject.toml"))
+    return Error{Code::not_found, "there is no pyproject.toml beside the lock file"};
+  if (const probe::LockedPackage* root = root_project_of(lock))
+    for (std::string& option : options)
+      if (const std::string name = option.starts_with(extra) ? option.substr(extra.size()) : "";
+          root->groups.contains(name) && !root->extras.contains(name))
+        option = "--group=" + name;
+  std::ranges::copy(read_uv_run(request.job.spec.command).selection, std::back_inserter(options));
+  // Commands name the version too, so that they share an environment with functions.
+  std::string python = pinned_python(request, locked);
+  // A function may be sent as bytecode, which only the caller's version of Python can load.
+  if (request.job.spec.calls && !request.python_is_settled)
+    if (const auto caller = probe::active_python(probe::own_environment_search());
+        caller && !caller->environment.python_version.empty() &&
+        minor_of(caller->environment.python_version) != minor_of(python))
+      python = minor_of(caller->environment.python_version);
+  if (!python.empty()) options.push_back("--python=" + python);
+  std::ranges::sort(options);
+  options.erase(std::unique(options.begin(), options.end()), options.end());
+  return success();
+}
+
+Status settle_pixi_options(SubmissionRequest& request, LockedEnvironment& locked) {
+  std::vector<std::string>& command = request.job.spec.command;
+  const std::optional<PixiRun> run = read_pixi_run(command);
+  if (run && run->environment != "default") locked.options = {"--environment=" + run->environment};
+  std::erase(locked.options, "--environment=default");
+  if (locked.options.size() > 1) return Error{Code::invalid, "a job has only one pixi environment"};
+  const std::string prefix = project_prefix(locked);
+  const auto pixi =
+      probe::read_pixi_environment(request.source + "/" + prefix, pixi_environment_name(locked));
+  if (!pixi || (!has_project_file(request, prefix + "pixi.toml") &&
+                !has_project_file(request, prefix + "pyproject.toml")))
+    return Error{Code::not_found, "there is no valid pixi manifest of yours beside the lock file"};
+  locked.activation = pixi->activation;
+  // The first line sets that variable to ".".
+  if (!prefix.empty() && !locked.activation.empty())
+    locked.activation.insert(locked.activation.find('\n') + 1,
+                             "PIXI_PROJECT_ROOT=" + shell_words({prefix + "."}) + "\n");
+  if (!run) return success();
+  if (std::ranges::count(pixi->tasks, command[run->program]) > 0)
+    return Error{Code::unsupported,
+                 "gpl does not interpret pixi tasks. Run the command of the task " +
+                     in_quotes(command[run->program]) + " instead"};
+  command.erase(command.begin(), command.begin() + static_cast<std::ptrdiff_t>(run->program));
+  return success();
+}
+
+Status check_locked_frameworks(const Requirement& requirement, const probe::LockFile& lock) {
+  for (const FrameworkWish& wish : requirement.frameworks) {
+    const auto satisfies = [&](const probe::LockedPackage& package) {
+      const FrameworkVariant* variant = framework_variant(package.name);
+      if (package.name != wish.name && framework_of_conda_package(package.name) != wish.name &&
+          (variant == nullptr || variant->framework != wish.name))
+        return false;
+      const Result<Version> version = Version::parse(package.version);
+      return wish.specifiers.empty() || (version.ok() && wish.specifiers.contains(version.value()));
+    };
+    if (std::ranges::none_of(lock.packages, satisfies))
+      return Error{Code::unsupported, "the lock file has no " + wish.name +
+                                          wish.specifiers.to_string() + ", which the job requires"};
+  }
+  return success();
+}
+
+/// Checks that the job has the lock file's local packages. Returns a text that changes with the
+/// sources of those that are built.
+Result<std::string> take_local_packages(SubmissionRequest& request, const probe::LockFile& lock,
+                                        const LockedEnvironment& locked) {
+  std::string stamps;
+  for (const probe::LockedPackage& package : lock.packages) {
+    if (package.path.empty()) continue;
+    const std::string path = attempt::path_in_job(locked, package.path);
+    if (path != "." && !lies_in_a_folder(path) && request.job.spec.staging == StagingMode::copy)
+      return Error{Code::unsupported,
+                   "the package " + package.name + " is in " + path +
+                       ", which the job would not have. Give it a relative path, and run gpl from "
+                       "a directory that contains both projects"};
+    stage_project_file(request, attempt::path_in_job(locked, package.path + "/pyproject.toml"));
+    if (package.source != probe::LockedPackage::Source::directory) continue;
+    const auto files = artifact::select(std::filesystem::path(request.source) / path, {});
+    if (!files.ok()) return files.error();
+    for (const artifact::Entry& file : files.value().entries)
+      // A build in a local run writes these.
+      if (file.type == artifact::EntryType::file && !file.path.starts_with("build/") &&
+          file.path.find(".egg-info/") == std::string::npos && !file.path.ends_with(".pyc"))
+        stamps += file.path + " " + std::to_string(file.size_bytes) + " " +
+                  std::to_string(file.mtime_ns) + "\n";
+  }
+  return stamps;
+}
+
+Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked) {
+  const Result<attempt::EnvironmentRecipe> recipe = attempt::read_recipe(request.source, locked);
+  if (!recipe.ok()) return recipe.error();
+  const probe::LockFile& lock = recipe.value().lock;
+  Status valid = uses_pixi(locked) ? settle_pixi_options(request, locked)
+                                   : settle_uv_options(request, lock, locked);
+  if (valid.ok()) valid = check_locked_frameworks(request.job.requirement, lock);
+  if (!valid.ok()) return valid;
+  stage_project_file(request, locked.file);
+  for (const char* name : {"pyproject.toml", uses_pixi(locked) ? "pixi.toml" : ".python-version"})
+    stage_project_file(request, project_prefix(locked) + name);
+  Result<std::string> rest = take_local_packages(request, lock, locked);
+  if (!rest.ok()) return rest.error();
+  for (const auto& [name, value] : request.job.spec.env)
+    if (name == "UV_PYTHON" || name.starts_with("UV_NO_"))
+      rest.value().append(name).append("=").append(value).append("\n");
+  locked.key = recipe.value().key_prefix(locked) +
+               artifact::digest_of(rest.value()).hex().substr(0, locked_key_digits / 2);
+  return success();
+}
+
+/// Requires the job's own environment. Returns nothing without a uv.lock in the current directory.
+std::optional<LockComparison> compare_own_python(const SubmissionRequest& request) {
+  const auto recipe = attempt::read_recipe(request.source, unread_lock("uv.lock"));
+  if (!recipe.ok() || recipe.value().lock.packages.empty()) return std::nullopt;
+  return compare_with_lock(recipe.value().lock, request.source,
+                           read_uv_run(request.job.spec.command).selection,
+                           probe::installed_package_names(request.python->sites));
+}
+
+std::string format_package_names(const std::vector<std::string>& names) {
+  constexpr std::size_t max_named = 3;
+  return names.size() <= max_named
+             ? in_words(names)
+             : names.front() + " and " + counted(names.size() - 1, "other package");
+}
+
+}  // namespace
+
+bool cannot_receive_python(const PeerAnswer& peer) {
+  return std::ranges::any_of(peer.fit.reasons, [](const Reason& reason) {
+    return reason.code == ReasonCode::environment_architecture ||
+           reason.code == ReasonCode::environment_libc ||
+           reason.code == ReasonCode::environment_interpreter;
+  });
+}
+
+bool has_lock_file(const SubmissionRequest& request) {
+  return has_project_file(request, "uv.lock") || has_project_file(request, "pixi.lock");
+}
+
+bool take_lock_option(SubmissionRequest& request) {
+  Requirement& requirement = request.job.requirement;
+  const std::string text = requirement.environment;
+  const std::size_t colon = text.find(':', text.rfind('/') + 1);
+  std::filesystem::path file = text.substr(0, colon);
+  if (!is_lock_file(file.native())) return false;
+  if (std::error_code ignored; file.is_absolute())
+    file = std::filesystem::relative(file.parent_path(), request.source, ignored) / file.filename();
+  LockedEnvironment locked = unread_lock(file.lexically_normal());
+  if (colon != std::string::npos)
+    for (const std::string_view name : split(std::string_view(text).substr(colon + 1), ','))
+      locked.options.push_back(uses_pixi(locked) ? "--environment=" + std::string(name)
+                                                 : "--extra=" + normalised_package_name(name));
+  *requirement.locked = std::move(locked);
+  requirement.environment.clear();
+  return true;
+}
+
+Status settle_lock(SubmissionRequest& request) {
+  Requirement& requirement = request.job.requirement;
+  if (!*requirement.locked) return success();
+  if (Status valid = validate_locked(requirement); !valid.ok()) return valid;
+  LockedEnvironment& locked = **requirement.locked;
+  if (const Status read = read_locked_project(request, locked); !read.ok())
+    return Error{read.error().code,
+                 "--environment " + in_quotes(locked.file) + ": " + read.error().message};
+  return validate_locked(requirement);
+}
+
+void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,
+                            const Voice& voice) {
+  const Requirement& requirement = request.job.requirement;
+  if (!request.python || !requirement.python || !*requirement.python->serves_uv ||
+      *requirement.locked || !read_uv_run(request.job.spec.command).syncs_project ||
+      std::ranges::count(request.job.spec.env, "UV_NO_SYNC", &EnvironmentVariable::name) > 0)
+    return;
+  const std::optional<LockComparison> comparison = compare_own_python(request);
+  if (!comparison || comparison->missing.empty()) return;
+  const std::string cause =
+      request.python->environment.name + " lacks " + format_package_names(comparison->missing);
+  SubmissionRequest changed = request;
+  *changed.job.requirement.locked = unread_lock("uv.lock");
+  (*changed.job.requirement.locked)->options = comparison->options;
+  // The job may need the packages that were installed by hand.
+  if (!comparison->unlisted.empty() || !settle_lock(changed).ok() ||
+      !accepts(changed.job.requirement))
+    return voice.say("warning: " + cause + " from uv.lock. Run 'uv sync' if the job needs that");
+  voice.say(cause + ", so the job's environment is built from uv.lock");
+  request.job = std::move(changed.job);
+}
+
+void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
+                    const Voice& voice) {
+  const std::filesystem::path root = request.python->environment.root;
+  LockedEnvironment locked = unread_lock("uv.lock");
+  std::vector<std::string> unlisted;
+  if (std::error_code ignored;
+      std::filesystem::equivalent(root.parent_path(), request.source + "/.pixi/envs", ignored)) {
+    locked.file = "pixi.lock";
+    locked.options = {"--environment=" + root.filename().string()};
+  } else {
+    const std::optional<LockComparison> comparison = compare_own_python(request);
+    // Another environment with other packages has nothing to do with the lock file.
+    if (!comparison ||
+        (!*request.job.requirement.python->serves_uv && !comparison->unlisted.empty()))
+      return;
+    locked.options = comparison->options;
+    unlisted = comparison->unlisted;
+  }
+  SubmissionRequest changed = request;
+  changed.job.requirement.python = {};
+  *changed.job.requirement.locked = locked;
+  std::string& program = changed.job.spec.command.front();
+  if (const auto path = (std::filesystem::path(request.source) / program).lexically_normal();
+      path.parent_path() == root / "bin")
+    program = path.filename();
+  if (!settle_lock(changed).ok() || !accepts(changed.job.requirement)) return;
+  voice.say("no machine can run " + request.python->environment.name +
+            ", so the job's environment is built from " + locked.file);
+  if (!unlisted.empty())
+    voice.say("warning: the job will lack " + format_package_names(unlisted) +
+              ", which uv.lock does not list. See 'uv add'");
+  request.job = std::move(changed.job);
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,99 @@
+#include "client/inputs/producer.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <string>
+#include <utility>
+
+#include "gpl/client/fetch.h"
+#include "gpl/client/job_choice.h"
+#include "gpl/core/text.h"
+
+namespace gpl::client {
+namespace {
+
+/// Returns the description of the job if it failed without leaving its checkpoint directory `path`.
+std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::JobSummary& job,
+                                                  const std::string& path) {
+  if (!job.outcome || *job.outcome == Outcome{Exited{0}} ||
+      status_of(job).checkpoint != CheckpointState::not_saved)
+    return std::nullopt;
+  Result<ChosenJob> whole = choose_job(session, std::to_string(job.id.value), {.details = true});
+  if (!whole.ok()) return std::nullopt;
+  const std::optional<JobDescription>& description = whole.value().job.description;
+  if (!description || !description->checkpoint || description->checkpoint->folder != path)
+    return std::nullopt;
+  const Result<JobFiles> files = JobFiles::ask(session, {job.id, std::nullopt, false, true});
+  const auto is_saved = [&](const artifact::Entry& file) {
+    return description->checkpoint->covers(file.path);
+  };
+  const auto is_unknown = [](const wire::MissingFiles& missing) {
+    return missing.cause != wire::MissingFiles::Cause::interrupted;
+  };
+  if (!files.ok() || std::ranges::any_of(files.value().entries(), is_saved) ||
+      std::ranges::any_of(files.value().missing(), is_unknown))
+    return std::nullopt;
+  return description;
+}
+
+}  // namespace
+
+Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescription& consumer,
+                                               const DataWish& wish, const Voice& voice) {
+  const std::string path = std::filesystem::path(wish.path).lexically_normal();
+  for (std::string selector = wish.job;;) {
+    Result<ChosenJob> chosen = choose_job(session, selector, {});
+    if (!chosen.ok() && chosen.error().code == Code::invalid)
+      return Error{Code::not_found, "there is no such local path, and " + chosen.error().message};
+    if (!chosen.ok()) return chosen.error();
+    const wire::JobSummary& job = chosen.value().job;
+    const std::optional<JobDescription> unsaved = describe_if_unsaved(session, job, path);
+    if (!unsaved) return std::optional(std::move(chosen).value());
+    const std::string problem =
+        "--data: " + name_of_job(job.id) + " ended before it saved a checkpoint";
+    const auto& inputs = *unsaved->spec.inputs;
+    const auto given = std::ranges::find(inputs, path, &JobInput::name);
+    if (given != inputs.end() && given->path == path) {
+      voice.say(problem + ". Using the checkpoint of " + name_of_job(given->job) +
+                ", from which it started");
+      selector = selector_of(*given);
+    } else if (given == inputs.end() && consumer.checkpoint &&
+               consumer.checkpoint->folder == wish.name) {
+      voice.say(problem + ", so the new job starts without one");
+      return std::optional<ChosenJob>();
+    } else {
+      return std::optional(std::move(chosen).value());
+    }
+  }
+}
+
+bool has_failed_already(const ChosenJob& producer) {
+  const auto& [job, tasks] = producer;
+  if (!job.outcome || *job.outcome == Outcome{Exited{0}}) return false;
+  if (!tasks || job.cancelled > 0 || job.failed_tasks.empty()) return true;
+  return std::ranges::any_of(job.failed_tasks, [&](const TaskRange& failed) {
+    return failed.first <= producer.tasks->last && producer.tasks->first <= failed.last;
+  });
+}
+
+Status resolve_dependencies(Session& session, std::vector<Dependency>& after,
+                            const std::vector<std::string>& names) {
+  auto next = names.begin();
+  for (const Dependency& dependency : std::exchange(after, {})) {
+    if (dependency.job != JobId{}) {
+      after.push_back(dependency);
+      continue;
+    }
+    const std::string name = next != names.end() ? *next++ : "last";
+    const Result<std::vector<ChosenJob>> jobs = choose_jobs(session, {name}, {});
+    const std::string option = "--after " + printable(name) + ": ";
+    if (!jobs.ok()) return Error{jobs.error().code, option + jobs.error().message};
+    for (const auto& [job, tasks] : jobs.value()) {
+      if (tasks) return Error{Code::invalid, option + "a job can wait only for a whole job"};
+      after.push_back({job.id, dependency.after});
+    }
+  }
+  return success();
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,582 @@
+#include "gpl/client/submission.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <climits>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <map>
+#include <utility>
+
+#include "client/environments/editable_sources.h"
+#include "client/environments/python_files.h"
+#include "client/inputs/producer.h"
+#include "client/inputs/tree_upload.h"
+#include "client/inputs/unstaged_data.h"
+#include "client/run/placement_warnings.h"
+#include "gpl/artifact/manifest.h"
+#include "gpl/artifact/stat_cache.h"
+#include "gpl/artifact/tree_snapshot.h"
+#include "gpl/client/callers_python.h"
+#include "gpl/client/fetch.h"
+#include "gpl/client/job_choice.h"
+#include "gpl/client/job_grid.h"
+#include "gpl/client/job_platform.h"
+#include "gpl/client/taken_files.h"
+#include "gpl/client/upload_check.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/random.h"
+#include "gpl/posix/signals.h"
+#include "gpl/probe/machine.h"
+#include "gpl/wire/codec.h"
+
+namespace gpl::client {
+namespace {
+
+constexpr Duration told_after = seconds(3);
+
+using artifact::Digest;
+constexpr int most_uploads = 5;
+constexpr int most_submits = 5;
+
+constexpr Duration ask_transfers_every = milliseconds(300);
+/// A folder of less is as well on one peer as on another.
+constexpr std::uint64_t worth_a_name_bytes = std::uint64_t{1} << 20U;
+
+std::uint64_t size_of(const artifact::Manifest& manifest) {
+  std::uint64_t bytes = 0;
+  for (const artifact::TreeEntry& entry : manifest.entries) bytes += entry.size_bytes;
+  return bytes;
+}
+
+/// What is at `path` as a tree of its own, which is the same whatever a job calls it.
+artifact::Manifest part_of(const artifact::Manifest& all, const std::string& path) {
+  artifact::Manifest part;
+  const std::string below = path + "/";
+  for (const artifact::TreeEntry& entry : all.entries) {
+    if (entry.path != path && !entry.path.starts_with(below)) continue;
+    part.entries.push_back(entry);
+    part.entries.back().path.replace(0, path.size(), "data");
+  }
+  return part;
+}
+
+/// Has everything: a tree is only named.
+class NoSink : public artifact::ChunkSink {
+ public:
+  Result<std::vector<Digest>> missing(const std::vector<Digest>&) override {
+    return std::vector<Digest>();
+  }
+  Status put(const artifact::Chunk&) override { return success(); }
+};
+
+Result<wire::Submitted> submit_or_withdraw(Session& session, const wire::SubmitJob& job) {
+  int caught = 0;
+  const auto signals = posix::Signals::create(session.loop(), {SIGINT, SIGTERM},
+                                              [&](int number) { caught = number; });
+  std::optional<wire::Answer> answer;
+  Asked asked = session.ask(job, [&](wire::Answer&& told) { answer = std::move(told); });
+  if (Status waited = session.run_until([&] { return answer || caught != 0; }); !waited.ok())
+    return waited.error();
+  if (caught != 0) {
+    asked.give_up();
+    session.insist(wire::WithdrawJob{job.request});
+    ::raise(caught);  // as a shell's loop wants it; once `signals` is gone
+    return Error{Code::busy, "interrupted"};
+  }
+  if (const auto* submitted = std::get_if<wire::Submitted>(&*answer)) return *submitted;
+  return Session::unexpected(*answer);
+}
+
+Result<FeatureLevel> settled_level(Session& session) {
+  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
+  if (!cluster.ok()) return cluster.error();
+  return *cluster.value().feature_level;
+}
+
+/// The user did not ask for `skips_empty_lines`, so an older peer must not cause a refusal.
+Status allow_for_older_peers(Session& session, JobSpec& spec, const Voice& voice) {
+  if (!*spec.skips_empty_lines) return success();
+  const Result<FeatureLevel> level = settled_level(session);
+  if (!level.ok()) return level.error();
+  if (level.value() >= decltype(JobSpec::skips_empty_lines)::added_in) return success();
+  spec.skips_empty_lines = false;
+  voice.complain("warning: the list has more than " + std::to_string(Array::most_gaps) +
+                 " groups of blank lines, which this cluster cannot skip until all peers are "
+                 "upgraded. Blank lines will run with an empty argument");
+  return success();
+}
+
+/// Only its id where there is no upload.
+Result<ContentId> commit_to(std::optional<TreeUpload>& upload, const artifact::Manifest& manifest) {
+  if (upload) return upload->commit(manifest);
+  const Result<std::string> bytes = artifact::encode_manifest(manifest);
+  if (!bytes.ok()) return bytes.error();
+  return ContentId(artifact::digest_of(bytes.value()).bytes());
+}
+
+}  // namespace
+
+Result<RequestId> draw_request_id() {
+  const Result<std::uint64_t> high = posix::drawn_number();
+  if (!high.ok()) return high.error();
+  const Result<std::uint64_t> low = posix::drawn_number();
+  if (!low.ok()) return low.error();
+  return RequestId{high.value(), low.value()};
+}
+
+Result<wire::ClusterStatus> settled_cluster(Session& session) {
+  // A new peer postpones this request, unlike the next one, until the level has risen.
+  if (const auto waited = session.ask_once(wire::AskExplanation{}); !waited.ok())
+    return waited.error();
+  return session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+}
+
+Status upload_with_retries(Session& session, const std::function<Status()>& upload) {
+  for (int tries = 0; tries < most_uploads; ++tries) {
+    Status brought = session.run_until([&] { return session.connected(); });
+    if (!brought.ok()) return brought;
+    brought = upload();
+    if (brought.ok() || brought.error().code != Code::busy) return brought;
+  }
+  return Error{Code::io, "cannot upload the job's files: the connection to the peer was lost " +
+                             std::to_string(most_uploads) +
+                             " times. Run the command again to resume the upload"};
+}
+
+Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
+                                     const Voice& voice) {
+  JobDescription checked = request.job;
+  if (!request.attachments.empty())
+    checked.tree = ContentId(Digest::size_bytes, '\0');  // it will have one
+  if (Status valid = validate(checked); !valid.ok()) return std::move(valid).error();
+  if (Status resolved = resolve_dependencies(session, request.job.after, request.after_names);
+      !resolved.ok())
+    return resolved.error();
+  if (!request.skips_directory ||
+      std::ranges::count(request.data, ContainerImage::staged_path, &DataWish::name) > 0)
+    detect_platform(request);
+  warn_of_placement(session, request.job, voice);
+  Submission submission(std::move(request));
+  Result<RequestId> id = draw_request_id();
+  if (!id.ok()) return std::move(id).error();
+  submission.id_ = id.value();
+  if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
+    return std::move(placed).error();
+  Result<artifact::Selection> selection = select_for_job(submission.request_, voice);
+  if (!selection.ok()) return std::move(selection).error();
+  submission.selection_ = std::move(selection).value();
+  if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
+  if (Status taken = submission.take_editable_sources(voice); !taken.ok())
+    return std::move(taken).error();
+  if (!submission.request_.skips_directory)
+    add_python_path(submission.selection_, submission.request_.job.spec, submission.request_.source,
+                    voice);
+  if (Status taken = submission.take_data(session, voice); !taken.ok())
+    return std::move(taken).error();
+  if (Status fitted = allow_for_older_peers(session, submission.request_.job.spec, voice);
+      !fitted.ok())
+    return std::move(fitted).error();
+  if (Status moved = submission.attach_long_command(session); !moved.ok())
+    return std::move(moved).error();
+  if (Status added =
+          add_attachments(submission.selection_, submission.request_.attachments, submission.temp_);
+      !added.ok())
+    return std::move(added).error();
+  if (Status allowed = check_uploads(submission.request_, submission.selection_.entries,
+                                     submission.python_files_,
+                                     submission.temp_ ? submission.temp_->path() : "", voice);
+      !allowed.ok())
+    return std::move(allowed).error();
+  for (const artifact::Entry& entry : submission.selection_.entries) {
+    submission.staged_.push_back(entry.path);
+  }
+  return submission;
+}
+
+/// Afterwards `request_.data` has only the data that this client uploads.
+Status Submission::take_data(Session& session, const Voice& voice) {
+  for (const DataWish& wish : std::exchange(request_.data, {})) {
+    std::string& noted = request_.job.spec.data.emplace_back(wish.path + "=./" + wish.name);
+    if (wish.job.empty()) {
+      // A rerun must not take the path for a job's name once the file is gone.
+      if (noted.find(':') < noted.find('/')) noted.insert(0, "./");
+      request_.data.push_back(wish);
+      if (Status added = add_data(selection_, wish.path, wish.name); !added.ok()) return added;
+      continue;
+    }
+    const Result<std::optional<ChosenJob>> chosen =
+        find_producer(session, request_.job, wish, voice);
+    if (!chosen.ok())
+      return Error{chosen.error().code,
+                   "--data " + wish.job + ":" + wish.path + ": " + chosen.error().message};
+    if (!chosen.value()) {
+      request_.job.spec.data.pop_back();
+      continue;
+    }
+    const wire::JobSummary& producer = chosen.value()->job;
+    noted.insert(0, selector_of({*chosen.value()}) + ":");
+    // The client downloads what a job description cannot name as an input. The files of a job of
+    // an earlier release have no hashes, so a worker cannot fetch them.
+    const JobSpec& spec = request_.job.spec;
+    const bool is_input = *producer.submitted_at_level >= decltype(JobSpec::inputs)::added_in &&
+                          spec.staging != StagingMode::none &&
+                          spec.inputs->size() < JobInput::max_count;
+    if (!is_input && (chosen.value()->tasks || find_grid(session, producer.id)))
+      return Error{Code::unsupported, "--data " + wish.job + ":" + wish.path +
+                                          ": a worker cannot fetch these files. Download "
+                                          "them with 'gpl get', and pass the local path"};
+    if (!is_input) request_.data.push_back(wish);
+    Status taken =
+        is_input ? add_input(*chosen.value(), wish, voice) : download_data(session, producer, wish);
+    if (!taken.ok()) return taken;
+  }
+  if (Status same = check_unstaged_data(request_.job.spec, request_.data, selection_); !same.ok())
+    return same;
+  return validate(request_.job.spec);
+}
+
+Status Submission::add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice) {
+  JobDescription& job = request_.job;
+  const wire::JobSummary& producer = chosen.job;
+  job.spec.inputs->push_back({producer.id,
+                              std::filesystem::path(wish.path).lexically_normal().string(),
+                              wish.name, chosen.tasks});
+  if (std::ranges::find(job.after, producer.id, &Dependency::job) == job.after.end()) {
+    // This is how a job resumes from the checkpoint of a failed one.
+    const bool is_failed = producer.outcome && *producer.outcome != Outcome{Exited{0}};
+    if (has_failed_already(chosen))
+      voice.say("--data: " + name_of_job(producer.id) +
+                " did not succeed, so its files may be incomplete");
+    job.after.push_back({producer.id, is_failed ? After::any : After::ok});
+  }
+  return reserve_for_input(selection_, wish.name);
+}
+
+Status Submission::download_data(Session& session, const wire::JobSummary& producer,
+                                 const DataWish& wish) {
+  const JobId job = producer.id;
+  Result<JobFiles> files = JobFiles::ask(session, {job, std::nullopt, false, has_ended(producer)});
+  if (!files.ok()) return std::move(files).error();
+  if (producer.tasks > 1 && !files.value().lacking().empty())
+    return Error{Code::not_found, "--data: job " + wish.job + ": " + files.value().lacking()};
+  std::vector<artifact::Entry> wanted = files.value().entries();
+  std::erase_if(wanted, [&](const artifact::Entry& file) {
+    return file.path != wish.path && !file.path.starts_with(wish.path + "/");
+  });
+  if (wanted.empty()) {
+    return Error{
+        Code::not_found,
+        "--data: job " + wish.job + " has no output file '" + wish.path +
+            "'. The job has not created it, or --out already downloaded it, or it was deleted"};
+  }
+  if (Status made = make_temp_folder(); !made.ok()) return made;
+  // Two wishes may name the same path of two jobs.
+  const std::string target = temp_->path() + "/" + std::to_string(job.value);
+  if (Status made = posix::make_folders(target, 0700); !made.ok()) return made;
+  Result<artifact::Delivered> here = files.value().bring(wanted, target);
+  if (!here.ok()) return std::move(here).error();
+  if (!here.value().failed.empty()) {
+    const artifact::Undelivered& first = here.value().failed.front();
+    return Error{Code::io,
+                 "--data: " + first.entry.path + " of job " + wish.job + " " + first.reason};
+  }
+  return add_data(selection_, target + "/" + wish.path, wish.name);
+}
+
+Status Submission::make_temp_folder() {
+  if (temp_) return success();
+  Result<attempt::TempFolder> folder = attempt::TempFolder::make_at(attempt::TempFolder::plan());
+  if (!folder.ok()) return std::move(folder).error();
+  temp_.emplace(std::move(folder).value());
+  return success();
+}
+
+/// Moves the command into the tree if the job would probably not fit a log entry with it.
+Status Submission::attach_long_command(Session& session) {
+  constexpr std::size_t max_job_bytes = 65536;  // LIMITS in gpl(1)
+  constexpr std::size_t min_command_bytes = 4096;
+  // The job's data sets and first assignments are added later.
+  constexpr std::size_t reserve_bytes = 1024;
+  JobSpec& spec = request_.job.spec;
+  std::string command = joined(spec.command, std::string_view("\0", 1)) + '\0';
+  if (command.size() < min_command_bytes ||
+      wire::encode(Command(command::Submit{id_, {}, request_.job, {}, {}})).size() + reserve_bytes <
+          max_job_bytes)
+    return success();
+  if (command.size() > attempt::max_command_bytes)
+    return Error{Code::too_large,
+                 "the command is longer than " + format_memory_size(attempt::max_command_bytes)};
+  // A cluster with an older peer can still run a command that just fits.
+  const Result<FeatureLevel> level = settled_level(session);
+  if (!level.ok()) return level.error();
+  if (level.value() < decltype(JobSpec::has_long_command)::added_in &&
+      command.size() < max_job_bytes)
+    return success();
+  request_.attachments[std::string(attempt::command_path)] = std::move(command);
+  spec.command = gpl::shortened(spec.command);
+  spec.has_long_command = true;
+  return success();
+}
+
+Status Submission::take_python() {
+  Boxed<JobPython>& python = request_.job.requirement.python;
+  if (!python || !python->travels || request_.python_is_settled) return success();
+  if (Status made = make_temp_folder(); !made.ok()) return made;
+  const bool has_copy =
+      request_.job.spec.staging == StagingMode::none || !is_home_or_root(request_.source);
+  Result<std::vector<artifact::Entry>> files = python_files(
+      *request_.python, has_copy ? request_.source : "", selection_.ignored, temp_->path());
+  if (!files.ok())
+    return Error{files.error().code, "cannot upload the Python environment " +
+                                         python->environment.name + ": " + files.error().message +
+                                         ". Pass --environment none to run without it"};
+  python_files_ = std::move(files).value();
+  // What pip did not install has no tags.
+  if (std::any_of(python_files_.begin(), python_files_.end(),
+                  [](const artifact::Entry& entry) { return entry.path.ends_with(".so"); }))
+    python->arch = probe::architecture();
+  return success();
+}
+
+/// Only the submitter's own machine uses an environment with editable installs in place.
+Status Submission::take_editable_sources(const Voice& voice) {
+  Boxed<JobPython>& python = request_.job.requirement.python;
+  if (!python || !python->has_sources || python->peer.empty() || !request_.python ||
+      request_.job.spec.staging == StagingMode::none)
+    return success();
+  if (Status made = make_temp_folder(); !made.ok()) return made;
+  const Result<bool> has_hook = add_editable_sources(
+      selection_, *request_.python, is_home_or_root(request_.source) ? "" : request_.source,
+      temp_->path(), voice);
+  if (!has_hook.ok()) return has_hook.error();
+  python->has_import_hook = has_hook.value();
+  return success();
+}
+
+Status Submission::bring_tree(Session& session, const Voice& voice) {
+  // No gigabytes are sent for a refusal.
+  const Requirement& needs = request_.job.requirement;
+  const bool is_native = needs.python && !request_.python_is_settled && !needs.python->arch.empty();
+  if ((!python_files_.empty() || is_native || *needs.image) && !request_.job.allow_pending) {
+    const auto said = session.ask_for<wire::Explained>(
+        wire::AskExplanation{std::nullopt, request_.job.requirement});
+    if (!said.ok()) return said.error();
+    const Explanation& why = said.value().explanation;
+    if (why.verdict == Verdict::never) {
+      Error error = refusal({125, headline_without_verdict(why), why});
+      error.message += suggest_other_python(session, request_, why);
+      return error;
+    }
+  }
+  return upload_with_retries(session, [&] { return take_trees(&session, voice); });
+}
+
+Status Submission::take_trees(Session* session, const Voice& voice) {
+  std::vector<DataSet>& sets = request_.job.requirement.data;
+  std::erase_if(sets, [&](const DataSet& set) {
+    return set.kind != DataSet::Kind::python || !request_.python_is_settled;
+  });
+  std::vector<artifact::Note> notes = selection_.notes;
+  if (!python_files_.empty()) {
+    const PythonEnvironment& own = request_.python->environment;
+    const Result<Tree> tree = take_tree(session, own.root, python_files_, notes, voice);
+    if (!tree.ok()) return tree.error();
+    sets.push_back(
+        {DataSet::Kind::python, own.root, tree.value().id, size_of(tree.value().manifest)});
+  }
+  if (!selection_.entries.empty()) {
+    const Result<Tree> tree = take_tree(session, request_.source, selection_.entries, notes, voice);
+    if (!tree.ok()) return tree.error();
+    request_.job.tree = tree.value().id;
+    if (Status named = name_parts(session, tree.value(), voice); !named.ok()) return named;
+  }
+  if (!std::exchange(notes_told_, true)) say_notes(notes, voice);
+  return success();
+}
+
+Result<Submission::Tree> Submission::take_tree(Session* session, const std::string& root,
+                                               const std::vector<artifact::Entry>& entries,
+                                               std::vector<artifact::Note>& notes,
+                                               const Voice& voice) const {
+  // A run without some data must not make the cache forget them.
+  std::string cached = root;
+  if (&entries == &python_files_)
+    cached += "/";
+  else
+    for (const DataWish& wish : request_.data) cached.append(1, '\0').append(wish.path);
+  artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, cached);
+  std::optional<TreeUpload> upload;
+  if (session != nullptr) upload.emplace(*session, root.substr(root.rfind('/') + 1), voice);
+  NoSink nowhere;
+  Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
+      root, entries, &cache, upload ? static_cast<artifact::ChunkSink&>(*upload) : nowhere,
+      posix::wall_clock(), {});
+  (void)cache.save(posix::wall_clock());  // the next time takes longer, no more
+  if (!taken.ok()) return std::move(taken).error();
+  notes.insert(notes.end(), taken.value().notes.begin(), taken.value().notes.end());
+  Result<ContentId> id = commit_to(upload, taken.value().manifest);
+  if (!id.ok()) return std::move(id).error();
+  return Tree{std::move(id).value(), std::move(taken.value().manifest)};
+}
+
+Status Submission::name_parts(Session* session, const Tree& tree, const Voice& voice) {
+  std::vector<DataSet>& sets = request_.job.requirement.data;
+  const std::uint64_t all_bytes = size_of(tree.manifest);
+  std::uint64_t rest_bytes = all_bytes;
+  for (const DataWish& wish : request_.data) {
+    if (sets.size() + 1 == most_data_sets) break;  // the others travel without a name
+    const artifact::Manifest part = part_of(tree.manifest, wish.name);
+    std::optional<TreeUpload> upload;
+    if (session != nullptr)
+      if (const Result<bool> has = upload.emplace(*session, wish.name, voice).has_all_of(part);
+          !has.ok())
+        return has.error();
+    Result<ContentId> id = commit_to(upload, part);
+    if (!id.ok()) return std::move(id).error();
+    const std::string name =
+        wish.job.empty()
+            ? (std::filesystem::path(request_.source) / wish.path).lexically_normal().string()
+            : wish.job + ":" + wish.path;
+    sets.push_back({DataSet::Kind::data, name, std::move(id).value(), size_of(part)});
+    rest_bytes -= std::min(rest_bytes, sets.back().size_bytes);
+  }
+  if (all_bytes >= worth_a_name_bytes)
+    sets.push_back({DataSet::Kind::folder, request_.source, tree.id, rest_bytes});
+  return success();
+}
+
+TransferWatch::TransferWatch(Session& session, std::vector<DataSet> sets, const Voice& voice)
+    : session_(session), sets_(std::move(sets)), shows_(voice.shows_progress()) {
+  if (!sets_.empty()) due_ = session_.loop().after(ask_transfers_every, [this] { ask(); });
+}
+
+void TransferWatch::ask() {
+  wire::AskTransfers question;
+  for (const DataSet& set : sets_) question.trees.push_back(set.tree);
+  asked_ = session_.ask(std::move(question), [this](wire::Answer&& answer) {
+    due_ = session_.loop().after(ask_transfers_every, [this] { ask(); });
+    const auto* said = std::get_if<wire::Transfers>(&answer);
+    if (said == nullptr || said->transfers.empty()) return line_.reset();
+    // The latest of the peer that was shown, or else of any.
+    const std::vector<wire::Transfer>& all = said->transfers;
+    const auto same = std::find_if(all.rbegin(), all.rend(), [&](const wire::Transfer& each) {
+      return each.peer == shown_.peer;
+    });
+    const wire::Transfer& now = same != all.rend() ? *same : all.back();
+    if (!line_ || now.peer != shown_.peer || now.tree != shown_.tree) line_.emplace(shows_);
+    shown_ = now;
+    for (const DataSet& set : sets_)
+      if (set.tree == now.tree)
+        line_->show(set.name.substr(set.name.rfind('/') + 1) + " to " + now.peer, now.here_bytes,
+                    now.all_bytes);
+  });
+}
+
+void TransferWatch::stop() {
+  due_.cancel();
+  asked_.forget();
+  line_.reset();
+}
+
+wire::SubmitJob Submission::question(bool attached) const {
+  wire::SubmitJob question{id_, request_.job, request_.secrets, attached};
+  question.job.parent = enclosing_job();
+  if (request_.python) question.packages = request_.python->package_list;
+  return question;
+}
+
+JobId enclosing_job() {
+  const char* number = std::getenv("GPL_JOB_ID");
+  return JobId{number_in<std::uint64_t>(number != nullptr ? number : "").value_or(0)};
+}
+
+NotTaken::NotTaken(Session& session, const TransferWatch* transfers, const Voice& voice)
+    : session_(session),
+      transfers_(transfers),
+      voice_(voice),
+      due_(session.loop().after(told_after, [this] { ask(); })) {}
+
+void NotTaken::ask() {
+  if (!session_.connected() ||
+      (transfers_ != nullptr && transfers_->sees_one())) {  // which others tell
+    due_ = session_.loop().after(told_after, [this] { ask(); });
+    return;
+  }
+  asked_ = session_.ask(wire::AskCluster{}, [this](wire::Answer&& answer) {
+    const auto* status = std::get_if<wire::ClusterStatus>(&answer);
+    if (status != nullptr && status->leader.empty())
+      voice_.say(std::string("the cluster has no leader, so ") +
+                 (transfers_ != nullptr ? "the job" : "this request") +
+                 " waits until one is elected. See 'gpl status'");
+    else if (transfers_ != nullptr)
+      voice_.say("waiting for the cluster to accept the job");
+  });
+}
+
+QueueWatch::QueueWatch(Session& session, JobId job, bool eagerly, const Voice& voice)
+    : session_(session),
+      job_(job),
+      eagerly_(eagerly),
+      voice_(voice),
+      due_(session.loop().after(seconds(eagerly ? 1 : 10), [this] { look(); })) {}
+
+void QueueWatch::look() {
+  asked_ = session_.ask(ask_about(job_), [this](wire::Answer&& answer) {
+    const auto* list = std::get_if<wire::JobList>(&answer);
+    const wire::JobSummary* job =
+        list != nullptr && !list->jobs.empty() ? &list->jobs.front() : nullptr;
+    if (job != nullptr && (status_of(*job).state == JobState::running || has_ended(*job))) return;
+    due_ = session_.loop().after(seconds(2), [this] { look(); });
+    if (job == nullptr) return;
+    if (is_waiting(*job)) return explain(job->why);
+    // A terminal shows how far its files are.
+    if (!eagerly_) say("waiting to start on " + joined(job->where, ", "));
+  });
+}
+
+/// `why`: what its listing says, for want of an explanation.
+void QueueWatch::explain(std::string why) {
+  asked_ = session_.ask(wire::AskExplanation{job_, {}},
+                        [this, why = std::move(why)](wire::Answer&& answer) {
+                          const auto* explained = std::get_if<wire::Explained>(&answer);
+                          if (explained == nullptr) return say(why);
+                          // Else it is about to begin, or has begun meanwhile.
+                          if (explained->explanation.verdict != Verdict::fits)
+                            say(explained->explanation.headline);
+                        });
+}
+
+/// A headline whose numbers alone differ is no news.
+void QueueWatch::say(const std::string& words) {
+  std::string gist = words;
+  std::erase_if(gist, is_digit);
+  if (words.empty() || std::exchange(said_, gist) == gist) return;
+  voice_.say(name_of_job(job_) + ": " + words);
+  if (!eagerly_) due_.cancel();
+}
+
+Result<JobId> submit_detached(Session& session, Submission& submission, const Voice& voice) {
+  for (int tries = 1;; ++tries) {
+    if (Status brought = submission.bring_tree(session, voice); !brought.ok()) {
+      return std::move(brought).error();
+    }
+    const TransferWatch transfers(session, submission.job().requirement.data, voice);
+    const NotTaken not_taken(session, &transfers, voice);
+    const std::uint32_t connection = session.connection();
+    Result<wire::Submitted> submitted = submit_or_withdraw(session, submission.question(false));
+    if (submitted.ok()) return submitted.value().job;
+    // The tree was safe on that connection alone.
+    if (session.connection() == connection || tries == most_submits) {
+      return std::move(submitted).error();
+    }
+  }
+}
+
+}  // namespace gpl::client

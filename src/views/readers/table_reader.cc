@@ -1,0 +1,59 @@
+#include "gpl/views/table_reader.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "gpl/core/text.h"
+#include "gpl/core/user_text.h"
+#include "views/readers/table_formats.h"
+
+namespace gpl::views {
+namespace {
+
+/// Returns the offset of the first JSON record, which a few title lines may precede.
+std::optional<std::size_t> find_json_start(std::string_view text) {
+  constexpr int max_title_lines = 5;
+  TextCursor cursor(text);
+  for (int line = 0; line <= max_title_lines; ++line) {
+    cursor.take_while(is_whitespace);
+    TextCursor ahead = cursor;
+    if (line == 0 && ahead.take('[')) {
+      ahead.take_while(is_whitespace);
+      if (ahead.at_end() || !is_lower(to_lower(ahead.rest().front()))) return cursor.at();
+    }
+    if (line == 0 ? ahead.take('{') : ahead.take("{\"") && !ahead.next_is('"')) return cursor.at();
+    cursor.take_while([](char c) { return c != '\n'; });
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<double> table_number(std::string_view text) {
+  // strtod also takes leading spaces, hexadecimal numbers and "nan(1)".
+  if (text.empty() || is_whitespace(text[0]) || text.find_first_of("xX(") != std::string_view::npos)
+    return std::nullopt;
+  const std::string terminated(text);
+  char* end = nullptr;
+  const double number = std::strtod(terminated.c_str(), &end);
+  if (end != terminated.c_str() + terminated.size()) return std::nullopt;
+  return number;
+}
+
+Result<Table> read_table(std::string bytes, const TableOptions& options, const RecordSink& sink) {
+  if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xd0\xcf\x11\xe0"))
+    return Error{Code::invalid, "the file is a workbook or an archive. Save it as CSV"};
+  const Result<std::string> decoded = decode_text(std::move(bytes));
+  if (!decoded.ok()) return Error{Code::invalid, "the file " + decoded.error().message};
+  const std::string_view text = decoded.value();
+  if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
+    return table_error(static_cast<std::size_t>(std::ranges::count(text.substr(0, at), '\n')) + 1,
+                       "has a NUL byte, so the file is not CSV or JSON");
+  TableOptions implied = options;
+  implied.allows_cut_end = options.allows_cut_end || options.is_growing;
+  const std::optional<std::size_t> start = find_json_start(text);
+  return start ? read_json_table(text, *start, implied, sink) : read_csv_table(text, implied, sink);
+}
+
+}  // namespace gpl::views
