@@ -9,6 +9,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/env_file.h"

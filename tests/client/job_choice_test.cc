@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "fake_peer.h"
+#include "gpl/core/job_selector.h"
 
 TEST_SUITE("job choice") {
 

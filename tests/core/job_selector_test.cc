@@ -1,3 +1,4 @@
+#include "gpl/core/job_selector.h"
 #include "gpl/core/job.h"
 
 #include <doctest/doctest.h>

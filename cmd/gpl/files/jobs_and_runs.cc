@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "gpl/client/salvaged_runs.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/posix/clock.h"
 
 namespace gpl::cmd {

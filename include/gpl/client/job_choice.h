@@ -11,6 +11,7 @@
 #include "gpl/core/attempt.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/client_message.h"

@@ -6,6 +6,7 @@
 #include <span>
 
 #include "client/session/job_names.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {

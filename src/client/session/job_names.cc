@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "gpl/client/text_table.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/machine.h"

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "gpl/client/job_choice.h"
+#include "gpl/core/job_selector.h"
 
 namespace gpl::client {
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "gpl/core/grid.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "gpl/core/job_selector.h"
 #include "gpl/core/text.h"
 
 namespace gpl {

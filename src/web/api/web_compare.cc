@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gpl/client/comparison.h"
+#include "gpl/core/job_selector.h"
 #include "gpl/views/table_reader.h"
 #include "web/api/web_endpoints.h"
 

@@ -1,0 +1,223 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gpl/core/boxed.h"
+#include "gpl/core/environment_variable.h"
+#include "gpl/core/feature_level.h"
+#include "gpl/core/id.h"
+#include "gpl/core/result.h"
+#include "gpl/core/time.h"
+
+/// The part of a job that a keeper needs to run its command.
+namespace gpl {
+
+/// Where a job's command runs.
+enum class StagingMode {
+  copy,  ///< in a private copy of the submitter's directory
+  none,  ///< in the same path on the worker (--no-stage): a shared file system
+};
+
+struct TerminalSize {
+  std::uint32_t rows = 24;
+  std::uint32_t columns = 80;
+
+  friend bool operator==(const TerminalSize&, const TerminalSize&) = default;
+};
+
+/// An output file or directory of an earlier job (`--data JOB:PATH`). The worker fetches it from
+/// the peers that hold it, and stages it with the job's own files.
+struct JobInput {
+  static constexpr std::size_t max_count = 100;        ///< inputs of one job
+  static constexpr std::size_t max_path_bytes = 4096;  ///< of `path`, and of `name`
+  JobId job;                                           ///< must be among JobDescription::after
+  std::string path;                                    ///< relative to that job's directory
+  std::string name;  ///< where it appears, relative to this job's directory
+  Since<4, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks
+  friend bool operator==(const JobInput&, const JobInput&) = default;
+};
+
+/// A file or directory that the job's machine must have already (`--worker-data`).
+struct WorkerData {
+  static constexpr std::size_t max_count = 32;         ///< of one job
+  static constexpr std::size_t max_path_bytes = 1023;  ///< of `path`, and of `name`
+  std::string path;                                    ///< absolute
+  std::string name;  ///< of a symbolic link to it in the job's tree; "": there is none
+  friend bool operator==(const WorkerData&, const WorkerData&) = default;
+};
+
+/// The values of the Slurm options with these names. They only appear in listings.
+struct BatchLabels {
+  static constexpr std::size_t max_bytes = 1024;  ///< of each
+  std::string partition = {};
+  std::string account = {};
+  std::string qos = {};
+  std::string comment = {};
+  friend bool operator==(const BatchLabels&, const BatchLabels&) = default;
+};
+
+/// Whether a batch script may be stopped and queued again under its job number.
+enum class RequeuePolicy : std::uint8_t {
+  unsupported = 0,  ///< the client, the cluster or the keeper is older than level 4
+  allowed = 1,
+  refused = 2,  ///< --no-requeue
+};
+
+/// The settings of a Slurm batch script that gpl has no options for. The script itself is in the
+/// job's tree. `JobSpec::command` holds its name and arguments.
+struct BatchScript {
+  static constexpr std::uint32_t max_tasks = 65536;
+  std::string directory;    ///< --chdir: relative to the job's directory, or absolute
+  std::string output;       ///< --output: a file name pattern, relative to `directory`, or absolute
+  std::string error;        ///< --error, likewise. If it is empty, stderr goes to `output`
+  bool appends = false;     ///< --open-mode=append
+  std::uint32_t tasks = 1;  ///< on all nodes together
+  std::uint32_t cpus_per_task = 1;
+  std::uint32_t gpus_per_task = 0;  ///< 0: every task sees all GPUs of its node
+  /// The job follows Slurm's conventions, as one from the commands of gpl-slurm(1) does.
+  Since<4, bool> is_in_place = {};
+  Since<4, std::string> input = {};  ///< --input: a file name pattern, like `output`
+  Hint<4, BatchLabels> labels = {};
+  Hint<4, RequeuePolicy> requeue = {};
+  Since<4, std::optional<Instant>> begin = {};  ///< --begin, by the leader's clock
+  /// It depends on the end of its owner's earlier jobs with the same name.
+  Since<4, bool> is_singleton = {};
+  /// Identifies JobSpec::folder on the submitter's machine. A machine on which that path is another
+  /// directory refuses the job. See probe/directory_identity.h.
+  Since<4, std::string> shared_directory = {};
+  /// Its variables stand for directives that the srun of gpl 0.2.0 would ignore.
+  Since<4, bool> has_newer_steps = {};
+  friend bool operator==(const BatchScript&, const BatchScript&) = default;
+};
+
+/// The TCP port that a job's command gets in {port}, PORT and GPL_PORT.
+struct JobPort {
+  std::uint16_t number = 0;  ///< used if it is free on the worker; 0: the worker chooses
+  bool is_fixed = false;     ///< the job cannot start with another number
+  friend bool operator==(const JobPort&, const JobPort&) = default;
+};
+
+/// What the runner of a function job must support. Earlier keepers have only `plain`.
+enum class CallFormat : std::uint8_t {
+  plain = 0,
+  packed = 1,  ///< arguments with out-of-band buffers, in shared memory, or from other calls
+  actor = 2,   ///< also, its one call constructs an object and serves method calls on a socket
+  /// Packed, and large values of its one call pass through a socket like an actor's.
+  streamed = 3,
+};
+template <>
+inline constexpr AddedEnumerator<CallFormat> added<CallFormat::streamed> = {4, CallFormat::packed};
+
+/// The processes of a batch script's job that receive a signal.
+enum class SignalTarget : std::uint8_t {
+  usual = 0,  ///< as in any other job
+  batch_shell = 1,
+  steps = 2,  ///< the tasks that srun has started, on all nodes
+  full = 3,   ///< the steps, the batch shell and its children
+};
+
+/// How a job is stopped at its time limit, by preemption and by a hand-back.
+struct StopOptions {
+  static constexpr Duration max_grace = seconds(3600);
+  static constexpr Duration max_lead = seconds(86400);
+  std::optional<Duration> grace;  ///< between SIGTERM and SIGKILL; unset: KeepingTimes::grace
+  std::int32_t signal = 0;        ///< is sent before SIGTERM, by its number on Linux; 0: none
+  Duration lead;                  ///< between `signal` and SIGTERM
+  SignalTarget target = {};
+  friend bool operator==(const StopOptions&, const StopOptions&) = default;
+};
+
+/// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
+/// bytes as the submitter gave them.
+struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order is the format
+  std::vector<std::string> command;      ///< argv; command[0] is looked up on the job's PATH
+  std::string name;                      ///< for listings; empty: none
+  std::vector<EnvironmentVariable> env;  ///< set in this order, so the last of equal names counts
+  std::vector<std::string> stage;        ///< taken although ignore rules leave them out
+  StagingMode staging = StagingMode::copy;
+  std::string folder;  ///< the submitter's, absolute: with StagingMode::none it runs there
+  std::vector<std::string> outputs;    ///< patterns of results to bring back, relative to the copy
+  bool pass_stdin = false;             ///< else the job reads end of file
+  std::vector<std::string> secrets;    ///< names of variables whose values travel outside of this
+  std::optional<Duration> time_limit;  ///< of running, not of waiting
+  /// It calls a Python function, and `command` only says which: the calls (gpl-protocol(7),
+  /// FUNCTIONS), or "" where they are in its data set of arguments.
+  std::optional<std::string> calls = {};
+  /// It has a terminal, at first of this size; its input is as attempt/terminal.h says.
+  std::optional<TerminalSize> terminal = {};
+  std::vector<std::string> data = {};  ///< each --data, for who takes the files anew
+  /// The worker adds these to the job's tree, so a keeper never sees them.
+  Since<3, std::vector<JobInput>> inputs = {};
+  /// The submitter's umask, at most 0777. Without it the job inherits the keeper's.
+  Hint<3, std::optional<std::uint32_t>> umask = {};
+  Since<3, Boxed<BatchScript>> batch = {};
+  /// The command is too long for the log. It is in the job's tree, and `command` is its beginning.
+  Since<3, bool> has_long_command = {};
+  /// A task whose --each-line line is empty succeeds without running the command. This is set only
+  /// if the blank lines would need more gaps than an array can have.
+  Since<3, bool> skips_empty_lines = {};
+  Since<3, std::optional<JobPort>> port = {};  ///< set for services and for --forward
+  Since<3, CallFormat> call_format = {};       ///< requires `calls`
+  Since<4, Boxed<StopOptions>> stop = {};
+  /// The values of `env` and `calls`, which are then empty, encrypted to a LogKey. The peer that
+  /// admits the job sets it. Clients and keepers never see it.
+  Since<4, std::string> sealed = {};
+  /// A development session: it runs an sshd on its `port`, and `command` is only for listings.
+  Since<4, bool> is_session = {};
+  Since<4, Boxed<std::vector<WorkerData>>> worker_data = {};
+  /// For each entry of PYTHONPATH in `env`, its copy in the job's directory. See gpl-protocol(7).
+  Hint<4, Boxed<std::string>> python_path = {};
+  /// Its calls use a feature that the runners of earlier keepers would ignore. Requires `calls`.
+  Since<4, bool> has_newer_calls = {};
+  friend bool operator==(const JobSpec&, const JobSpec&) = default;
+};
+
+inline std::span<const WorkerData> worker_data_of(const JobSpec& spec) {
+  if (!*spec.worker_data) return {};
+  return **spec.worker_data;
+}
+
+inline bool needs_shared_directory(const JobSpec& spec) {
+  return *spec.batch && !(*spec.batch)->shared_directory->empty();
+}
+/// Whether the job tries machines in turn until one has its files.
+inline bool needs_files_on_worker(const JobSpec& spec) {
+  return !worker_data_of(spec).empty() || needs_shared_directory(spec);
+}
+inline std::optional<Instant> begin_time_of(const JobSpec& spec) {
+  return *spec.batch ? *(*spec.batch)->begin : std::nullopt;
+}
+
+/// Whether a path in a job's directory holds return values, which are not the user's own files.
+inline bool is_value_path(std::string_view path) {
+  return path == ".gpl/values" || path.starts_with(".gpl/values/");
+}
+/// Such an input joins the arguments of a function instead of the job's directory.
+inline bool is_value_input(const JobSpec& spec, const JobInput& input) {
+  return *spec.call_format != CallFormat::plain && is_value_path(input.name);
+}
+inline bool is_actor(const JobSpec& spec) { return *spec.call_format == CallFormat::actor; }
+/// Whether the program that submitted the job connects to a socket of its attempt.
+inline bool has_caller_socket(const JobSpec& spec) {
+  return is_actor(spec) || *spec.call_format == CallFormat::streamed;
+}
+
+inline constexpr std::size_t most_inline_calls_bytes = 8192;
+
+/// Whether the spec can be run at all, anywhere: Code::invalid names the field and the value.
+/// Lengths are not judged, since only the worker's kernel knows its limit.
+Status validate(const JobSpec& spec);
+
+/// Whether this relative path leads nowhere but into the folder that it begins in.
+bool lies_in_a_folder(std::string_view path);
+
+/// The first words, for a line: 1,000 bytes at most, and "..." where there is more.
+std::vector<std::string> shortened(const std::vector<std::string>& command);
+
+}  // namespace gpl

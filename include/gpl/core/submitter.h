@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "gpl/core/feature_level.h"
+#include "gpl/core/id.h"
+
+namespace gpl {
+
+/// Who submitted: the client key, or else a user of a peer.
+struct Submitter {
+  std::string client;  ///< id of the client key; "": (peer, uid)
+  PeerId peer;
+  std::uint32_t uid = 0;
+  /// The member whom the admitting peer authenticated; "" for the shared key and local accounts.
+  Hint<3, std::string> person = {};
+  /// The name of `uid`, if `peer` is a system worker that shares its accounts and vouches for it.
+  Hint<4, std::string> account = {};
+  friend auto operator<=>(const Submitter&, const Submitter&) = default;
+};
+
+}  // namespace gpl
