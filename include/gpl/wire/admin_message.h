@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/core/feature_level.h"
+#include "gpl/core/time.h"
+
+/// Administering peers and the cluster.
+namespace gpl::wire {
+
+/// Nothing new is placed on this peer. Answered with Done once nothing runs there (`wait`), or at
+/// once. "": the peer that is asked.
+struct DrainPeer {
+  std::string peer;
+  bool wait = true;
+  Since<4, std::string> device = {};  ///< only this card, such as "cuda:1"
+};
+struct ResumePeer {
+  std::string peer;
+  Since<4, std::string> device = {};
+};
+/// The peer that is asked leaves the cluster for good, and its process ends after Done. Refused
+/// while it has jobs, unless these are to be ended.
+struct LeaveCluster {
+  bool end_jobs = false;
+  Since<4, bool> force = {};  ///< even if an unfinished job loses data
+};
+/// A peer that is unreachable is given up, and every attempt there is lost. Answered with
+/// Done.
+struct ForgetPeer {
+  std::string peer;  ///< its name, or its id in hex
+};
+/// The peer that is asked takes the cluster over, whose other voters are gone for good. Answered
+/// with Done, or Refused while there is a leader.
+struct RecoverCluster {};
+
+/// Only for administrators. See command::SetHistoryLimits. Answered with Done or Refused.
+struct SetHistoryLimits {
+  static constexpr FeatureLevel added_in = 4;
+  std::optional<Duration> age;
+  std::optional<std::uint64_t> jobs;
+};
+
+/// Precedes the last response to LeaveCluster.
+struct HandingOver {
+  static constexpr FeatureLevel added_in = 4;
+  std::uint64_t items = 0;        ///< that other peers still have to copy
+  std::vector<std::string> lost;  ///< what they could not copy, and is deleted next
+};
+
+}  // namespace gpl::wire

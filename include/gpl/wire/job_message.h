@@ -1,0 +1,111 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/core/attempt.h"
+#include "gpl/core/feature_level.h"
+#include "gpl/core/id.h"
+#include "gpl/core/job.h"
+#include "gpl/wire/keeper_message.h"
+
+/// Submitting and controlling jobs.
+namespace gpl::wire {
+
+/// Answered with Submitted once the job is durable, or Refused. With `attached` what follows is as
+/// if Follow{job, attached} had been asked by the same question.
+struct SubmitJob {
+  RequestId request;
+  JobDescription job;
+  std::vector<Secret> secrets;
+  bool attached = false;
+  bool again = false;  ///< it was asked before: what became of it is told, not what would now
+  Hint<4, std::string> packages = {};  ///< PackageRecord::list of its Python environment
+};
+
+/// Answered with Done (it is so, or was already), or Refused.
+struct CancelJob {
+  JobId job;
+  std::optional<TaskRange> tasks;
+};
+struct HoldJob {
+  JobId job;
+};
+struct ReleaseJob {
+  JobId job;
+};
+/// The same description and tree again, as a new job. Answered with Submitted.
+struct RerunJob {
+  RequestId request;
+  JobId job;
+  bool again = false;                 ///< as in SubmitJob
+  std::vector<TaskRange> tasks = {};  ///< of an array: only these, by the same numbers; none: all
+  /// Its dependencies on the jobs that are rerun together with it.
+  Hint<3, std::vector<Dependency>> after = {};
+  Hint<4, JobId> parent = {};   ///< as in JobDescription
+  Since<4, bool> resumes = {};  ///< as in CheckpointWish
+  /// Replaces the job's description, and must have no other trees. `tasks`, `after`, `parent` and
+  /// `resumes` are then ignored.
+  Since<4, Boxed<JobDescription>> description = {};
+  Since<4, std::vector<Secret>> secrets = {};  ///< of `description`
+  /// If set, `description` may also name trees that the client has uploaded. Its `tree` has only
+  /// new files, to which the peer adds those of the original tree that are not under these paths.
+  Since<4, Boxed<std::vector<std::string>>> replaced_paths = {};
+  Hint<4, std::string> packages = {};  ///< as in SubmitJob
+};
+/// To the process group of a task that runs.
+struct SignalTask {
+  JobId job;
+  TaskId task;
+  std::int32_t signal = 0;
+  Since<4, SignalTarget> target = {};
+};
+/// For peers: be a second holder of a job that is being submitted, of its secrets and its tree.
+/// What is missing of that is fetched from `home`. Answered with Done once it is all there, on
+/// disk.
+struct KeepCopy {
+  RequestId request;
+  PeerId home;
+  std::vector<ContentId> trees;
+  std::vector<Secret> secrets;
+};
+/// For peers: of a job that is to run on the asker. Answered with SecretsAre, or Refused.
+struct AskSecrets {
+  RequestId request;
+  Since<4, bool> unseals = {};  ///< the response has one value instead: JobSpec::sealed, decrypted
+};
+
+/// Answered with Done, or Refused.
+struct ModifyJob {
+  JobId job;
+  JobChange change;
+};
+
+/// A submit is not wanted any more. Answered with Done once it has made no job, or a cancelled one.
+struct WithdrawJob {
+  RequestId request;
+};
+
+/// What an ended job has made goes, on all peers that can be reached. Answered with Done.
+struct ForgetJob {
+  JobId job;
+  bool everything = false;  ///< its output too, and the files that it was given
+};
+
+/// See command::Requeue. Answered with Done or Refused.
+struct RequeueJob {
+  static constexpr FeatureLevel added_in = 4;
+  JobId job;
+  std::optional<TaskRange> tasks = {};
+  bool holds = false;
+};
+struct Submitted {
+  JobId job;
+};
+struct SecretsAre {
+  std::vector<Secret> secrets;
+};
+
+}  // namespace gpl::wire
