@@ -1,12 +1,14 @@
 # gpl_layer(NAME [FAST] [DEPENDS LAYER...]): the static library gpl_NAME from the sources in src/NAME and its rooms,
 # for speed instead of size if FAST. Headers for others are in include/gpl/NAME, the rest beside their sources.
+# An underscore in NAME stands for a slash: slurm_syntax is in src/slurm/syntax.
 function(gpl_layer name)
   if(name STREQUAL "posix")
     gpl_posix_layer()
     return()
   endif()
   cmake_parse_arguments(ARG "FAST" "" "DEPENDS" ${ARGN})
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/src/${name}/*.cc")
+  string(REPLACE "_" "/" directory ${name})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_SOURCE_DIR}/src/${directory}/*.cc")
   add_library(gpl_${name} STATIC ${sources})
   target_include_directories(gpl_${name} PUBLIC "${CMAKE_SOURCE_DIR}/include" "${CMAKE_SOURCE_DIR}/src")
   if(ARG_FAST AND CMAKE_BUILD_TYPE STREQUAL "Release")

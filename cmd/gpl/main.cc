@@ -11,7 +11,7 @@
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/this_process.h"
-#include "gpl/slurm_commands/dispatch.h"
+#include "gpl/slurm/commands/dispatch.h"
 #include "help.h"
 
 namespace gpl::cmd {

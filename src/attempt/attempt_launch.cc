@@ -34,7 +34,7 @@
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
 #include "gpl/python/package.h"
-#include "gpl/slurm/slurm_variables.h"
+#include "gpl/slurm/syntax/slurm_variables.h"
 
 namespace gpl::attempt {
 namespace {
@@ -335,7 +335,7 @@ void use_git_wrapper(const std::string& staged_files, posix::Command& command) {
       variable.insert(variable.find('=') + 1, command.working_folder + directory + ":");
 }
 
-/// Turns a script's name and arguments into the command that calls gang::be_batch_script.
+/// Turns a script's name and arguments into the command that calls slurm::be_batch_script.
 void wrap_batch_script(const BatchScript& batch, const std::string& work_folder,
                        std::vector<std::string>& words) {
   words.front() = work_folder + "/" + std::string(script_path);

@@ -35,7 +35,7 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/directory_identity.h"
-#include "gpl/slurm/signal_request.h"
+#include "gpl/slurm/syntax/signal_request.h"
 
 namespace gpl::attempt {
 namespace {

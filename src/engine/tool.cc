@@ -11,7 +11,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
-#include "gpl/slurm/command_links.h"
+#include "gpl/slurm/syntax/command_links.h"
 
 namespace gpl::engine {
 namespace {

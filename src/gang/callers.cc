@@ -5,13 +5,12 @@
 #include <csignal>
 #include <cstdlib>
 
-#include "gang/child.h"
 #include "gang/launchers.h"
 #include "gang/links.h"
-#include "gang/remote_input.h"
-#include "gang/report_line.h"
-#include "gang/slurm/batch_node.h"
 #include "gpl/core/text.h"
+#include "gpl/gang/child.h"
+#include "gpl/gang/remote_input.h"
+#include "gpl/gang/report_line.h"
 #include "gpl/gang/roles.h"
 #include "gpl/net/dialer.h"
 #include "gpl/posix/file.h"

@@ -1,4 +1,4 @@
-#include "gang/child.h"
+#include "gpl/gang/child.h"
 
 #include <sys/wait.h>
 #include <unistd.h>

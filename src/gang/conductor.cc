@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <cstring>
 
-#include "gang/report_line.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
+#include "gpl/gang/report_line.h"
 
 namespace gpl::gang {
 namespace {

@@ -10,10 +10,10 @@
 #include <set>
 
 #include "gang/nccl_settings.h"
-#include "gang/program_scan.h"
-#include "gang/report_line.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/text.h"
+#include "gpl/gang/program_scan.h"
+#include "gpl/gang/report_line.h"
 #include "gpl/gang/roles.h"
 #include "gpl/net/address.h"
 #include "gpl/posix/error.h"

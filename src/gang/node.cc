@@ -6,18 +6,17 @@
 #include <csignal>
 #include <cstdlib>
 
-#include "gang/child.h"
 #include "gang/conductor.h"
 #include "gang/launchers.h"
 #include "gang/lightning_watch.h"
-#include "gang/own_host_name.h"
-#include "gang/remote_input.h"
-#include "gang/report_line.h"
-#include "gang/slurm/batch_context.h"
-#include "gang/slurm/batch_node.h"
 #include "gang/tagged_lines.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
+#include "gpl/gang/child.h"
+#include "gpl/gang/node_extension.h"
+#include "gpl/gang/own_host_name.h"
+#include "gpl/gang/remote_input.h"
+#include "gpl/gang/report_line.h"
 #include "gpl/gang/roles.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
@@ -40,7 +39,8 @@ constexpr Duration lightning_silence = seconds(30);
 /// All nodes end together, and alike: as the rank did that failed first.
 class Node {
  public:
-  Node(posix::Loop& loop, wire::GangPlan plan, auth::Key key, posix::Command command)
+  Node(posix::Loop& loop, wire::GangPlan plan, auth::Key key, posix::Command command,
+       ExtendNode extend)
       : loop_(loop),
         plan_(std::move(plan)),
         command_(std::move(command)),
@@ -49,9 +49,9 @@ class Node {
         links_(loop, plan_, std::move(key),
                {[this](const wire::GangMessage& message) { take(message); },
                 [this](std::uint32_t node) { lose(node); }}),
-        batch_(plan_, command_, [this](std::string line) {
-          links_.send({Run{"0", std::move(line), ""}, 0, 0, 0, next_call()});
-        }) {}
+        extension_(extend({plan_, command_, [this](std::string line) {
+                             links_.send({Run{"0", std::move(line), ""}, 0, 0, 0, next_call()});
+                           }})) {}
 
   Result<int> live() {
     const Result<posix::Signals> signals =
@@ -64,7 +64,7 @@ class Node {
         {[this](posix::Fd socket, const auto&) { admit(std::move(socket)); }, {}});
     if (!door.ok()) return door.error();
     command_.environment.push_back(node_socket_variable + ("=" + folder_) + "/socket");
-    host_name_ = batch_.offered_host_name();
+    host_name_ = extension_->offered_host_name();
     if (plan_.node == 0) conductor_.emplace(loop_, plan_, links_);
     if (Status opened = links_.open(); !opened.ok()) return opened.error();
     const posix::Timer deadline =
@@ -195,7 +195,7 @@ class Node {
 
   void begin(const Go& go) {
     if (stops_ || go.sites.size() != plan_.peers.size()) return;
-    const Status prepared = batch_.prepare(loop_, go, folder_);
+    const Status prepared = extension_->prepare(loop_, go, folder_);
     Result<NodeWork> work =
         prepared.ok() ? work_of(plan_, go, command_, folder_) : prepared.error();
     if (!work.ok()) return end_command({W_EXITCODE(125, 0), {}, true, work.error().message});
@@ -241,7 +241,7 @@ class Node {
     commands_.insert(call);
     TaggedLines lines(process.rank ? std::to_string(*process.rank)
                                    : "node" + std::to_string(plan_.node));
-    if (is_in_place(command_)) lines.remove_tag();  // srun prints this output as its own
+    if (!extension_->tags_output()) lines.remove_tag();
     const bool is_watched = work_->is_plain && commands_.size() == 1;
     children_.try_emplace(
         call, loop_, process.command,
@@ -449,7 +449,7 @@ class Node {
   posix::Command command_;
   std::string folder_;
   Links links_;
-  BatchNode batch_;
+  std::unique_ptr<NodeExtension> extension_;
   std::string host_name_;
   std::optional<Conductor> conductor_;
   std::optional<NodeWork> work_;
@@ -475,7 +475,7 @@ class Node {
 
 }  // namespace
 
-Result<int> be_node(std::vector<std::string> command) {
+Result<int> be_node(std::vector<std::string> command, ExtendNode extend) {
   const char* digits = std::getenv(wire::gang_plan_variable);
   Result<wire::GangPlan> plan = wire::decode<wire::GangPlan>(bytes_in_hex(digits ? digits : ""));
   if (!plan.ok()) return plan.error();
@@ -487,7 +487,7 @@ Result<int> be_node(std::vector<std::string> command) {
   ::signal(SIGPIPE, SIG_IGN);
   posix::adopt_orphans();
   Node node(*loop.value(), std::move(plan).value(), std::move(key).value(),
-            posix::command_here(std::move(command)));
+            posix::command_here(std::move(command)), extend);
   posix::set_process_title("gpl-node");
   return node.live();
 }

@@ -1,4 +1,4 @@
-#include "gang/own_host_name.h"
+#include "gpl/gang/own_host_name.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

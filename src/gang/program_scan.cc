@@ -1,4 +1,4 @@
-#include "gang/program_scan.h"
+#include "gpl/gang/program_scan.h"
 
 #include <fcntl.h>
 

@@ -1,4 +1,4 @@
-#include "gang/remote_input.h"
+#include "gpl/gang/remote_input.h"
 
 #include <unistd.h>
 

@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <optional>
 
+#include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
+#include "gpl/core/user_text.h"
 #include "gpl/jobspec/input_warnings.h"
-#include "gpl/jobspec/user_files.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -65,22 +66,6 @@ bool is_broken_windows_path(std::string_view raw, std::string_view value) {
 
 }  // namespace
 
-bool is_variable_name(std::string_view name) {
-  return !name.empty() && !is_digit(name.front()) && std::ranges::all_of(name, is_name_character);
-}
-
-bool looks_secret(std::string_view name) {
-  const std::string lower = to_lower(name);
-  // TOKENIZERS_PARALLELISM and MAX_TOKENS are not secret.
-  if (lower.find("passw") != lower.npos || lower.find("secret") != lower.npos ||
-      lower.ends_with("token"))
-    return true;
-  return std::ranges::any_of(split(lower, '_'), [](std::string_view part) {
-    return std::ranges::count(split("token key apikey pass pwd pat credentials auth", ' '), part) >
-           0;
-  });
-}
-
 Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file,
                                                 std::vector<std::string>& warnings) {
   std::vector<std::string> entries;
@@ -119,14 +104,14 @@ Result<std::vector<std::string>> parse_env_file(std::string_view text, const std
     entries.push_back(std::move(entry));
   }
   if (!unexpanded.empty())
-    warnings.push_back(file + ", " + format_line_numbers(unexpanded) +
+    warnings.push_back(file + ", " + cli::format_line_numbers(unexpanded) +
                        ": $NAME and ~ are not expanded. Write the value out, or use single quotes");
   if (!paths.empty())
     warnings.push_back(
-        file + ", " + format_line_numbers(paths) +
+        file + ", " + cli::format_line_numbers(paths) +
         ": \\n in double quotes is a line break. Put a Windows path in single quotes");
   if (!secret.empty())
-    warnings.push_back(file + ", " + format_line_numbers(secret) +
+    warnings.push_back(file + ", " + cli::format_line_numbers(secret) +
                        ": values are stored with the job. Pass passwords and tokens with --secret");
   return entries;
 }
@@ -134,7 +119,7 @@ Result<std::vector<std::string>> parse_env_file(std::string_view text, const std
 Result<std::vector<std::string>> read_env_file(const std::string& path,
                                                std::vector<std::string>& warnings) {
   constexpr std::size_t max_env_file_bytes = std::size_t{1} << 20U;
-  const Result<std::string> text = read_text_file(path, max_env_file_bytes);
+  const Result<std::string> text = cli::read_text_file(path, max_env_file_bytes);
   if (!text.ok()) return text.error();
   return parse_env_file(text.value(), path, warnings);
 }
@@ -143,7 +128,8 @@ Status inline_env_files(cli::ParsedOptions& flags) {
   cli::ParsedOptions from_files;
   std::vector<std::string> warnings;
   for (const std::string& file : flags.all("env-file")) {
-    const Result<std::vector<std::string>> entries = read_env_file(expand_home(file), warnings);
+    const Result<std::vector<std::string>> entries =
+        read_env_file(cli::expand_home(file), warnings);
     if (!entries.ok()) return Error{Code::invalid, "--env-file: " + entries.error().message};
     for (const std::string& entry : entries.value()) from_files.values["env"].push_back(entry);
   }

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
-#include "gpl/jobspec/user_files.h"
 #include "gpl/views/table_reader.h"
 
 namespace gpl::jobspec {
@@ -149,7 +149,7 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
                                 std::vector<std::string>& warnings) {
   constexpr std::size_t max_file_bytes = std::size_t{64} << 20U;
   const std::string prefix = (path == "-" ? "standard input" : printable(path)) + ": ";
-  Result<std::string> text = read_text_file(path, max_file_bytes);
+  Result<std::string> text = cli::read_text_file(path, max_file_bytes);
   if (!text.ok()) return text.error();
   GridAxis axis;
   std::string problem;
@@ -160,7 +160,7 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
     if (!problem.empty()) return;
     problem = problem_of_row(record, whole.columns);
     if (!problem.empty()) {
-      problem.insert(0, format_line_numbers({record.line}) + " ");
+      problem.insert(0, cli::format_line_numbers({record.line}) + " ");
       return;
     }
     if (std::ranges::any_of(record.fields, [](const views::TableField& field) {
@@ -193,10 +193,10 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
   for (const std::string& note : table.value().notes) warnings.push_back(prefix + note);
   if (!with_empty.empty())
     warnings.push_back(prefix + "empty cells are passed as empty text (" +
-                       format_line_numbers(with_empty) + ")");
+                       cli::format_line_numbers(with_empty) + ")");
   if (!with_other_encoding.empty())
     warnings.push_back(prefix + "bytes that are not UTF-8 are passed unchanged (" +
-                       format_line_numbers(with_other_encoding) + ")");
+                       cli::format_line_numbers(with_other_encoding) + ")");
   return axis;
 }
 

@@ -7,15 +7,15 @@
 #include <set>
 
 #include "gpl/cli/output.h"
+#include "gpl/cli/user_files.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/job.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/env_file.h"
-#include "gpl/jobspec/user_files.h"
-#include "gpl/slurm/batch_directives.h"
-#include "jobspec/slurm/batch_export.h"
+#include "gpl/slurm/submit/batch_export.h"
+#include "gpl/slurm/syntax/batch_directives.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -69,7 +69,7 @@ void warn_of_job_name(const std::string& name) {
 
 void warn_of_script(const std::vector<std::string>& words, const std::string& command) {
   const std::string script = words.empty() ? "" : script_in(words);
-  const std::string head = read_file_head(script);
+  const std::string head = cli::read_file_head(script);
   if (is_utf16(head))
     return warn_once(script + " is encoded in UTF-16, so it cannot run. Save it as UTF-8");
   if (head.find('\0') != std::string::npos) return;
@@ -88,9 +88,10 @@ void warn_of_slurm_variables(const std::vector<std::string>& words, const JobDes
   if (words.empty()) return;
   const std::string script = script_in(words);
   const bool is_inline = script.empty() && is_shell(words[program_index(words)]);
-  const std::string code = is_inline ? joined(words, " ") : read_file_head(script);
+  const std::string code = is_inline ? joined(words, " ") : cli::read_file_head(script);
   if (code.find('\0') != std::string::npos) return;
-  const std::vector<std::string> unset = unset_slurm_variables(with_included_scripts(code), job);
+  const std::vector<std::string> unset =
+      slurm::unset_slurm_variables(slurm::with_included_scripts(code), job);
   if (unset.empty()) return;
   warn_once((is_inline ? "the command" : script) + " reads " + in_words(unset) +
             ", which this job does not get. Pass --env NAME=VALUE, or submit a batch script "
@@ -98,7 +99,7 @@ void warn_of_slurm_variables(const std::vector<std::string>& words, const JobDes
 }
 
 void warn_of_ignore_file() {
-  const std::string rules = decode_text(read_file_head(".gplignore")).value_or("");
+  const std::string rules = decode_text(cli::read_file_head(".gplignore")).value_or("");
   if (rules.empty() && ::access(".gplignore.txt", F_OK) == 0)
     return warn_once(".gplignore.txt is not read. Rename it to .gplignore");
   std::vector<std::size_t> numbers;
@@ -113,7 +114,7 @@ void warn_of_ignore_file() {
       numbers.push_back(number);
   }
   if (!numbers.empty())
-    warn_once(".gplignore, " + format_line_numbers(numbers) +
+    warn_once(".gplignore, " + cli::format_line_numbers(numbers) +
               ": the rule probably matches nothing. Separate directories with /, omit a leading "
               "./, and put comments on their own lines");
 }

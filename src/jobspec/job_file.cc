@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/cli/user_files.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/service_request.h"
-#include "gpl/jobspec/user_files.h"
 #include "gpl/probe/toml_table.h"
 #include "jobspec/job_options.h"
 
@@ -108,7 +108,7 @@ Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::stri
                           "write a list of arguments, [\"python\", \"train.py\"], or for a shell "
                           "[\"sh\", \"-c\", \"...\"]")
                  .value_or(std::vector<std::string>());
-  if (!job.rest.empty()) job.rest.front() = expand_home(job.rest.front());
+  if (!job.rest.empty()) job.rest.front() = cli::expand_home(job.rest.front());
   job.rest.insert(job.rest.end(), arguments.begin(), arguments.end());
   if (is_service) mark_as_service(job);
   const int scope = JobOption::in_file | (is_service ? JobOption::in_serve : JobOption::in_run);

@@ -13,6 +13,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
+#include "gpl/cli/user_files.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
 #include "gpl/core/text.h"
@@ -22,10 +23,10 @@
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/service_request.h"
-#include "gpl/jobspec/user_files.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/glob.h"
 #include "gpl/probe/toml_table.h"
+#include "jobspec/batch_request.h"
 #include "jobspec/gang_request.h"
 #include "jobspec/gpu_option_warnings.h"
 #include "jobspec/grid_request.h"
@@ -33,7 +34,6 @@
 #include "jobspec/job_options.h"
 #include "jobspec/named_paths.h"
 #include "jobspec/project_settings.h"
-#include "jobspec/slurm/batch_request.h"
 #include "jobspec/task_request.h"
 
 namespace gpl::jobspec {
@@ -97,14 +97,14 @@ cli::ParsedOptions with_home_expanded(cli::ParsedOptions options) {
   for (const JobOption& option : job_options)
     if (const auto found = options.values.find(option.row.name);
         found != options.values.end() && option.type == JobOption::Type::path)
-      for (std::string& value : found->second) value = expand_home(value);
+      for (std::string& value : found->second) value = cli::expand_home(value);
   return options;
 }
 
 /// sbatch accepts a script that is neither on the PATH nor executable, but a command must be both.
 std::vector<std::string> as_runnable(std::vector<std::string> words) {
   std::string& file = words.front();
-  if (read_file_head(file).empty()) return words;
+  if (cli::read_file_head(file).empty()) return words;
   if (::access(file.c_str(), X_OK) == 0)
     file.insert(0, file.find('/') == file.npos ? "./" : "");
   else if (file.ends_with(".sh") || file.ends_with(".py"))

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
-#include "gpl/jobspec/user_files.h"
 #include "jobspec/option_values.h"
 
 namespace gpl::jobspec {
@@ -15,7 +15,7 @@ std::string resolved_setting(const JobOption& option, const std::string& value,
                              const std::filesystem::path& root) {
   const std::string_view name = option.row.name;
   std::error_code error;
-  if (name == "environment" && !lock_file_in(value).empty()) return root / expand_home(value);
+  if (name == "environment" && !lock_file_in(value).empty()) return root / cli::expand_home(value);
   // These take either a name or a path.
   if (name == "environment" || name == "image" || name == "launcher") {
     const bool is_path = name == "environment"
@@ -23,14 +23,14 @@ std::string resolved_setting(const JobOption& option, const std::string& value,
                              : value.starts_with('.') || value.ends_with(".toml") ||
                                    to_lower(value).ends_with(".sif");
     if (!is_path || !std::filesystem::exists(root / value, error))
-      return name == "environment" ? value : expand_home(value);
+      return name == "environment" ? value : cli::expand_home(value);
   } else if (option.type != JobOption::Type::path) {
     return value;
   }
   if (name == "data")
     if (const auto wish = client::parse_data(value, root); wish.ok() && !wish.value().job.empty())
       return value;
-  return value.empty() ? value : (root / expand_home(value)).string();
+  return value.empty() ? value : (root / cli::expand_home(value)).string();
 }
 
 }  // namespace

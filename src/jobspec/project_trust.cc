@@ -5,12 +5,12 @@
 #include <set>
 
 #include "gpl/cli/session.h"
+#include "gpl/cli/user_files.h"
 #include "gpl/client/project_notes.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/project_defaults.h"
-#include "gpl/jobspec/user_files.h"
 #include "jobspec/option_values.h"
 #include "jobspec/project_settings.h"
 
@@ -57,7 +57,7 @@ class PermissionCheck {
     // A download follows the links that a pattern of --out names.
     else if (setting.option->type == JobOption::Type::path || name == "environment" ||
              name == "out")
-      check_path(setting, expand_home(value));
+      check_path(setting, cli::expand_home(value));
   }
 
   void need(const ProjectSetting& setting, const std::string& effect, const std::string& value) {
@@ -195,7 +195,7 @@ void announce_job_file(const JobRequest& request, const std::string& file) {
     if (each.origin != file || std::ranges::count(inputs, each.option) == 0) continue;
     const auto option = std::ranges::find_if(
         job_options, [&](const JobOption& known) { return known.row.name == each.option; });
-    job.settings.push_back({&*option, expand_home(each.value), file});
+    job.settings.push_back({&*option, cli::expand_home(each.value), file});
   }
   const Result<std::string> here = cli::current_folder();
   if (job.settings.empty() || !here.ok()) return;

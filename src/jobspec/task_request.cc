@@ -3,10 +3,10 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/cli/user_files.h"
 #include "gpl/core/out_of_memory.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
-#include "gpl/jobspec/user_files.h"
 #include "jobspec/grid_request.h"
 
 namespace gpl::jobspec {
@@ -52,7 +52,8 @@ Status skip_blank_lines(const std::string& file, const std::vector<std::string_v
   if (fits) array = array_with(std::move(kept), array.limit);
   asked.job.spec.skips_empty_lines = !fits;
   asked.warnings.push_back("skipped " + counted(blank.size(), "blank line") + " of " + file + " (" +
-                           format_line_numbers(blank) + "). The other tasks keep their numbers" +
+                           cli::format_line_numbers(blank) +
+                           "). The other tasks keep their numbers" +
                            (fits ? "" : ", and the skipped ones count as succeeded"));
   return success();
 }
@@ -64,7 +65,7 @@ void warn_of_trailing_spaces(const std::string& file, const std::vector<std::str
   for (std::size_t i = 0; i < lines.size(); ++i)
     if (lines[i].ends_with(' ')) numbers.push_back(i + 1);
   if (!numbers.empty())
-    asked.warnings.push_back(file + ", " + format_line_numbers(numbers) +
+    asked.warnings.push_back(file + ", " + cli::format_line_numbers(numbers) +
                              ": the trailing space is passed as part of the argument");
 }
 
@@ -72,7 +73,7 @@ Status read_line_tasks(const cli::ParsedOptions& options, JobRequest& asked, std
   faulty = "each-line";
   const std::string path = options.last("each-line");
   const std::string file = path == "-" ? "standard input" : path;
-  const Result<std::string> text = read_text_file(path, max_list_bytes);
+  const Result<std::string> text = cli::read_text_file(path, max_list_bytes);
   if (!text.ok() && text.error().code == Code::too_large)
     return Error{Code::too_large, text.error().message + ". Split it into several jobs"};
   if (!text.ok()) return text.error();

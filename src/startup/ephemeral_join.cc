@@ -6,9 +6,9 @@
 #include <algorithm>
 
 #include "gpl/cli/session.h"
+#include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
 #include "gpl/engine/allocation.h"
-#include "gpl/jobspec/user_files.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/startup/enrolment.h"
@@ -20,8 +20,7 @@ namespace {
 Moment steady_now() { return Moment{posix::boot_clock().since_epoch_ms}; }
 
 Result<auth::JoinTicket> read_worker_ticket(const std::string& path) {
-  const Result<std::string> text =
-      jobspec::read_text_file(path, 4 * auth::JoinTicket::max_text_bytes);
+  const Result<std::string> text = cli::read_text_file(path, 4 * auth::JoinTicket::max_text_bytes);
   if (!text.ok()) return text.error();
   if (trimmed(text.value()).empty()) return Error{Code::not_found, "the ticket file is empty"};
   Result<auth::JoinTicket> ticket = auth::JoinTicket::parse(text.value());

@@ -1,4 +1,4 @@
-#include "jobspec/slurm/batch_request.h"
+#include "jobspec/batch_request.h"
 
 #include <doctest/doctest.h>
 
@@ -17,9 +17,9 @@ using Strings = std::vector<std::string>;
 
 namespace {
 
-Result<BatchOptions> translated(const std::string& directives, const Strings& flags = {}) {
-  return translate_batch_script("#!/bin/bash\n#SBATCH " + directives + "\ntrue\n", "job.sh",
-                                parse_options(run_options, flags).value(), "/work/here");
+Result<slurm::BatchOptions> translated(const std::string& directives, const Strings& flags = {}) {
+  return slurm::translate_batch_script("#!/bin/bash\n#SBATCH " + directives + "\ntrue\n", "job.sh",
+                                       parse_options(run_options, flags).value(), "/work/here");
 }
 
 }  // namespace
@@ -55,14 +55,14 @@ TEST_CASE("each #SBATCH option becomes its gpl option") {
   for (const auto& row : rows) {
     const std::string directive = row[0];
     CAPTURE(directive);
-    const Result<BatchOptions> read = translated(directive);
+    const Result<slurm::BatchOptions> read = translated(directive);
     REQUIRE(read.ok());
     CHECK(read.value().options.last(row[1]) == row[2]);
   }
 }
 
 TEST_CASE("flags override #SBATCH lines, and the counts that follow from them") {
-  const BatchOptions read =
+  const slurm::BatchOptions read =
       translated("-n 2 -c 4 --mem-per-cpu=1M -d afterok:1", {"--cpus", "2", "--after", "5"})
           .value();
   CHECK(read.batch.cpus_per_task == 1);
@@ -84,7 +84,7 @@ TEST_CASE("an option that would change the meaning is refused with its line") {
         "-d afterok:1?afterok:2", "--gres=mps:50", "--time=1h", "--mem=lots", "-n 0", "--nonsense",
         "--mem = 4G", "-J my job", "-J 'open", "\xe2\x80\x93mem=4G", "hetjob", "--time"}) {
     CAPTURE(directive);
-    const Result<BatchOptions> read = translated(directive);
+    const Result<slurm::BatchOptions> read = translated(directive);
     REQUIRE(!read.ok());
     CHECK(read.error().message.starts_with("job.sh:2: #SBATCH: "));
   }

@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "gpl/core/text.h"
-#include "gpl/slurm/begin_time.h"
-#include "gpl/slurm/host_list.h"
+#include "gpl/slurm/syntax/begin_time.h"
+#include "gpl/slurm/syntax/host_list.h"
 
 namespace gpl::slurm {
 

@@ -3,8 +3,8 @@
 
 #include "cluster/pool_output.h"
 #include "commands.h"
+#include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
-#include "gpl/jobspec/user_files.h"
 #include "gpl/posix/random.h"
 #include "gpl/views/pools_json.h"
 
@@ -141,7 +141,7 @@ std::string pool_fault(const ParsedOptions& options) {
 int add_new_pool(Call& call) {
   PoolDefinition pool = parse_pool(call.options).value();
   if (std::string& pod = pool.kubernetes.pod_template; !pod.empty()) {
-    Result<std::string> text = jobspec::read_text_file(pod, PoolDefinition::max_text_bytes);
+    Result<std::string> text = cli::read_text_file(pod, PoolDefinition::max_text_bytes);
     if (!text.ok()) return usage_error("pool", "--pod-template: " + text.error().message);
     pod = std::move(text).value();
   }

@@ -9,10 +9,10 @@
 #include "commands.h"
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/terminal.h"
-#include "gpl/gang/batch_script.h"
 #include "gpl/gang/roles.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/process_info.h"
+#include "gpl/slurm/runtime/batch_script.h"
 
 namespace gpl::cmd {
 namespace {
@@ -59,7 +59,7 @@ int run_remote_shell(const std::vector<std::string>& words, bool is_for_launcher
     return usage_error("rsh", "missing node or command. Usage: gpl rsh NODE COMMAND...");
   const std::string line = joined({host + 1, words.end()}, " ");
   return end_alike(
-      "rsh", gang::be_rsh(*host, is_for_launcher ? gang::with_script_environment(line) : line),
+      "rsh", gang::be_rsh(*host, is_for_launcher ? slurm::with_script_environment(line) : line),
       255);
 }
 
@@ -78,7 +78,8 @@ int play_terminal(Call& call) {
 int play_node(Call& call) {
   return call.options.rest.empty()
              ? exit_usage
-             : end_alike("node", gang::be_node(call.options.rest), exit_failed);
+             : end_alike("node", gang::be_node(call.options.rest, slurm::make_batch_node),
+                         exit_failed);
 }
 
 /// DIRECTORY OUTPUT ERROR append|truncate TASKS CPUS_PER_TASK GPUS_PER_TASK SCRIPT ARG...
@@ -90,7 +91,7 @@ int play_batch_script(Call& call) {
   };
   const BatchScript batch{words[0], words[1], words[2], words[3] == "append",
                           count(4), count(5), count(6)};
-  return end_alike("batch script", gang::be_batch_script(batch, {words.begin() + 7, words.end()}),
+  return end_alike("batch script", slurm::be_batch_script(batch, {words.begin() + 7, words.end()}),
                    exit_failed);
 }
 
@@ -119,15 +120,15 @@ int play_container_init(Call& call) {
 std::optional<int> run_for_launcher(std::string_view called, std::vector<std::string> words) {
   called.remove_prefix(called.rfind('/') + 1);
   if (called == "gpl-rsh") return run_remote_shell(words, true);
-  if (called == "gpl-task") return end_alike("srun", gang::be_task_helper(words), exit_failed);
+  if (called == "gpl-task") return end_alike("srun", slurm::be_task_helper(words), exit_failed);
   if ((called == "accelerate" || called == "deepspeed") && gang::is_inside_gang()) {
     const auto be = called == "accelerate" ? gang::be_accelerate : gang::be_deepspeed;
     const Error error = be(std::move(words));
     complain(std::string(called) + ": " + error.message);
     return error.code == Code::not_found ? 127 : exit_failed;
   }
-  if (called == "srun" && gang::is_inside_batch_script())
-    return end_alike("srun", gang::be_srun(words), exit_usage);
+  if (called == "srun" && slurm::is_inside_batch_script())
+    return end_alike("srun", slurm::be_srun(words), exit_usage);
   if (called == "gpl-python") {  // that of the launcher
     const std::string python = posix::process_first_argument(::getppid());
     words.insert(words.begin(), python.empty() ? "python3" : python);

@@ -1,5 +1,5 @@
 #include "commands.h"
-#include "gpl/slurm_commands/install.h"
+#include "gpl/slurm/commands/install.h"
 
 namespace gpl::cmd {
 namespace {

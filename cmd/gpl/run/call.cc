@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "gpl/bridge/python_origins.h"
+#include "gpl/cli/user_files.h"
 #include "gpl/client/call_values.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
@@ -16,7 +17,6 @@
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/json_input.h"
-#include "gpl/jobspec/user_files.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signals.h"
@@ -188,7 +188,7 @@ int write_result(const std::string& path, std::string_view bytes) {
 /// Warns about an argument that is written in Python, or in invalid JSON.
 void warn_of_string_argument(std::string_view word, const client::Voice& voice) {
   const std::size_t equals = word.find('=');
-  if (equals != word.npos && jobspec::is_variable_name(word.substr(0, equals)))
+  if (equals != word.npos && is_variable_name(word.substr(0, equals)))
     word.remove_prefix(equals + 1);
   if (word == "True" || word == "False" || word == "None")
     voice.say("warning: " + std::string(word) +
@@ -279,7 +279,7 @@ struct MapInput {
 
 Result<MapInput> read_map_input(const Call& call) {
   constexpr std::size_t max_input_bytes = std::size_t{1} << 30U;
-  const Result<std::string> text = jobspec::read_text_file("-", max_input_bytes);
+  const Result<std::string> text = cli::read_text_file("-", max_input_bytes);
   if (!text.ok() && text.error().code == Code::too_large)
     return Error{Code::invalid, "the input must be smaller than 1 GiB. Split it into several runs"};
   if (!text.ok()) return text.error();
@@ -300,17 +300,17 @@ Result<MapInput> read_map_input(const Call& call) {
       padded.push_back(number);
   }
   if (!padded.empty())
-    call.voice.say("warning: " + jobspec::format_line_numbers(padded) +
+    call.voice.say("warning: " + cli::format_line_numbers(padded) +
                    ": the trailing space is passed as part of the argument");
   if (!broken.empty() && call.options.has("strict"))
     return Error{Code::invalid,
-                 "invalid JSON in " + jobspec::format_line_numbers(broken) + " (--strict)"};
+                 "invalid JSON in " + cli::format_line_numbers(broken) + " (--strict)"};
   if (!broken.empty())
-    call.voice.say("warning: invalid JSON in " + jobspec::format_line_numbers(broken) +
+    call.voice.say("warning: invalid JSON in " + cli::format_line_numbers(broken) +
                    " is passed as a string. To refuse such input, pass --strict");
   if (!blank.empty())
     call.voice.say("warning: skipped " + counted(blank.size(), "blank line") + " (" +
-                   jobspec::format_line_numbers(blank) + ")");
+                   cli::format_line_numbers(blank) + ")");
   return input;
 }
 

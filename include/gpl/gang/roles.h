@@ -3,14 +3,19 @@
 #include <string>
 #include <vector>
 
+#include <memory>
 #include "gpl/core/result.h"
 
 /// What this program is within the attempts of a gang. Each takes the process over, and gives a
 /// status as waitpid(2) does.
 namespace gpl::gang {
 
+class NodeExtension;
+struct NodeParts;
+using ExtendNode = std::unique_ptr<NodeExtension> (*)(const NodeParts&);
+
 /// The first process on each node: meets the others, and runs the command.
-Result<int> be_node(std::vector<std::string> command);
+Result<int> be_node(std::vector<std::string> command, ExtendNode extend);
 /// Runs a line of the shell on a node.
 Result<int> be_rsh(const std::string& host, const std::string& command);
 /// Stands between a launcher and one rank, whose output and end it tells its node.

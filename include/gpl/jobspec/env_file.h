@@ -9,12 +9,6 @@
 
 namespace gpl::jobspec {
 
-/// Whether a shell accepts this as the name of a variable.
-bool is_variable_name(std::string_view name);
-
-/// Whether a variable's name suggests a password or a token.
-bool looks_secret(std::string_view name);
-
 /// Parses decoded text in the .env format of gpl-run(1) into arguments of --env: NAME=VALUE, or
 /// NAME alone. Errors and warnings start with `file` and the line number.
 Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file,

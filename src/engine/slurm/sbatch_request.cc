@@ -4,7 +4,7 @@
 #include <map>
 
 #include "gpl/core/text.h"
-#include "gpl/slurm/slurm_options.h"
+#include "gpl/slurm/syntax/slurm_options.h"
 
 namespace gpl::engine {
 namespace {

@@ -3,7 +3,7 @@
 #include <set>
 #include <utility>
 
-#include "gpl/jobspec/user_files.h"
+#include "gpl/cli/user_files.h"
 #include "jobspec/job_options.h"
 #include "jobspec/option_values.h"
 #include "jobspec/rerun/rerun_shape.h"
@@ -86,7 +86,7 @@ void merge_requirement(Requirement& needs, const Requirement& old,
 void drop_replaced_data(JobRequest& request, const cli::ParsedOptions& changes) {
   std::set<std::string> names;
   for (const std::string& text : changes.all("data"))
-    names.insert(client::parse_data(expand_home(text)).value_or({}).name);
+    names.insert(client::parse_data(cli::expand_home(text)).value_or({}).name);
   for (const std::string& text : changes.all("worker-data"))
     names.insert(parse_worker_data(text).name);
   if (replaces_software(request.job.requirement, changes))

@@ -8,11 +8,11 @@
 #include "gpl/client/fetch_attachment.h"
 #include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_attachments.h"
-#include "gpl/jobspec/shared_directory.h"
-#include "gpl/slurm/batch_directives.h"
+#include "gpl/slurm/submit/shared_directory.h"
+#include "gpl/slurm/syntax/batch_directives.h"
+#include "jobspec/batch_request.h"
 #include "jobspec/named_paths.h"
 #include "jobspec/rerun/original_files.h"
-#include "jobspec/slurm/batch_request.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -53,7 +53,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
     return some.error();
   if (!rerun.uses_current_files) return asked;
   if (needs_shared_directory(job.spec))
-    if (Status found = require_shared_directory(job.spec); !found.ok()) return found.error();
+    if (Status found = slurm::require_shared_directory(job.spec); !found.ok()) return found.error();
   // Submission finds the rest again.
   job.tree.clear();
   if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
