@@ -58,6 +58,8 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
   record_origins(asked.value(), options, flags, file);
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(batch));
   if (Status valid = validate(asked.value().job.spec); !valid.ok()) return valid.error();
+  if (Status permitted = check_request_kind(asked.value().job); !permitted.ok())
+    return permitted.error();
   asked.value().attachments[std::string(attempt::script_path)] = text;
   for (const std::string& note : notes) client::Voice(options.has("quiet")).say(note);
   if (min_nodes > 0)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/cli/session.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/roles.h"
@@ -75,8 +76,9 @@ Status read_gang(const cli::ParsedOptions& options, JobDescription& job, std::st
       if (options.has(option)) return refused(option, "requires --nodes");
     return success();
   }
-  for (const char* option : {"array", "each-line", "grid", "grid-file", "max-failures", "stdin"})
-    if (options.has(option)) return refused(option, "cannot be combined with --nodes");
+  faulty.clear();
+  if (Status permitted = check_kind(kind_of(job).with({JobTrait::nodes})); !permitted.ok())
+    return permitted;
   const std::string range = options.last("nodes");
   const std::string no_count = " is not a number from 1 to " + std::to_string(Gang::most_of_any);
   Gang gang{count_in(range.substr(0, range.find('-'))), options.last("launcher")};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "jobspec/grid_axis.h"
 
@@ -93,7 +94,7 @@ void warn_of_unused_parameters(const Grid& grid, JobRequest& request) {
 Status read_grid_tasks(const cli::ParsedOptions& options, JobRequest& request,
                        std::string& faulty) {
   faulty = "each-line";
-  if (options.has(faulty)) return Error{Code::invalid, "cannot be combined with a grid"};
+  if (options.has(faulty)) return check_kind({JobTrait::grid, JobTrait::each_line});
   const Result<Grid> whole = read_grid_axes(options, request, faulty);
   if (!whole.ok()) return whole.error();
   Grid stored;

@@ -24,8 +24,7 @@ Status read_image(const cli::ParsedOptions& options, JobRequest& asked) {
       asked.data.push_back({"", image.reference, std::string(ContainerImage::staged_path)});
   }
   if (asked.job.requirement.environment == "none") asked.job.requirement.environment.clear();
-  if (Status valid = validate(asked.job.requirement); !valid.ok()) return valid;
-  return validate_container_job(asked.job);
+  return validate(asked.job.requirement);
 }
 
 }  // namespace gpl::jobspec

@@ -16,6 +16,7 @@
 #include "gpl/cli/user_files.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/env_file.h"
@@ -143,6 +144,10 @@ std::uint32_t own_umask() {
 
 }  // namespace
 
+Status check_request_kind(const JobDescription& job) {
+  return check_kind(kind_of(job).without({JobTrait::checkpoint, JobTrait::preemptible}));
+}
+
 Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty,
                                 JobRequest asked) {
   const cli::ParsedOptions options = with_home_expanded(given);
@@ -193,6 +198,7 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
     if (Status added = add_integration(name, job); !added.ok()) return added.error();
   if (Status image = read_image(options, asked); !image.ok()) return image.error();
   if (Status valid = validate(job.spec); !valid.ok()) return std::move(valid).error();
+  if (Status permitted = check_request_kind(job); !permitted.ok()) return permitted.error();
   asked.options = options;
   return asked;
 }

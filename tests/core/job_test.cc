@@ -83,15 +83,6 @@ TEST_CASE("a variable whose name no environment can hold is refused") {
   CHECK(refusal_of(spec) == "env: 'A=B' is not a valid variable name because it contains '='");
 }
 
-TEST_CASE("staging something and staging nothing exclude each other") {
-  JobSpec spec = runnable();
-  spec.staging = gpl::StagingMode::none;
-  CHECK(refusal_of(spec) == "accepted");
-  spec.stage = {"data"};
-  CHECK(refusal_of(spec) ==
-        "stage: 'data' cannot be staged with --no-stage. Remove one of the two options");
-}
-
 TEST_CASE("an empty path to stage is refused") {
   JobSpec spec = runnable();
   spec.stage = {"a", ""};

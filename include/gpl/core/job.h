@@ -170,7 +170,5 @@ inline constexpr std::size_t most_dependencies = 1024;
 Status validate(const JobDescription& description);
 /// Code::invalid unless it is from 1 second to 365 days.
 Status validate_gpu_idle_limit(Duration limit);
-/// The part of `validate` that refuses the kinds of job that cannot run in an image.
-Status validate_container_job(const JobDescription& job);
 
 }  // namespace gpl

@@ -56,6 +56,10 @@ struct JobRequest {
   std::function<Result<JobRequest>(std::uint32_t)> with_nodes = {};
 };
 
+/// Like `check_kind`, but ignores options that a local run drops if they are project defaults. A
+/// submission checks those later.
+Status check_request_kind(const JobDescription& job);
+
 /// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`
 /// is set to that option; otherwise the message names it.
 Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& faulty,

@@ -27,6 +27,7 @@
 #include "gpl/client/job_platform.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -239,7 +240,8 @@ Status Submission::take_data(Session& session, const Voice& voice) {
   }
   if (Status same = check_unstaged_data(request_.job.spec, request_.data, selection_); !same.ok())
     return same;
-  return validate(request_.job.spec);
+  if (Status valid = validate(request_.job.spec); !valid.ok()) return valid;
+  return check_kind(kind_of(request_.job));
 }
 
 Status Submission::add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice) {

@@ -127,8 +127,6 @@ Status validate_grid_job(const JobDescription& job) {
   if (grid == nullptr) return success();
   if (Status valid = validate(*grid); !valid.ok())
     return invalid_grid("grid: " + valid.error().message);
-  if (job.has_lines || job.spec.calls)
-    return invalid_grid("grid: cannot be combined with --each-line or a function call");
   if (tasks_of(job.shape).last.value >= count_points(*grid))
     return invalid_grid("grid: the highest task number is " +
                         std::to_string(count_points(*grid) - 1));

@@ -48,8 +48,7 @@ Status validate_locked(const Requirement& requirement) {
     return invalid(
         "the lock file is outside the current directory, so the job would not have its project. "
         "Run gpl from the directory of the lock file");
-  if (*requirement.image || !requirement.environment.empty())
-    return invalid("cannot be combined with --image or another environment");
+  if (!requirement.environment.empty()) return invalid("the job also names another environment");
   if (locked->key.size() != locked_key_digits ||
       locked->key.find_first_not_of("0123456789abcdef") != std::string::npos)
     return invalid("invalid key");

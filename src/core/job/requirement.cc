@@ -351,13 +351,8 @@ Status validate(const Requirement& requirement) {
   for (const Platform* platform : {requirement.platform->get(), requirement.built_for->get()})
     if (platform != nullptr && parse_platform(to_string(*platform)).value_or({}) != *platform)
       return invalid_requirement("unknown platform " + in_quotes(to_string(*platform)));
-  if (const ContainerImage* image = requirement.image->get()) {
+  if (const ContainerImage* image = requirement.image->get())
     if (Status valid = validate(*image); !valid.ok()) return valid;
-    if (requirement.wants_environment() || requirement.python)
-      return invalid_requirement(
-          "--image cannot be combined with --environment, --framework or --integration, because "
-          "the job uses the image's own software");
-  }
   return check_kinds(requirement);
 }
 

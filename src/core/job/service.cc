@@ -48,19 +48,6 @@ Status validate_health_options(const ServiceOptions& service) {
   return success();
 }
 
-Status validate_session(const JobDescription& job) {
-  const JobSpec& spec = job.spec;
-  if (*job.requirement.image)
-    return Error{Code::invalid,
-                 "a session cannot run in an image. Use 'gpl run -t --image IMAGE -- bash'"};
-  const auto* array = std::get_if<Array>(&job.shape);
-  const bool is_one_task = array ? array->tasks.first == array->tasks.last : !is_spread(job);
-  if (!is_one_task || !*spec.port || spec.calls || *spec.batch || spec.pass_stdin)
-    return Error{Code::invalid,
-                 "a session must be one task with a port, and no input, function or batch script"};
-  return success();
-}
-
 }  // namespace
 
 Status validate_service_name(std::string_view name) {
@@ -84,17 +71,12 @@ Status validate_service_options(const JobDescription& job) {
   const std::optional<JobPort>& port = *job.spec.port;
   if (port && port->is_fixed && port->number == 0)
     return Error{Code::invalid, "port: must be between 1 and 65535"};
-  if (*job.spec.is_session) return validate_session(job);
-  if (port && (std::holds_alternative<Array>(job.shape) || job.spec.calls))
-    return Error{Code::invalid, "forward: cannot be combined with an array or a function call"};
+  if (*job.spec.is_session && !port) return Error{Code::invalid, "a session needs a port"};
   const ServiceOptions* service = service_of(job);
   if (!is_service(job)) return success();
   if (Status named = validate_service_name(job.spec.name); !named.ok()) return named;
   if (!port || service == nullptr)
     return Error{Code::invalid, "a service needs a port and options"};
-  if (job.spec.pass_stdin || job.spec.batch->has_value() || job.retries > 0 || job.max_failures)
-    return Error{Code::invalid,
-                 "a service cannot use --stdin, --retries, --max-failures or a batch script"};
   return validate_health_options(*service);
 }
 

@@ -8,6 +8,7 @@
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/slot_return.h"
 
@@ -23,11 +24,9 @@ constexpr Duration work_in_slot = seconds(2);
 
 /// Only OnLoss::retry queues a job again whatever happens to its machine.
 bool allows_assigning_ahead(const JobDescription& job) {
-  const JobSpec& spec = job.spec;
-  return (job.on_loss == OnLoss::retry || *job.assigns_ahead) && !is_spread(job) &&
-         !*job.preemptible && !job.checkpoint && job.services->empty() && !is_notification(job) &&
-         !spec.pass_stdin && !spec.terminal && !*spec.port && !is_actor(spec) &&
-         spec.inputs->empty() && !*job.requirement.is_exclusive;
+  return (job.on_loss == OnLoss::retry || *job.assigns_ahead) &&
+         find_rule(KindRule::Effect::ignored, kind_of(job).with({JobTrait::assign_ahead})) ==
+             nullptr;
 }
 
 bool is_ready(const ClusterState& state, JobId job, Instant now) {

@@ -16,6 +16,7 @@
 #include "core/state/run_records.h"
 #include "core/state/service_change.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/core/service.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
@@ -105,6 +106,7 @@ Status check_report(const command::Report& report) {
 
 Status check_submit(const State& state, const JobDescription& job) {
   Status valid = validate(job);
+  if (valid.ok()) valid = check_kind(kind_of(job), state.counters.feature_level);
   if (!valid.ok()) return valid;
   if (is_notification(job))
     return Error{Code::invalid, "a notification cannot be submitted or rerun by itself"};

@@ -4,13 +4,16 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/job_kind.h"
 #include "gpl/core/levels.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
 
 FeatureLevel feature_level_of(const Command& command) { return levels::of(command); }
-FeatureLevel required_level(const JobDescription& job) { return levels::required(job); }
+FeatureLevel required_level(const JobDescription& job) {
+  return std::max(levels::required(job), required_level(kind_of(job)));
+}
 
 FeatureLevel supported_level(const ClusterState& state) {
   const std::vector<PeerId> peers = state.peers();
