@@ -98,7 +98,7 @@ class ActorMethod:
             del unanswered[index]
             answers.put((index, kind, data))
 
-        def jobs_for(index: int) -> list[_futures.JobNumber | None]:
+        def jobs_for(index: int) -> list[_waits.JobNumber | None]:
             call = unanswered.get(index)
             return [_waits.for_method(each.number, call.writer.futures if call else ()) for each in replicas.all]
         for index, (args, constants) in enumerate(_arguments.of_map(iterables, kwargs)):

@@ -9,7 +9,7 @@ import threading
 import time
 from typing import Any, Callable, Hashable, Mapping, Tuple
 
-from . import _arguments, _futures, _jobs, _pickling
+from . import _arguments, _futures, _jobs, _pickling, _waits
 from ._futures import FAILED, Future
 
 _MAX_CALLS = 4096  # of one job
@@ -29,7 +29,7 @@ class _Batch:
         self._function, self._pickled, self._options, self._context = function, pickled, options, context
         self.calls: list[tuple[bytes, Future[Any]]] = []
         self.created_at = time.monotonic()
-        self._number = _futures.JobNumber()
+        self._number = _waits.JobNumber()
         self._number.request = context.link, 0  # It has no ID yet, and 0 stands for all requests.
         self._sent: Future[None] = Future()
         _futures.await_at_exit(self._sent)

@@ -184,7 +184,8 @@ class Function(Generic[T]):
     def spawn(self, /, *args: Any, **kwargs: Any) -> Job:
         """Submit a call that outlives this program. Any program can read its value with `gpulayer.job(N).result()`."""
         from . import _spawning
-        return _spawning.spawn(self, self._options, (args, kwargs))
+        number, cluster = _spawning.spawn(self, self._options, (args, kwargs))
+        return Job(number)._through(cluster.peers, cluster.directory)
 
     def map(self, *iterables: Iterable[Any], return_exceptions: bool = False, timeout: float | None = None,
             chunksize: int = 0, kwargs: Mapping[str, Any] | None = None) -> Iterator[T]:

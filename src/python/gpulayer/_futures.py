@@ -17,6 +17,7 @@ from typing import Any, Callable, Generator, Generic, Iterable, TypeVar
 
 from . import _pickling, _segments, _values, _waits
 from ._errors import Error, RemoteError, RemoteTraceback, SerializationError
+from ._waits import JobNumber
 
 T = TypeVar("T")
 # The kinds of answer. FAILED arises in this process, and has an exception as its data.
@@ -24,21 +25,6 @@ FAILED, VALUE, RAISED, LOST = range(-1, 3)
 _COLLECTION_SECONDS = 60
 _MAX_DOWNLOADS = 8  # at once
 _thread = threading.local()
-
-
-class JobNumber:
-    """Becomes known when the cluster has accepted the job, or never will."""
-
-    def __init__(self) -> None:
-        self.value: int | None = None
-        self.known = threading.Event()
-        self.request: tuple[Any, int] | None = None  # the link and its ID for the job, until the job ends
-        self.inputs: list[JobNumber | None] = []  # the jobs whose results it needs in order to start
-        self.is_of_method = False  # see _waits.for_method
-
-    def wait(self) -> int | None:
-        self.known.wait()
-        return self.value
 
 
 @functools.lru_cache(maxsize=None)
@@ -56,7 +42,7 @@ class Stored:
 
     def __init__(self, link: Any, job: int, has_ended: threading.Event, size: int, main_names: list[str]) -> None:
         self.link, self.job, self.main_names, self._has_ended, self._size = link, job, main_names, has_ended, size
-        self._lock, self.restoring = threading.Lock(), threading.Lock()
+        self._lock, self._restoring = threading.Lock(), threading.Lock()
         self._download: concurrent.futures.Future[Any] | None = None
         self._pid = os.getpid()
         weakref.finalize(self, link.release, job).atexit = False
@@ -78,8 +64,26 @@ class Stored:
     def is_downloaded(self) -> bool:
         return bool(self._download and self._download.done() and not self._download.exception())
 
+    def restore(self, held: list[Stored] | None = None, recomputes: bool = True) -> None:
+        """Return once the job `job` can supply the value, or raise Error. This may wait for a machine or a job."""
+        from . import _queries
+        with self._restoring:
+            place = _queries.Queries(self.job, self.link.cluster).settled("--locate")[0]
+            if place["state"] == "available":
+                return
+            if not recomputes or not self.recipe or not self.recipe.repeats:
+                raise Error(f"cannot download the result of job {self.job}: {place['reason']}")
+            _queries.report(f"the result of job {self.job} is lost. Computing it again")
+            try:
+                replacement = self.recipe.run([] if held is None else held, self.job)
+            except Exception as error:
+                raise Error(f"the result of job {self.job} is lost, and computing it again has failed: "
+                            f"{error}") from error
+            self.recipe.repeats = max(self.recipe.repeats - 1, 0)
+            self.replacement, self.job = replacement, replacement.job
+
     def _download_into(self, directory: str) -> str:
-        from . import _lineage, _queries
+        from . import _queries
         path, failed_jobs = os.path.join(directory, _values.STORED_PATH), set()
         while True:
             job = self.job
@@ -90,7 +94,7 @@ class Stored:
             if job in failed_jobs or not self.link.level:
                 raise Error(f"cannot download the result of job {job}: {problem}")
             failed_jobs.add(job)
-            _lineage.restore(self)
+            self.restore()
 
     def _fetch(self, download: concurrent.futures.Future[Any]) -> None:
         # The answer arrives shortly before the worker has collected the file.

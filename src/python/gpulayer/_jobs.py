@@ -6,7 +6,7 @@ import functools
 import threading
 from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
-from . import _annotations, _arguments, _commands, _futures, _lineage, _link, _pickling, _program, _segments, _streams
+from . import _annotations, _arguments, _binary, _futures, _lineage, _link, _pickling, _program, _segments, _streams
 from ._errors import Error
 from ._futures import FAILED, RAISED, VALUE
 
@@ -41,8 +41,8 @@ class Context(NamedTuple):
 
 def context_for(options: Mapping[str, Any]) -> Context:
     return Context(_program.describe(not options.get("no_stage")),
-                   _commands.words_of({name: value for name, value in options.items()
-                                       if name not in ("coalesce", "stream")}),
+                   _binary.words_of({name: value for name, value in options.items()
+                                     if name not in ("coalesce", "stream")}),
                    _link.open_link_for(options))
 
 

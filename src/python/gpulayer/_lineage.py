@@ -1,4 +1,4 @@
-"""Finds a large result that is stored on a worker, and computes it again if it is lost."""
+"""Computes a large result again if its worker has lost it."""
 from __future__ import annotations
 
 import concurrent.futures
@@ -43,7 +43,7 @@ class Recipe:
         for job, reference, recipe in self._inputs:
             value = reference() or (recipe and recipe._latest())
             if value:
-                restore(value, held)
+                value.restore(held)
             elif recipe and recipe.repeats:
                 value = recipe.run(held)
             else:
@@ -81,24 +81,6 @@ class Recipe:
             return value
 
 
-def restore(value: Stored, held: list[Stored] | None = None, recomputes: bool = True) -> None:
-    """Return once the job `value.job` can supply the value, or raise Error. This may wait for a machine or a job."""
-    from . import _queries
-    with value.restoring:
-        place = _queries.Queries(value.job, value.link.cluster).settled("--locate")[0]
-        if place["state"] == "available":
-            return
-        if not recomputes or not value.recipe or not value.recipe.repeats:
-            raise Error(f"cannot download the result of job {value.job}: {place['reason']}")
-        _queries.report(f"the result of job {value.job} is lost. Computing it again")
-        try:
-            replacement = value.recipe.run([] if held is None else held, value.job)
-        except Exception as error:
-            raise Error(f"the result of job {value.job} is lost, and computing it again has failed: {error}") from error
-        value.recipe.repeats = max(value.recipe.repeats - 1, 0)
-        value.replacement, value.job = replacement, replacement.job
-
-
 def _in_background(work: Callable[[], None]) -> None:
     try:
         threading.Thread(target=work, name="gpulayer", daemon=True).start()
@@ -113,7 +95,7 @@ def _check(value: Stored) -> concurrent.futures.Future[None]:
 
     def work() -> None:
         try:
-            restore(value, recomputes=not value.is_downloaded())
+            value.restore(recomputes=not value.is_downloaded())
         except Error:  # Unless this program has a copy, the job that needs the value reports the loss.
             value.is_only_here = value.is_downloaded()
         finally:
@@ -134,6 +116,6 @@ def restore_for_job(link: Any, request: dict[str, Any], inputs: Sequence[Stored]
         held: list[Stored] = []
         for value in inputs:
             with contextlib.suppress(Exception):  # The job's own error names the missing value.
-                restore(value, held)
+                value.restore(held)
         link.resume(request["id"], [value.job for value in inputs])
     _futures.callback_queue().put(lambda: _in_background(work))

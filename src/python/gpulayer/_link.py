@@ -15,7 +15,7 @@ import threading
 import weakref
 from typing import Any
 
-from . import _commands, _futures, _ssh, _streams, _values
+from . import _binary, _futures, _ssh, _streams, _values, _waits
 from ._errors import Error
 from ._futures import LOST, RAISED, VALUE
 
@@ -34,7 +34,7 @@ class Calls:
 
     def __init__(self, count, answer, arguments=None, shared=""):
         self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
-        self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _futures.JobNumber(), None, False
+        self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _waits.JobNumber(), None, False
         self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
         self.ended._belong_to(self.number)
         self.has_ended = threading.Event()
@@ -91,7 +91,7 @@ def _cluster_of(words, variables):
     """Only the commands that submit have --no-default. The others avoid a project's peers by running outside it."""
     pairs = list(zip(words, words[1:]))
     disabled = {key.strip() for flag, keys in pairs if flag == "--no-default" for key in keys.split(",")}
-    return _commands.Cluster(dict(pairs).get("--peers"), "/" if disabled & {"peers", "all"} else os.getcwd(), variables)
+    return _binary.Cluster(dict(pairs).get("--peers"), "/" if disabled & {"peers", "all"} else os.getcwd(), variables)
 
 
 class Link:
@@ -101,7 +101,7 @@ class Link:
         self.jobs, self.numbers, self.outbox, self.lives = {}, itertools.count(1), queue.SimpleQueue(), True
         # Signals come to the main thread alone: none cuts a message in two.
         greeted = concurrent.futures.Future()
-        threading.Thread(target=self._live, args=([_commands.program(), "python", "--serve", *words], variables, greeted),
+        threading.Thread(target=self._live, args=([_binary.program(), "python", "--serve", *words], variables, greeted),
                          name="gpulayer", daemon=True).start()
         self.has_cluster, formats = greeted.result()
         self.packs, self.streams = formats["packed"], formats.get("streamed", False)
@@ -163,7 +163,7 @@ class Link:
         while self.jobs:
             self.jobs.popitem()[1].tell(ENDED, 0, why)
         if left:
-            subprocess.run([self.process.args[0], "cancel", *self.process.args[3:], *left], env=_commands.variables(),
+            subprocess.run([self.process.args[0], "cancel", *self.process.args[3:], *left], env=_binary.variables(),
                            stdin=subprocess.DEVNULL, capture_output=True)
 
     def _speak(self):
@@ -228,7 +228,7 @@ def has_links():
 def _key_for(options):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     if "no_default" in options:
-        words += _commands.words_of({"no_default": options["no_default"]})
+        words += _binary.words_of({"no_default": options["no_default"]})
     # gpl takes the values of secrets from its own environment.
     return os.getpid(), tuple(words), str(os.environ) if "secrets" in options or "env" in options else ""
 
@@ -250,7 +250,7 @@ def link_for(options, is_actor=False):
             _lone.pop(0).process.wait()
         if not options.get("local"):
             _ssh.log_in(options.get("peers"))
-        link = Link(key[1], _commands.variables())
+        link = Link(key[1], _binary.variables())
         if link.has_cluster:
             _links[key] = link
         elif is_actor:

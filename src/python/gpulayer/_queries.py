@@ -10,7 +10,7 @@ import sys
 import time
 from typing import Any, Sequence
 
-from . import _commands, _values
+from . import _binary, _values
 from ._errors import Error
 
 UNREACHABLE_SECONDS = 60  # how long the machine that holds a result may be away
@@ -28,7 +28,7 @@ def report(message: str) -> None:
 class Queries:
     """The queries about one job. `timeout` is in seconds, for all of them together."""
 
-    def __init__(self, job: int, cluster: _commands.Cluster, timeout: float | None = None) -> None:
+    def __init__(self, job: int, cluster: _binary.Cluster, timeout: float | None = None) -> None:
         self.job, self._cluster = job, cluster
         self._deadline = float("inf") if timeout is None else time.monotonic() + timeout
 

@@ -15,7 +15,7 @@ import time
 import weakref
 from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Optional
 
-from . import _futures, _jobs, _link, _pickling, _segments, _values
+from . import _futures, _jobs, _link, _pickling, _segments, _values, _waits
 from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, HELLO, ITEM, RECEIVED, SOCKET_NAME, STOP, STOPPED, STREAM,
                               VERSION, Connection, Message, Outgoing)
 from ._errors import ActorError, Error
@@ -59,7 +59,7 @@ class Replica:
         self.has_ended = self.is_cancelled = False
 
     @property
-    def number(self) -> _futures.JobNumber | None:
+    def number(self) -> _waits.JobNumber | None:
         return self._job.number if self._job else None
 
     def start(self, target: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> None:

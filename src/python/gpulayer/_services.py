@@ -11,7 +11,8 @@ import tempfile
 import warnings
 from typing import Any, Iterator, Sequence
 
-from ._commands import Job, peers_option, program, variables, words_of
+from ._binary import peers_option, program, variables, words_of
+from ._commands import Job
 from ._errors import Error
 from ._ssh import log_in
 

@@ -8,7 +8,7 @@ import tempfile
 import threading
 from typing import Any, Iterator, Mapping
 
-from . import _commands, _futures, _jobs, _pickling, _segments, _values, _waits
+from . import _binary, _futures, _jobs, _pickling, _segments, _values, _waits
 from ._errors import Error, SerializationError
 from ._queries import Queries, report
 
@@ -18,8 +18,8 @@ _EXPLAIN_SECONDS = 30
 _nested: set[int] = set()  # the calls that this process has spawned from inside a job
 
 
-def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> _commands.Job:
-    """Return the job once the cluster has committed it, with all its arguments."""
+def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> tuple[int, _binary.Cluster]:
+    """Return the job's number and its cluster once that has committed the job, with all its arguments."""
     if options.get("stream"):
         raise Error("spawn() cannot be combined with stream=True, which keeps values in the caller's memory. "
                     "Use .options(stream=False).spawn(...)")
@@ -42,7 +42,7 @@ def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments)
         raise Error(answers[0].decode(errors="replace"))
     if _waits.is_nested:
         _nested.add(calls.number.value)
-    return _commands.Job(calls.number.value)._through(calls.link.cluster.peers, calls.link.cluster.directory)
+    return calls.number.value, calls.link.cluster
 
 
 def _download(queries: Queries, directory: str) -> str:
@@ -68,7 +68,7 @@ def _load(job: int, definitions: bytes, load: Any, source: Any) -> Any:
 
 
 @contextlib.contextmanager
-def _explaining_wait(job: int, cluster: _commands.Cluster) -> Iterator[None]:
+def _explaining_wait(job: int, cluster: _binary.Cluster) -> Iterator[None]:
     """Print once why the job is queued, if the block takes long."""
     def explain() -> None:
         with contextlib.suppress(Exception):  # The wait itself reports an unreachable cluster.
@@ -87,7 +87,7 @@ def _explaining_wait(job: int, cluster: _commands.Cluster) -> Iterator[None]:
         timer.cancel()
 
 
-def result(job: int, cluster: _commands.Cluster, timeout: float | None, trust: bool) -> Any:
+def result(job: int, cluster: _binary.Cluster, timeout: float | None, trust: bool) -> Any:
     """Implements Job.result."""
     def check_owner() -> None:
         if not trust and not header.get("own", True):

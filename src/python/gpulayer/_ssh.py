@@ -6,7 +6,7 @@ import pathlib
 import re
 import subprocess
 
-from ._commands import peers_option, program, variables
+from ._binary import peers_option, program, variables
 from ._errors import Error
 
 

@@ -7,12 +7,9 @@ import os
 import queue
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Callable, ContextManager, Iterable, Iterator, List, Sequence, TypeVar
+from typing import Any, Callable, ContextManager, Iterable, Iterator, List, Sequence, TypeVar
 
 from . import _thread_states
-
-if TYPE_CHECKING:
-    from ._futures import JobNumber
 
 T = TypeVar("T")
 is_nested = "GPL_JOB_ID" in os.environ  # A warm interpreter starts without it, so the runner sets this.
@@ -24,6 +21,21 @@ _active: dict[int, tuple[int | None, list[JobNumber | None]]] = {}  # by token: 
 _ending: dict[JobNumber, Callable[[], bool]] = {}  # closing actors and generators, and whether each is paused
 _sent: dict[Any, list[int]] = {}  # the requests that each link knows to be awaited
 _is_watching = False
+
+
+class JobNumber:
+    """Becomes known when the cluster has accepted the job, or never will."""
+
+    def __init__(self) -> None:
+        self.value: int | None = None
+        self.known = threading.Event()
+        self.request: tuple[Any, int] | None = None  # the link and its ID for the job, until the job ends
+        self.inputs: list[JobNumber | None] = []  # the jobs whose results it needs in order to start
+        self.is_of_method = False  # see for_method
+
+    def wait(self) -> int | None:
+        self.known.wait()
+        return self.value
 
 
 def _reset_after_fork() -> None:
@@ -113,7 +125,7 @@ def for_method(actor: JobNumber | None, futures: Sequence[Any]) -> JobNumber | N
     inputs = [each._number for each in futures if not each.done()] if is_nested else None
     if not actor or not inputs:
         return actor
-    job = type(actor)()
+    job = JobNumber()
     job.value, job.known, job.request = actor.value, actor.known, actor.request
     job.inputs, job.is_of_method = inputs, True
     return job
