@@ -143,7 +143,7 @@ TEST_CASE("when all start anew nobody is ready before it has what was committed 
 
 TEST_CASE("a peer that comes late is given a snapshot, and is ready with all of it") {
   ConsensusNetwork net;
-  net.change = [](ConsensusOptions& options) { options.snapshot_after_entries = 500; };
+  net.change = [](ConsensusOptions& options) { options.replica.snapshot_after_entries = 500; };
   net.found(1);
   net.until([&] { return net[1].leads(); });
   std::size_t done = 0;

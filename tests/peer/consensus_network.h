@@ -71,7 +71,7 @@ class ConsensusNetwork {
     options.node = node_of(member.peer);
     options.found = found && !member.founded;
     options.join = !found && !member.founded;
-    options.segment_bytes = 256 * 1024;
+    options.replica.wal.segment_bytes = 256 * 1024;
     options.standing = {member.hello.on_battery, member.hello.wireless, member.hello.process_began};
     change(options);
     Consensus::Told told;

@@ -44,7 +44,7 @@ struct Scene {
     options.folder = folder / "log";
     options.node = {1};
     options.found = found;
-    options.segment_bytes = 256 * 1024;
+    options.replica.wal.segment_bytes = 256 * 1024;
     Consensus::Told what;
     what.applied = [this](const AppliedEntry& entry) {
       if (!entry.commands.empty()) told.push_back("applied " + std::to_string(entry.index));

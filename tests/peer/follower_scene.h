@@ -58,7 +58,7 @@ struct FollowerScene {
     options.folder = folder / "log";
     options.node = {1};
     options.found = true;
-    options.segment_bytes = 256 * 1024;
+    options.replica.wal.segment_bytes = 256 * 1024;
     auto opened = Consensus::open(
         *loop, std::move(options), [](const ClusterState&, Instant) { return Placements{}; },
         no_others(), std::move(told));

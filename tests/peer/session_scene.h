@@ -218,7 +218,7 @@ struct SessionScene {
     options.folder = local.state_folder + "/log";
     options.node = node_of(self);
     options.found = true;
-    options.segment_bytes = 256 * 1024;
+    options.replica.wal.segment_bytes = 256 * 1024;
     Consensus::Told told;
     told.applied = [this](const AppliedEntry& entry) {
       for (const Applied& result : entry.results)

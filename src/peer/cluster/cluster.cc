@@ -144,8 +144,9 @@ Status Cluster::open_consensus() {
   if (!joins.ok()) return joins.error();
   consensus_options.join = !is_begun.value() && joins.value();
   consensus_options.found = !is_begun.value() && !joins.value();
-  consensus_options.segment_bytes = std::clamp(disk_bytes_ / 64, 256 * kib, 16 * kib * kib);
-  if (local_.is_ephemeral) consensus_options.segment_bytes = 256 * kib;
+  consensus_options.replica.wal.segment_bytes =
+      std::clamp(disk_bytes_ / 64, 256 * kib, 16 * kib * kib);
+  if (local_.is_ephemeral) consensus_options.replica.wal.segment_bytes = 256 * kib;
   consensus_options.is_ephemeral = local_.is_ephemeral;
   consensus_options.standing = {probe::has_battery(probe::SystemRoot()),
                                 probe::is_wireless(probe::SystemRoot()), posix::wall_clock(),

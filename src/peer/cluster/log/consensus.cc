@@ -5,7 +5,6 @@
 
 #include "gpl/core/upgrade.h"
 #include "gpl/core/worker_role.h"
-#include "gpl/posix/clock.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/store/wal.h"
 #include "gpl/wire/codec.h"
@@ -34,16 +33,14 @@ bool may_come_from_worker(const wire::LinkMessage& message, raft::Term term) {
 
 }  // namespace
 
-Moment Consensus::SystemClock::now() const { return Moment{posix::boot_clock().since_epoch_ms}; }
-Instant Consensus::SystemClock::wall() const { return posix::wall_clock(); }
-
-Consensus::Consensus(posix::Loop& loop, ConsensusOptions options, PlacementRule rule, Reach reach,
-                     Told told)
-    : loop_(loop),
+Consensus::Consensus(std::shared_ptr<ConsensusHost> host, ConsensusOptions options,
+                     PlacementRule rule, Reach reach, Told told)
+    : host_(std::move(host)),
       options_(std::move(options)),
       rule_(std::move(rule)),
       reach_(std::move(reach)),
       told_(std::move(told)),
+      clock_(host_->clock()),
       proposals_(
           peer_of(options_.node),
           {[this](const std::vector<Command>& commands) { return replica_->propose(commands); },
@@ -52,8 +49,16 @@ Consensus::Consensus(posix::Loop& loop, ConsensusOptions options, PlacementRule 
 
 Result<std::unique_ptr<Consensus>> Consensus::open(posix::Loop& loop, ConsensusOptions options,
                                                    PlacementRule rule, Reach reach, Told told) {
-  std::unique_ptr<Consensus> consensus(
-      new Consensus(loop, std::move(options), std::move(rule), std::move(reach), std::move(told)));
+  auto host = make_system_host(loop, options.folder, options.is_ephemeral);
+  return open(std::move(host), std::move(options), std::move(rule), std::move(reach),
+              std::move(told));
+}
+
+Result<std::unique_ptr<Consensus>> Consensus::open(std::shared_ptr<ConsensusHost> host,
+                                                   ConsensusOptions options, PlacementRule rule,
+                                                   Reach reach, Told told) {
+  std::unique_ptr<Consensus> consensus(new Consensus(
+      std::move(host), std::move(options), std::move(rule), std::move(reach), std::move(told)));
   if (Status started = consensus->start(); !started.ok()) return std::move(started).error();
   return consensus;
 }
@@ -62,7 +67,8 @@ Consensus::~Consensus() { shut(); }
 
 /// The committer calls back into the replica, and so goes first.
 void Consensus::shut() {
-  timer_.cancel();
+  host_->cancel_timer();
+  host_->on_closing();
   committer_.reset();
   leader_.reset();
   replica_.reset();
@@ -72,16 +78,16 @@ void Consensus::shut() {
 
 Status Consensus::start() {
   std::optional<posix::SyncRule> opening(posix::SyncRule::Syncs::allowed);
-  auto disk = store::FolderDisk::open(options_.folder);
+  auto disk = host_->open_disk();
   if (!disk.ok()) return std::move(disk).error();
   disk_ = std::move(disk).value();
-  if (options_.is_ephemeral) disk_->skip_syncs();
-  committer_ = std::make_unique<CommitPool>(loop_, *disk_, [this] { after_event(); });
+  committer_ = host_->start_committer(*disk_, [this] { after_event(); });
   if (Status opened = open_replica(); !opened.ok()) {
     shut();
     return opened;
   }
   opening.reset();
+  host_->on_opened(*replica_);
   replica_->set_lazy(options_.is_ephemeral || pace_.is_lazy());
   leader_ = std::make_unique<Leader>(*replica_, clock_, rule_, options_.coordinator);
   options_.found = options_.join = false;  // from here on there is a log
@@ -93,19 +99,18 @@ Status Consensus::start() {
 }
 
 Status Consensus::open_replica() {
-  ReplicaOptions options;
+  ReplicaOptions options = options_.replica;
   options.raft.id = options_.node;
-  options.raft.seed = static_cast<std::uint64_t>(posix::wall_clock().since_epoch_ms);
-  options.wal.segment_bytes = options_.segment_bytes;
+  options.raft.seed = static_cast<std::uint64_t>(clock_.wall().since_epoch_ms);
   options.wal.must_exist = !options_.found && !options_.join;
-  options.snapshot_after_entries = options_.snapshot_after_entries;
   Replica::Told told;
   told.applied = [this](const AppliedEntry& entry) { applied(entry); };
   told.restored = [this] { restored(); };
   told.stopped = [this](const Error& error) { stopped(error); };
   told.note = [this](const std::string& note) { told_.note(note); };
   raft::Configuration bootstrap;
-  if (options_.found) bootstrap.voters.push_back(options_.node);
+  if (options_.found) bootstrap = options_.founders;
+  if (options_.found && bootstrap.voters.empty()) bootstrap.voters.push_back(options_.node);
   const auto send = [this](raft::Message message) {
     const PeerId to = peer_of(message.to);
     reach_.send(to, wire::RaftSays{std::move(message)});
@@ -123,6 +128,7 @@ Status Consensus::open_replica() {
 }
 
 void Consensus::applied(const AppliedEntry& entry) {
+  host_->on_applied(entry);
   if (leader_) leader_->applied(entry);
   if (is_elected()) worker_feed_.applied(replica_->state(), entry);
   // The end of one change of members may be the beginning of the next.
@@ -136,6 +142,7 @@ void Consensus::applied(const AppliedEntry& entry) {
 
 /// A leader's snapshot has taken the place of the state.
 void Consensus::restored() {
+  host_->on_restored();
   proposals_.restored(clock_.now(), replica_->applied_index(), replica_->applied_term());
   if (ready_) told_.ready();
 }
@@ -167,8 +174,8 @@ void Consensus::set_timer() {
   due(pace_.catches_up_by());
   if (!ready_ && clock_.now() < waits_until()) due(waits_until());
   if (giving_up_) due(std::min(giving_up_->until, clock_.now() + milliseconds(100)));
-  if (!wake) return timer_.cancel();
-  timer_ = loop_.at(*wake, [this] { tick(); });
+  if (!wake) return host_->cancel_timer();
+  host_->set_timer(*wake, [this] { tick(); });
 }
 
 void Consensus::tick() {
@@ -185,7 +192,7 @@ void Consensus::stopped(const Error& error) {
   failure_ = error;
   stopping_ = true;
   ready_ = caught_up_ = false;
-  loop_.at_end_of_turn(ticket_.guard([this, known] {
+  host_->at_end_of_turn(ticket_.guard([this, known] {
     if (!std::exchange(stopping_, false)) return;
     shut();
     proposals_.fail(*failure_);
@@ -193,7 +200,7 @@ void Consensus::stopped(const Error& error) {
     if (!known) told_.closed(*failure_);
     note_leader(clock_.now());
     if (giving_up_) given_up(*failure_);
-    timer_ = loop_.after(reopen_after, [this] { open_again(); });
+    host_->set_timer(clock_.now() + reopen_after, [this] { open_again(); });
   }));
 }
 
@@ -202,7 +209,7 @@ void Consensus::open_again() {
   if (started.ok()) return;
   shut();
   failure_ = std::move(started).error();
-  timer_ = loop_.after(reopen_after, [this] { open_again(); });
+  host_->set_timer(clock_.now() + reopen_after, [this] { open_again(); });
 }
 
 // What goes over the links: the log, workers' words, and proposals.
@@ -268,7 +275,7 @@ void Consensus::keep_pace(Moment now) {
     if (const auto request = pace_.take_request(replica_->node().term()))
       reach_.send(leader, *request);
   if (pace_.take_caught_up(now, applied()))
-    loop_.at_end_of_turn(ticket_.guard([this] { told_.caught_up(); }));
+    host_->at_end_of_turn(ticket_.guard([this] { told_.caught_up(); }));
 }
 
 /// A lazy peer sends a lease renewal every 2 s. Others respond to ten heartbeats a second.
@@ -321,7 +328,7 @@ void Consensus::propose_together(std::vector<Command> commands, Done done) {
   for (Command& command : commands)
     if (usable.ok() && replica_) usable = fit_to_cluster(replica_->state(), command);
   if (!usable.ok()) {
-    loop_.at_end_of_turn([done = std::move(done), error = usable.error()] { done(error); });
+    host_->at_end_of_turn([done = std::move(done), error = usable.error()] { done(error); });
     return;
   }
   proposals_.add(clock_.now(), std::move(commands), std::move(done));
@@ -339,7 +346,7 @@ void Consensus::run_proposals(Moment now) {
   proposals_.leader_is(now, leader);
   if (const auto due = proposals_.wake_at(); due && *due <= now) proposals_.tick(now);
   if (!proposals_.has_finished()) return;
-  loop_.at_end_of_turn(ticket_.guard([this] { tell_finished(); }));
+  host_->at_end_of_turn(ticket_.guard([this] { tell_finished(); }));
 }
 
 void Consensus::tell_finished() {
@@ -349,7 +356,7 @@ void Consensus::tell_finished() {
 void Consensus::ask(const Renew& question) {
   if (!replica_ || !leader_) return;
   if (is_elected())
-    loop_.post(ticket_.guard([this, question] {
+    host_->post(ticket_.guard([this, question] {
       if (leader_) take_question(self(), question);
       after_event();
     }));
@@ -427,7 +434,7 @@ void Consensus::go_on_giving_up(Moment now) {
 void Consensus::given_up(Status status) {
   // Whoever was told that it failed may go on.
   if (!status.ok()) membership_.give_up_self(false);
-  loop_.at_end_of_turn(
+  host_->at_end_of_turn(
       [done = std::move(giving_up_->done), status = std::move(status)] { done(status); });
   giving_up_.reset();
 }
@@ -451,10 +458,9 @@ Status Consensus::recover(std::uint64_t epoch, bool was_restored) {
 /// As if this peer had been made the only voter, and had won an election: all that is in its log is
 /// committed by that.
 Status Consensus::write_new_epoch(std::uint64_t epoch) const {
-  auto disk = store::FolderDisk::open(options_.folder);
+  auto disk = host_->open_disk();
   if (!disk.ok()) return std::move(disk).error();
-  store::WalOptions wal_options;
-  wal_options.segment_bytes = options_.segment_bytes;
+  store::WalOptions wal_options = options_.replica.wal;
   wal_options.must_exist = true;
   auto opened = store::Wal::open(*disk.value(), {}, wal_options);
   if (!opened.ok()) return std::move(opened).error();
@@ -495,7 +501,7 @@ void Consensus::note_leader(Moment now) {
   known_leader_ = leader;
   led_since_.reset();
   if (leader != PeerId{}) led_since_ = now;
-  loop_.at_end_of_turn(ticket_.guard([this] { told_.leader_changed(); }));
+  host_->at_end_of_turn(ticket_.guard([this] { told_.leader_changed(); }));
 }
 
 /// How far a leader had committed when it was first heard. One that has only been elected does not
@@ -530,7 +536,7 @@ bool Consensus::is_current(Moment now) const {
 void Consensus::note_ready(Moment now) {
   if (caught_up_ || ready_coming_ || !is_current(now)) return;
   ready_coming_ = true;
-  loop_.at_end_of_turn(ticket_.guard([this] { become_ready(); }));
+  host_->at_end_of_turn(ticket_.guard([this] { become_ready(); }));
 }
 
 void Consensus::become_ready() {

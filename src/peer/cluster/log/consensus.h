@@ -16,7 +16,7 @@
 #include "gpl/wire/load_message.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/links/reach.h"
-#include "peer/cluster/log/commit_pool.h"
+#include "peer/cluster/log/consensus_host.h"
 #include "peer/cluster/log/leader.h"
 #include "peer/cluster/log/membership.h"
 #include "peer/cluster/log/pace.h"
@@ -32,9 +32,9 @@ struct ConsensusOptions {
   raft::NodeId node;
   bool found = false;  ///< the folder may be empty: this node begins a cluster, as its only voter
   bool join = false;   ///< the folder may be empty: this node waits to be added by the others
-  std::uint64_t segment_bytes = std::uint64_t{16} * 1024 * 1024;
-  std::uint64_t snapshot_after_entries = ReplicaOptions{}.snapshot_after_entries;
-  Standing standing;                       ///< of this machine; the others' are in their hellos
+  raft::Configuration founders;  ///< with `found`: the first members, if this node is not alone
+  ReplicaOptions replica;        ///< Consensus sets the node's ID, its seed and `must_exist`
+  Standing standing;             ///< of this machine; the others' are in their hellos
   Duration forgotten_after = seconds(10);  ///< a silent member of which the state has no record
   CoordinatorOptions coordinator;
   bool is_ephemeral = false;  ///< it never votes, and its log is deleted when the process exits
@@ -49,7 +49,7 @@ struct ConsensusFacts {
   bool unprotected = false;    ///< two peers, and the second does not keep up with the log
 };
 
-/// The replicated state on the loop: a Replica over the real disk, and the Leader that it feeds,
+/// The replicated state on the loop: a Replica over the host's disk, and the Leader that it feeds,
 /// with their timers. Every peer of the cluster has one: the first few are voters, all others
 /// learners, so that each answers from a state of its own. When the log cannot be written (a full
 /// disk) it is closed, everything that was proposed fails, and it is opened anew until that works:
@@ -81,6 +81,10 @@ class Consensus {
   /// Reads the log (blocking). Errors as of Replica::open. The loop must outlive it.
   static Result<std::unique_ptr<Consensus>> open(posix::Loop& loop, ConsensusOptions options,
                                                  PlacementRule rule, Reach reach, Told told);
+  /// The same on any host.
+  static Result<std::unique_ptr<Consensus>> open(std::shared_ptr<ConsensusHost> host,
+                                                 ConsensusOptions options, PlacementRule rule,
+                                                 Reach reach, Told told);
   ~Consensus();
   Consensus(const Consensus&) = delete;
   Consensus& operator=(const Consensus&) = delete;
@@ -157,11 +161,6 @@ class Consensus {
   const std::optional<Error>& failure() const { return failure_; }
 
  private:
-  class SystemClock final : public Clock {
-   public:
-    Moment now() const override;
-    Instant wall() const override;
-  };
   struct GivingUp {
     bool leave = false;
     Moment until;
@@ -170,8 +169,8 @@ class Consensus {
     Moment ask_at;  ///< again
   };
 
-  Consensus(posix::Loop& loop, ConsensusOptions options, PlacementRule rule, Reach reach,
-            Told told);
+  Consensus(std::shared_ptr<ConsensusHost> host, ConsensusOptions options, PlacementRule rule,
+            Reach reach, Told told);
 
   // Opening, closing, and what follows from any event (consensus.cc).
   Status start();
@@ -214,17 +213,16 @@ class Consensus {
   void go_on_giving_up(Moment now);
   void given_up(Status status);
 
-  posix::Loop& loop_;
+  std::shared_ptr<ConsensusHost> host_;
   ConsensusOptions options_;
   PlacementRule rule_;
   Reach reach_;
   Told told_;
-  SystemClock clock_;
-  std::unique_ptr<store::FolderDisk> disk_;
-  std::unique_ptr<CommitPool> committer_;
+  const Clock& clock_;
+  std::shared_ptr<store::Disk> disk_;
+  std::unique_ptr<store::Committer> committer_;
   std::unique_ptr<Replica> replica_;
   std::unique_ptr<Leader> leader_;
-  posix::Timer timer_;
   Proposals proposals_;
   Membership membership_;
   WorkerFeed worker_feed_;
