@@ -3,6 +3,7 @@ project(gpl VERSION 0.4.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU lay
 
 include(GNUInstallDirs)
 include(cmake/toolchain.cmake)
+include(cmake/build_time.cmake)
 include(cmake/hardening.cmake)
 include(cmake/dependencies.cmake)
 include(cmake/platform.cmake)
@@ -15,11 +16,13 @@ option(GPL_STATIC "Link the gpl binary static-pie" ON)
 option(GPL_TESTS "Build the unit tests" OFF)
 option(GPL_FUZZ "Build the fuzz targets (clang only)" OFF)
 
+gpl_precompile(gpl_headers)
+
 # Includes run one way (scripts/check): each layer names the layers below it.
 gpl_layer(core FAST)
 gpl_layer(posix DEPENDS core)
 gpl_layer(raft FAST DEPENDS core)
-gpl_layer(wire FAST DEPENDS raft core)
+gpl_layer(wire FAST ONLY reader.cc writer.cc DEPENDS raft core)
 gpl_layer(auth FAST DEPENDS core)
 gpl_layer(net DEPENDS auth wire posix core)
 gpl_layer(slurm_syntax DEPENDS posix core)
@@ -68,13 +71,6 @@ set_source_files_properties(src/posix/asio.cc PROPERTIES SKIP_UNITY_BUILD_INCLUS
 target_compile_definitions(gpl_wire PRIVATE MSGPACK_NO_BOOST)
 
 add_subdirectory(cmd/gpl)
-# Precompiling these headers costs as much as it saves in five compilation units. No layer of a unity build has more.
-if(NOT CMAKE_UNITY_BUILD)
-  foreach(target gpl_peer gpl_client gpl_jobspec gpl_startup gpl_web gpl_cmd)
-    target_precompile_headers(${target} PRIVATE <functional> <memory> include/gpl/wire/client_message.h
-      include/gpl/wire/keeper_message.h include/gpl/wire/link_message.h)
-  endforeach()
-endif()
 # By name only: the simulator, the benchmarks, and programs that tests drive.
 add_subdirectory(tests/sim EXCLUDE_FROM_ALL)
 add_subdirectory(tests/bench EXCLUDE_FROM_ALL)

@@ -9,17 +9,6 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # speed (cmake/layers.cmake).
 set(CMAKE_CXX_FLAGS_RELEASE "-Os")
 
-# Sources of a folder are compiled together: most of a small one's time is its headers'. Who edits one file again and
-# again is better off with -DCMAKE_UNITY_BUILD=OFF.
-option(CMAKE_UNITY_BUILD "Compile the sources of a folder together" ON)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 30)
-
-# The cache is in the user's cache directory, so it survives the clone. CCACHE_DISABLE=1 turns it off.
-find_program(CCACHE ccache)
-if(CCACHE AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER AND NOT APPLE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${CCACHE}")
-endif()
-
 # Off by default, because each new compiler version adds warnings.
 option(GPL_WERROR "Treat the warnings of g++ and of the macOS build as errors" OFF)
 

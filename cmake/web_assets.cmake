@@ -9,4 +9,4 @@ add_custom_command(
   DEPENDS ${web_assets} "${CHART_JS}" "${CMAKE_CURRENT_LIST_DIR}/embed_assets.cmake"
   VERBATIM)
 target_sources(gpl_web PRIVATE "${web_source}")
-set_source_files_properties("${web_source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties("${web_source}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)

@@ -141,9 +141,10 @@ bool read_vector(Reader& in, T& value) {
                 "a few bytes would take too much memory: see decode in codec.h");
   std::size_t count = 0;
   if (!in.array(count, smallest)) return false;
-  value.reserve(count);
-  for (std::size_t i = 0; i < count; ++i) {
-    if (!read(in, value.emplace_back())) return false;
+  // emplace_back would instantiate the code that grows a vector, for every element type.
+  T(count).swap(value);
+  for (auto& element : value) {
+    if (!read(in, element)) return false;
   }
   return true;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -65,10 +66,20 @@ template <class Named>
 OneOf<Named>::OneOf(const OneOf& other) = default;
 template <class Named>
 OneOf<Named>::OneOf(OneOf&& other) noexcept = default;
+// Assignment uses the constructors, so that no alternative's assignment operators are compiled.
 template <class Named>
-OneOf<Named>& OneOf<Named>::operator=(const OneOf& other) = default;
+OneOf<Named>& OneOf<Named>::operator=(const OneOf& other) {
+  if (this != &other) *this = OneOf(other);
+  return *this;
+}
 template <class Named>
-OneOf<Named>& OneOf<Named>::operator=(OneOf&& other) noexcept = default;
+OneOf<Named>& OneOf<Named>::operator=(OneOf&& other) noexcept {
+  if (this != &other) {
+    std::destroy_at(this);
+    std::construct_at(this, std::move(other));
+  }
+  return *this;
+}
 template <class Named>
 OneOf<Named>::~OneOf() = default;
 
