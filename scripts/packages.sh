@@ -13,8 +13,9 @@ build_packages() {
   printf '%s\n' g++ cmake ninja-build "${header_library_packages[@]}" "${static_library_packages[@]}" \
     libjs-chart.js scdoc ccache
   for preset in "$@"; do
-    case $preset in unit | debug | asan) printf '%s\n' doctest-dev librapidcheck-dev ;; esac
+    case $preset in unit | dev | debug | asan) printf '%s\n' doctest-dev librapidcheck-dev ;; esac
     case $preset in asan | asan-gpl | tsan) printf '%s\n' clang-14 lld-14 llvm-14 libclang-rt-14-dev ;; esac
+    [ "$preset" != dev ] || echo lld
     [ "$preset" != macos ] || echo dpkg-dev
     if [ "$preset" = aarch64 ]; then
       echo g++-aarch64-linux-gnu
