@@ -157,10 +157,8 @@ class Linter:
         return found
 
     def key(self, path: str) -> str:
-        """Hashes everything that the result for a file depends on, except for the system's headers."""
-        parts = [*self.tool, repr((path, self.command(path).flags)).encode()]
-        for name in sorted(self.inputs(path)):
-            parts += [repr((name, name in self.scope)).encode(), Path(name).read_bytes()]
+        """Leaves out the file's headers, so that an edit of a header lints that header alone."""
+        parts = [*self.tool, repr((path, self.command(path).flags)).encode(), Path(path).read_bytes()]
         return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).hexdigest()
 
     def lint_batch(self, paths: list[str], keys: dict[str, str]) -> list[Finding]:

@@ -176,14 +176,13 @@ def test_a_clash_of_two_names_does_not_split_the_rest_of_the_batch(repository, t
     assert calls.read_text().count("--quiet") == 3  # All ten, the one with the error, and the other nine.
 
 
-def test_the_cache_notices_a_change_in_an_indirectly_included_header(repository):
-    repository.write("src/inner.h", "using Number = double;\n")
-    repository.write("src/outer.h", '#include "inner.h"\n')
-    repository.write("src/new.cc", '#include "outer.h"\ndouble half(Number value) { return 1.5 * (value / 2); }\n')
-    assert repository.lint()[0] == 0
-    repository.write("src/inner.h", "using Number = int;\n")
+def test_an_edit_of_a_header_does_not_lint_the_files_that_include_it(repository):
+    repository.write("src/new.h", clean("first"))
+    repository.write("src/new.cc", '#include "new.h"\n' + clean("half"))
+    assert repository.lint() == (0, summary(cxx=2))
+    repository.write("src/new.h", faulty("first"))
     status, output = repository.lint()
-    assert status == 1 and output.startswith("src/new.cc:2:") and CHECK in output
+    assert status == 1 and output.startswith("src/new.h:1:") and output.endswith(summary(cxx=2, cached=1))
 
 
 @pytest.mark.parametrize("name, addition", [
