@@ -47,6 +47,15 @@ def pytest_configure(config):
     signal.signal(signal.SIGHUP, signal.SIG_DFL)  # nohup
 
 
+def outside_part(items, part):
+    """Returns the tests that are not in the part "quick", or not in the "rest". See tests/quick.txt."""
+    if part == "quick":
+        whole = (ROOT / "tests/quick.txt").read_text().splitlines()
+        return [item for before, item in zip(items, items[1:]) if item.path == before.path and item.path.name not in whole]
+    # The rest runs one file at a time. A file's only test is repeated, because a run without tests fails.
+    return items[:1] if part == "rest" and len(items) > 1 else []
+
+
 def pytest_collection_modifyitems(config, items):
     """Applies a list of tests, such as tests/heavy.txt, that GPL_TEST_ONLY or GPL_TEST_EXCEPT names."""
     only = os.environ.get("GPL_TEST_ONLY")
@@ -59,6 +68,7 @@ def pytest_collection_modifyitems(config, items):
         file = item.path.name
         return not listed.isdisjoint({file, f"{file}::{item.name}", f"{file}::{item.originalname}"})
     excluded = [item for item in items if is_listed(item) != bool(only)]
+    excluded += outside_part([item for item in items if item not in excluded], os.environ.get("GPL_TEST_PART"))
     config.hook.pytest_deselected(items=excluded)
     items[:] = [item for item in items if item not in excluded]
 
