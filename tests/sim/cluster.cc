@@ -1,5 +1,6 @@
 #include "sim/cluster.h"
 
+#include <functional>
 #include <utility>
 
 #include "gpl/wire/codec.h"
@@ -13,6 +14,7 @@ Cluster::Cluster(World& world, const Setup& setup)
     : world_(world),
       setup_(setup),
       network_(world, setup.network),
+      links_(world, network_, setup),
       consensus_(world),
       jobs_(world),
       processes_(world),
@@ -22,14 +24,10 @@ Cluster::Cluster(World& world, const Setup& setup)
   for (std::size_t i = 0; i < members; ++i) {
     machines_.push_back(std::make_unique<Machine>(world, network_, consensus_, setup,
                                                   "m" + std::to_string(i + 1), machine_told()));
-    const auto send = [this, i](raft::NodeId to, const wire::LinkMessage& message) {
-      carry(*machines_[i], to, message);
-    };
-    leaders_.push_back(std::make_unique<SimLeader>(world, setup, *machines_[i], send));
     // Readers first.
     if (members - i <= setup.workers || (setup.readers == 0 && i < setup.workers))
-      workers_.push_back(std::make_unique<SimWorker>(world, processes_, setup, *machines_[i],
-                                                     workers_.size(), send));
+      workers_.push_back(
+          std::make_unique<SimWorker>(world, processes_, setup, *machines_[i], workers_.size()));
   }
   for (std::size_t i = 0; i < setup.clients; ++i)
     clients_.push_back(std::make_unique<SimClient>(
@@ -39,45 +37,48 @@ Cluster::Cluster(World& world, const Setup& setup)
 }
 
 Machine::Told Cluster::machine_told() {
-  return {.send =
-              [this](Machine& from, raft::Message message) {
-                if (filter && !filter(message)) return;
-                const raft::NodeId to = message.to;
-                carry(from, to, wire::RaftSays{std::move(message)});
-              },
-          .applied =
-              [this](Machine& machine, const peer::AppliedEntry& entry) {
-                jobs_.applied(entry, machine.replica().replica().state());
-                if (setup_.has_quotas())
-                  quotas_.applied(entry, machine.replica().replica().state());
-                services_.applied(entry, machine.replica().replica().state());
-                check_leases(entry);
-                check_exits(entry);
-                check_results(entry, machine.replica().replica().state());
-                leaders_[number_of(machine)]->applied(entry);
-                if (SimWorker* worker = worker_on(number_of(machine))) worker->applied(entry);
-                if (on_applied) on_applied(machine, entry);
-              },
-          .restored =
-              [this](Machine& machine) {
-                leaders_[number_of(machine)]->restored();
-                if (SimWorker* worker = worker_on(number_of(machine))) worker->restored();
-              },
-          .after_event = [this](Machine& machine) { after_event(machine); },
-          .down =
-              [this](Machine& machine) {
-                leaders_[number_of(machine)]->down();
-                if (SimWorker* worker = worker_on(number_of(machine))) worker->down();
-              },
-          .lost_power =
-              [this](Machine& machine) {
-                if (SimWorker* worker = worker_on(number_of(machine))) worker->lost_power();
-              }};
+  const auto to_worker = [this](auto method) {
+    return [this, method](Machine& machine, const auto&... arguments) {
+      if (SimWorker* worker = worker_on(machine)) (worker->*method)(arguments...);
+    };
+  };
+  return {.send = std::bind_front(&Cluster::carry, this),
+          .started = [this] { links_.dial_soon(); },
+          .renewed = to_worker(&SimWorker::renewed),
+          .leader_changed = to_worker(&SimWorker::leader_changed),
+          .applied = std::bind_front(&Cluster::applied, this),
+          .restored = to_worker(&SimWorker::restored),
+          .after_event = std::bind_front(&Cluster::after_event, this),
+          .down = to_worker(&SimWorker::down),
+          .lost_power = to_worker(&SimWorker::lost_power)};
 }
 
-SimWorker* Cluster::worker_on(std::size_t machine) {
+void Cluster::applied(Machine& machine, const peer::AppliedEntry& entry) {
+  if (machine.leads())
+    world_.tell(machine.name(), [&] {
+      std::string text = "applies " + std::to_string(entry.index) + " as leader:";
+      if (entry.commands.empty()) text += " " + describe(machine.replica().node().configuration());
+      for (std::size_t i = 0; i < entry.commands.size(); ++i) {
+        const auto& refused = entry.results[i].refused;
+        text += " [" + describe(entry.commands[i]) +
+                (refused ? ", refused: " + refused->message : "") + "]";
+      }
+      return text;
+    });
+  const ClusterState& state = machine.replica().state();
+  jobs_.applied(entry, state);
+  if (setup_.has_quotas()) quotas_.applied(entry, state);
+  services_.applied(entry, state);
+  check_leases(entry);
+  check_exits(entry);
+  check_results(entry, state);
+  if (SimWorker* worker = worker_on(machine)) worker->applied(entry);
+  if (on_applied) on_applied(machine, entry);
+}
+
+SimWorker* Cluster::worker_on(const Machine& machine) {
   for (const auto& worker : workers_)
-    if (&worker->machine() == machines_[machine].get()) return worker.get();
+    if (&worker->machine() == &machine) return worker.get();
   return nullptr;
 }
 
@@ -94,17 +95,16 @@ void Cluster::check_leases(const peer::AppliedEntry& entry) {
 
 void Cluster::after_event(Machine& machine) {
   const auto number = number_of(machine);
-  const auto& node = machine.replica().replica().node();
+  const auto& node = machine.replica().node();
   if (node.role() == raft::Role::leader && elected_[number] != node.term()) {
     elected_[number] = node.term();
     if (on_elected) on_elected(number);
   }
   if (machine.leads() && led_[number] != node.term()) {
     led_[number] = node.term();
-    jobs_.leads(machine.name(), node.term(), machine.replica().replica().state());
+    jobs_.leads(machine.name(), node.term(), machine.replica().state());
   }
-  leaders_[number]->after_event();
-  if (SimWorker* worker = worker_on(number)) worker->after_event();
+  if (SimWorker* worker = worker_on(machine)) worker->after_event();
 }
 
 /// What is said to have exited has.
@@ -130,6 +130,7 @@ void Cluster::check_results(const peer::AppliedEntry& entry, const ClusterState&
 std::size_t Cluster::number_of(const Machine& machine) const { return machine.endpoint(); }
 
 void Cluster::start() {
+  links_.start(machines_);
   raft::Configuration founders;
   for (std::size_t i = 0; i < (setup_.grows_from_one ? 1 : setup_.voters); ++i)
     founders.voters.push_back(raft::NodeId{i + 1});
@@ -140,14 +141,15 @@ void Cluster::start() {
   for (auto& client : clients_) client->start();
 }
 
-raft::NodeId Cluster::join(std::size_t number, const raft::Configuration& bootstrap) {
+raft::NodeId Cluster::join(std::size_t number, const raft::Configuration& bootstrap,
+                           bool never_votes) {
   const raft::NodeId id{next_id_++};
   world_.count(Figure::nodes);
   members_[id] = number;
   led_.erase(number);
   elected_.erase(number);
-  machines_[number]->join(id, bootstrap);
-  if (SimWorker* worker = worker_on(number)) worker->joined();
+  machines_[number]->join(id, bootstrap, never_votes);
+  if (SimWorker* worker = worker_on(*machines_[number])) worker->joined();
   return id;
 }
 
@@ -170,7 +172,7 @@ std::size_t Cluster::latest(bool (Machine::*is_it)() const) const {
   raft::Term term = 0;
   for (std::size_t i = 0; i < size(); ++i) {
     if (!((*machines_[i]).*is_it)()) continue;
-    const auto its_term = machines_[i]->replica().replica().node().term();
+    const auto its_term = machines_[i]->replica().node().term();
     if (its_term > term) {
       term = its_term;
       found = i;
@@ -181,7 +183,7 @@ std::size_t Cluster::latest(bool (Machine::*is_it)() const) const {
 
 // --- Messages.
 
-wire::LinkMessage Cluster::travelled(const wire::LinkMessage& message) {
+wire::LinkMessage Cluster::travelled(wire::LinkMessage message) {
   if (!setup_.through_codec) return message;
   auto decoded = wire::decode<wire::LinkMessage>(wire::encode(message));
   if (decoded.ok()) return std::move(decoded).value();
@@ -189,10 +191,13 @@ wire::LinkMessage Cluster::travelled(const wire::LinkMessage& message) {
   return message;
 }
 
-void Cluster::carry(const Machine& from, raft::NodeId to, const wire::LinkMessage& message,
-                    Micros later) {
+void Cluster::carry(const Machine& from, raft::NodeId to, std::uint64_t connection,
+                    wire::LinkMessage message) {
+  const auto* said = std::get_if<wire::RaftSays>(&message);
+  if (said != nullptr && filter && !filter(said->message)) return;
   const auto number = machine_of(to);
-  if (number == size() || !from.is_member()) return;
+  if (number == size()) return;
+  Micros later = 0;
   const auto* renewed = std::get_if<Renewed>(&message);
   const auto late = late_grants_.find(PeerId{to.value});
   if (renewed != nullptr && late != late_grants_.end()) {
@@ -200,41 +205,19 @@ void Cluster::carry(const Machine& from, raft::NodeId to, const wire::LinkMessag
     late->second.granted();
     late_grants_.erase(late);
   }
-  const auto arrive = [this, sender = from.id(), to, message = travelled(message)] {
-    deliver(sender, to, message);
+  Machine& target = *machines_[number];
+  auto arrive = [&target, sender = from.hello().peer, to, connection,
+                 sent = travelled(std::move(message))]() mutable {
+    if (target.id() == to) target.receive(sender, connection, std::move(sent));
   };
-  // What a machine says to itself is not lost.
-  if (machines_[number].get() == &from) return world_.after(0, arrive);
-  network_.send(from.endpoint(), machines_[number]->endpoint(), arrive, later);
-}
-
-void Cluster::deliver(raft::NodeId from, raft::NodeId to, const wire::LinkMessage& message) {
-  const auto number = machine_of(to);
-  if (number == size()) return;
-  SimReplica& replica = machines_[number]->replica();
-  // As in peer::Consensus, but an ephemeral worker receives the log only when it asks for
-  // something.
-  const bool is_ephemeral = setup_.has_pool() && from.value > setup_.voters;
-  if (const auto* said = std::get_if<wire::RaftSays>(&message)) {
-    if (is_ephemeral && replica.is_elected()) replica.replica().make_lazy(from);
-    return replica.receive(said->message);
-  }
-  replica.sees([this, from, number, message, is_ephemeral, &replica] {
-    leaders_[number]->receive(from, message);
-    if (is_ephemeral && replica.is_elected())
-      replica.event([&](peer::Replica& leader) {
-        leader.flush_to(from);
-        return true;
-      });
-    if (SimWorker* worker = worker_on(number)) worker->receive(from, message);
-  });
+  network_.send(from.endpoint(), target.endpoint(), std::move(arrive), later);
 }
 
 /// A member that does not lead says who does, as far as it knows.
 std::optional<std::size_t> Cluster::known_leader(std::size_t member) const {
   Machine& machine = *machines_[member];
   if (!machine.up()) return std::nullopt;
-  const auto found = machine_of(machine.replica().replica().node().leader());
+  const auto found = machine_of(machine.replica().node().leader());
   if (found == size() || found == member) return std::nullopt;
   return found;
 }
@@ -242,7 +225,7 @@ std::optional<std::size_t> Cluster::known_leader(std::size_t member) const {
 /// Whoever asks is heard by the process on the member's machine, when there is one.
 void Cluster::ask_member(Endpoint from, std::size_t member, std::function<void()> heard) {
   network_.send(from, machines_[member]->endpoint(), [this, member, heard = std::move(heard)] {
-    if (machines_[member]->is_member()) machines_[member]->replica().sees(heard);
+    if (machines_[member]->is_running()) machines_[member]->process().sees(heard);
   });
 }
 
@@ -264,20 +247,20 @@ void Cluster::serve(std::size_t client, std::uint64_t question, std::size_t memb
     auto* to = clients_[client].get();
     network_.send(machine.endpoint(), to->endpoint(), [to, what = std::move(what)] { what(*to); });
   };
-  const raft::Term term = machine.up() ? machine.replica().replica().node().term() : 0;
   const auto* submit = std::get_if<command::Submit>(&command);
   const auto request = submit == nullptr ? std::nullopt : std::optional(submit->request);
-  const bool taken = leaders_[member]->propose(
-      command, [this, reply, question, request, term](std::optional<Applied> applied) {
-        // Acknowledged, whether the answer arrives or not.
-        if (request && applied && applied->job) jobs_.acknowledged(*request, *applied->job, term);
-        reply([question, applied = std::move(applied)](SimClient& c) {
-          c.answered(question, applied);
-        });
-      });
-  if (taken) return;
-  const auto hint = known_leader(member);
-  reply([question, hint](SimClient& c) { c.redirected(question, hint); });
+  const auto redirect = [this, reply, question, member] {
+    reply([question, hint = known_leader(member)](SimClient& c) { c.redirected(question, hint); });
+  };
+  const auto done = [this, &machine, reply, redirect, question,
+                     request](const Result<Applied>& result) {
+    if (!result.ok()) return redirect();
+    // Acknowledged, whether the answer arrives or not.
+    if (const auto job = result.value().job; request && job)
+      jobs_.acknowledged(*request, *job, machine.replica().node().term());
+    reply([question, result](SimClient& c) { c.answered(question, result.value()); });
+  };
+  if (!machine.propose(command, done)) redirect();
 }
 
 // --- The end.
@@ -285,12 +268,12 @@ void Cluster::serve(std::size_t client, std::uint64_t question, std::size_t memb
 std::optional<std::string> Cluster::unsettled() const {
   const auto number = leader();
   if (number == size()) return "nobody leads";
-  const auto& replica = machines_[number]->replica().replica();
+  const auto& replica = machines_[number]->replica();
   const auto& configuration = replica.node().configuration();
   for (const auto& machine : machines_) {
     if (!machine->is_member() || !configuration.contains(machine->id())) continue;
     if (!machine->up()) return machine->name() + " is down";
-    const auto& other = machine->replica().replica();
+    const auto& other = machine->replica();
     if (other.applied_index() != replica.applied_index())
       return machine->name() + " has applied " + std::to_string(other.applied_index()) + " of " +
              std::to_string(replica.applied_index());
@@ -308,13 +291,13 @@ std::optional<std::string> Cluster::unsettled() const {
 }
 
 void Cluster::check_settled() {
-  const auto& replica = machines_[leader()]->replica().replica();
+  const auto& replica = machines_[leader()]->replica();
   jobs_.settled(replica.node().term(), replica.state(), !workers_.empty());
   // One that was removed may go at any moment, and what it was asked with it.
   const auto configuration = replica.node().configuration();
   for (const auto& machine : machines_)
     if (machine->is_member() && machine->up() && configuration.contains(machine->id()))
-      jobs_.look_at_history(machine->name(), machine->replica().replica());
+      jobs_.look_at_history(machine->name(), machine->replica());
 }
 
 }  // namespace gpl::sim

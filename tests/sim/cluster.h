@@ -15,7 +15,7 @@
 #include "sim/quota_checker.h"
 #include "sim/service_checker.h"
 #include "sim/sim_client.h"
-#include "sim/sim_leader.h"
+#include "sim/sim_links.h"
 #include "sim/sim_worker.h"
 
 namespace gpl::sim {
@@ -32,19 +32,22 @@ class Cluster {
 
   World& world() { return world_; }
   Network& network() { return network_; }
+  SimLinks& links() { return links_; }
   const Setup& setup() const { return setup_; }
   ConsensusChecker& consensus() { return consensus_; }
   ProcessChecker& processes() { return processes_; }
 
   std::size_t size() const { return machines_.size(); }
   Machine& machine(std::size_t number) { return *machines_[number]; }
-  SimLeader& leader_of(std::size_t number) { return *leaders_[number]; }
+  /// Null if the machine runs no jobs.
+  SimWorker* worker_on(const Machine& machine);
   /// Those that run jobs.
   std::vector<std::unique_ptr<SimWorker>>& workers() { return workers_; }
   std::vector<std::unique_ptr<SimClient>>& clients() { return clients_; }
 
   /// Gives the machine a new member id and an empty disk.
-  raft::NodeId join(std::size_t number, const raft::Configuration& bootstrap);
+  raft::NodeId join(std::size_t number, const raft::Configuration& bootstrap,
+                    bool never_votes = false);
   void retire(std::size_t number);
   /// The number of the machine that is this member now; size(): none.
   std::size_t machine_of(raft::NodeId id) const;
@@ -72,16 +75,15 @@ class Cluster {
   Machine::Told machine_told();
   std::size_t number_of(const Machine& machine) const;
   std::size_t latest(bool (Machine::*is_it)() const) const;
+  void applied(Machine& machine, const peer::AppliedEntry& entry);
   void after_event(Machine& machine);
   void check_leases(const peer::AppliedEntry& entry);
   void check_exits(const peer::AppliedEntry& entry);
   void check_results(const peer::AppliedEntry& entry, const ClusterState& state);
   /// As it is after a journey over a link, in the runs that take that way.
-  wire::LinkMessage travelled(const wire::LinkMessage& message);
-  void carry(const Machine& from, raft::NodeId to, const wire::LinkMessage& message,
-             Micros later = 0);
-  void deliver(raft::NodeId from, raft::NodeId to, const wire::LinkMessage& message);
-  SimWorker* worker_on(std::size_t machine);
+  wire::LinkMessage travelled(wire::LinkMessage message);
+  void carry(const Machine& from, raft::NodeId to, std::uint64_t connection,
+             wire::LinkMessage message);
   void ask_member(Endpoint from, std::size_t member, std::function<void()> heard);
   void client_asks(std::size_t client, std::uint64_t question, std::size_t member,
                    const Command& command);
@@ -92,13 +94,13 @@ class Cluster {
   World& world_;
   const Setup& setup_;
   Network network_;
+  SimLinks links_;
   ConsensusChecker consensus_;
   JobChecker jobs_;
   ProcessChecker processes_;
   ServiceChecker services_;
   QuotaChecker quotas_;
   std::vector<std::unique_ptr<Machine>> machines_;
-  std::vector<std::unique_ptr<SimLeader>> leaders_;  ///< one on each machine
   struct LateGrant {
     Micros later = 0;
     std::function<void()> granted;

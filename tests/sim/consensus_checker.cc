@@ -89,6 +89,9 @@ void ConsensusChecker::applied(raft::NodeId id, const peer::AppliedEntry& entry,
   if (known.term == 0) world_.count(Figure::commits);
   known.term = entry.term;
   if (!known.applied) {
+    // The only other entry without commands is the first of a term.
+    if (entry.commands.empty() && entry.index > 1 && committed_[entry.index - 2].term == entry.term)
+      world_.count(Figure::membership_changes);
     known.applied = true;
     known.entry = entry;
     known.digest = digest;

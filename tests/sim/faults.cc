@@ -106,12 +106,11 @@ void Faults::stop() {
   cluster_.network().reconnect_all();
   cluster_.network().set_quality(NetworkQuality{});
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (cluster_.machine(i).up()) cluster_.machine(i).replica().wake();
+    if (cluster_.machine(i).up()) cluster_.machine(i).process().wake();
     cluster_.machine(i).disk().set_full(false);
     cluster_.machine(i).speed() = cluster_.setup().disk;
   }
   for (auto& worker : cluster_.workers()) worker->keeper().wake();
-  operator_.drop_learners();
   operator_.wrap_up();
 }
 
@@ -168,18 +167,8 @@ void Faults::split() {
 
 /// The news may be late, so the other end can be running and linked again by then.
 void Faults::close_link(std::size_t at, std::size_t to) {
-  if (at == to || !cluster_.machine(to).is_member()) return;
-  world_.after(draw_time(50, dice_.one_in(8) ? secs(2) : millis(5)),
-               [this, at, id = cluster_.machine(to).id()] {
-                 if (!cluster_.machine(at).is_member()) return;
-                 SimReplica& replica = cluster_.machine(at).replica();
-                 replica.sees([&replica, id] {
-                   replica.event([id](peer::Replica& running) {
-                     running.unreachable(id);
-                     return true;
-                   });
-                 });
-               });
+  cluster_.links().close(cluster_.machine(at), cluster_.machine(to),
+                         draw_time(50, dice_.one_in(8) ? secs(2) : millis(5)));
 }
 
 /// Breaks single links, so that machines differ in whom they reach.

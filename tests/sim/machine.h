@@ -1,18 +1,20 @@
 #pragma once
 
 // A computer that can be a member of the consensus: its disk, its clocks, and the process with the
-// replica, which dies and is started again.
+// product's Consensus, which dies and is started again.
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 
+#include "gpl/core/scheduler.h"
+#include "peer/cluster/log/consensus.h"
 #include "sim/network.h"
-#include "sim/proposal_desk.h"
 #include "sim/setup.h"
 #include "sim/sim_clock.h"
 #include "sim/sim_disk.h"
-#include "sim/sim_replica.h"
+#include "sim/sim_host.h"
 
 namespace gpl::sim {
 
@@ -25,34 +27,57 @@ class Machine {
  public:
   /// What the cluster around it is told.
   struct Told {
-    std::function<void(Machine&, raft::Message)> send;
+    std::function<void(Machine&, raft::NodeId to, std::uint64_t connection, wire::LinkMessage)>
+        send;
+    std::function<void()> started;
+    std::function<void(Machine&, const Renewed&)> renewed;
+    std::function<void(Machine&)> leader_changed;
     std::function<void(Machine&, const peer::AppliedEntry&)> applied;
     std::function<void(Machine&)> restored;
     std::function<void(Machine&)> after_event;
-    std::function<void(Machine&)> down;
+    std::function<void(Machine&)> down;  ///< the process has died, or has closed its log
     std::function<void(Machine&)> lost_power;
   };
 
   Machine(World& world, Network& network, ConsensusChecker& checker, const Setup& setup,
           std::string name, Told told);
+  ~Machine();
+  Machine(const Machine&) = delete;
+  Machine& operator=(const Machine&) = delete;
 
   const std::string& name() const { return name_; }
   Endpoint endpoint() const { return endpoint_; }
 
   /// Becomes a member with an empty disk, and starts.
-  void join(raft::NodeId id, const raft::Configuration& bootstrap);
+  void join(raft::NodeId id, const raft::Configuration& bootstrap, bool never_votes);
   /// Is no member any more; its disk is wiped.
   void retire();
-  bool is_member() const { return replica_ != nullptr; }
-  /// Requires `is_member`.
-  raft::NodeId id() const { return replica_->id(); }
-  SimReplica& replica() { return *replica_; }
-  bool up() const { return is_member() && replica_->running(); }
-  bool leads() const { return is_member() && replica_->leads(); }
-  /// Leads, perhaps without its no-op committed.
-  bool is_elected() const { return is_member() && replica_->is_elected(); }
+  bool is_member() const { return id() != raft::NodeId{}; }
+  raft::NodeId id() const { return peer::node_of(hello_.peer); }
+  const wire::LinkHello& hello() const { return hello_; }
 
-  /// The process is gone until `start`, which is tried again until it succeeds. Requires `up`.
+  bool is_running() const { return consensus_ != nullptr; }
+  /// Both require `is_running`. Change the Consensus only within `process().sees`.
+  SimHost& process() const { return *host_; }
+  peer::Consensus& consensus() const { return *consensus_; }
+  /// Whether the process is running and its log is open.
+  bool up() const { return is_running() && host_->replica() != nullptr; }
+  /// Requires `up`.
+  peer::Replica& replica() const { return *host_->replica(); }
+  bool leads() const { return is_elected() && replica().node().leads(); }
+  /// Leads, perhaps without its no-op committed.
+  bool is_elected() const;
+
+  /// Requires `is_running`.
+  void link_opened(std::uint64_t connection, const wire::LinkHello& other);
+  void link_closed(std::uint64_t connection);
+  void receive(PeerId from, std::uint64_t connection, wire::LinkMessage message);
+  /// Proposes a user's command. Returns false unless this machine leads. `done` is dropped with the
+  /// process.
+  bool propose(
+      Command command, peer::Consensus::Done done = [](const Result<Applied>&) {});
+
+  /// The process is gone until `start`, which is tried again until it succeeds.
   void die(Death death);
   void start();
   void start_after(Micros delay);
@@ -61,16 +86,24 @@ class Machine {
   /// must be given up. A recovery that finds wrong data is a violation.
   bool flip_bit();
 
-  ProposalDesk& desk() { return desk_; }
   SimDisk& disk() { return disk_; }
   DiskSpeed& speed() { return speed_; }
   SimClock& clock() { return clock_; }
 
  private:
-  SimReplica::Told replica_told();
+  struct Link {
+    std::uint64_t connection = 0;
+    wire::LinkHello hello;
+  };
+
+  peer::ReplicaOptions replica_options() const;
+  SimHost::Callbacks host_callbacks();
+  peer::Reach reach();
+  Status open_consensus();
+  void send(PeerId to, wire::LinkMessage message);
+  Renewed with_planted_bug(Renewed grant) const;
+  void end_process();
   void recover_power();
-  void stopped();
-  peer::ReplicaOptions options(raft::NodeId id) const;
 
   World& world_;
   ConsensusChecker& checker_;
@@ -82,10 +115,13 @@ class Machine {
   SimClock clock_;
   SimDisk disk_;
   DiskSpeed speed_;
-  ProposalDesk desk_;
-  std::unique_ptr<SimReplica> replica_;
+  wire::LinkHello hello_;
   raft::Configuration bootstrap_;
-  std::uint64_t failures_at_start_ = 0;
+  bool has_log_ = false;
+  Scheduler scheduler_;  ///< see Setup::uses_real_scheduler
+  std::map<PeerId, Link> links_;
+  std::shared_ptr<SimHost> host_;
+  std::unique_ptr<peer::Consensus> consensus_;
   std::uint64_t starts_ = 0;  ///< tells a start that is due from one that was overtaken
 };
 

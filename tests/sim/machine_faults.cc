@@ -30,8 +30,8 @@ void Faults::crash(Fault kind) {
 void Faults::crash(std::size_t number, Fault kind) {
   auto& machine = cluster_.machine(number);
   // Disks are idle most of the time: half of the crashes wait until it writes.
-  if (machine.replica().running() && dice_.one_in(2))
-    return machine.replica().in_next_operation([this, number, kind] {
+  if (dice_.one_in(2))
+    return machine.process().in_next_operation([this, number, kind] {
       if (!stopped_) die(number, kind);
     });
   die(number, kind);
@@ -54,21 +54,21 @@ void Faults::pause() {
   if (number == cluster_.size()) return;
   world_.count(Figure::pauses);
   world_.tell(cluster_.machine(number).name(), [] { return std::string("is stopped"); });
-  cluster_.machine(number).replica().pause();
+  cluster_.machine(number).process().pause();
   world_.after(draw_time(millis(50), secs(5)), [this, number] {
     if (!cluster_.machine(number).up()) return;
     world_.tell(cluster_.machine(number).name(), [] { return std::string("wakes"); });
-    cluster_.machine(number).replica().wake();
+    cluster_.machine(number).process().wake();
   });
 }
 
 void Faults::transfer() {
   const auto leader = cluster_.leader();
   if (leader == cluster_.size()) return;
-  auto& replica = cluster_.machine(leader).replica();
-  const auto voters = replica.replica().node().configuration().voters;
+  const Machine& machine = cluster_.machine(leader);
+  const auto voters = machine.replica().node().configuration().voters;
   const auto to = voters[dice_.below(voters.size())];
-  const auto status = replica.event([&](peer::Replica& r) { return r.transfer(to); });
+  const auto status = machine.process().event([&](peer::Replica& r) { return r.transfer(to); });
   if (status.ok()) world_.count(Figure::transfers);
 }
 
@@ -76,27 +76,12 @@ void Faults::membership() {
   const auto spare = operator_.spare();
   const auto number = some_member();
   if (number == cluster_.size() || !operator_.settled()) return;
-  const bool is_voter = operator_.voters().contains(cluster_.machine(number).id());
-  switch (dice_.below(4)) {
-    case 0:  // one less
-      if (is_voter && operator_.voters().size() > 1) operator_.remove_voter(number);
-      return;
-    case 1:  // one more
-      if (spare != cluster_.size()) operator_.add_voter(spare);
-      return;
-    case 2:  // one for another
-      if (!is_voter || spare == cluster_.size()) return;
-      operator_.add_voter(spare);
-      operator_.remove_voter(number);
-      return;
-    case 3:  // somebody who only listens
-      if (operator_.has_learners()) {
-        operator_.drop_learners();
-      } else if (spare != cluster_.size()) {
-        operator_.add_learner(spare);
-      }
-      return;
-  }
+  if (cluster_.setup().hasty_operator && dice_.one_in(2))
+    return operator_.force_changes(dice_.between(1, 40));
+  if (dice_.one_in(4)) return operator_.restart(number);
+  const bool adds = spare != cluster_.size() && !dice_.one_in(3);
+  if (adds) cluster_.join(spare, {}, dice_.one_in(4));
+  if (operator_.candidates() > 1 && (!adds || dice_.one_in(2))) operator_.leave(number);
 }
 
 // --- Disks and clocks.
@@ -127,23 +112,31 @@ void Faults::disk_stall() {
 }
 
 bool Faults::can_lose_a_disk() const {
-  return operator_.settled() && operator_.voters().size() >= 3;
+  if (!operator_.settled()) return false;
+  // Every voter must respond. Otherwise the leader may be about to reduce their number.
+  const peer::ConsensusFacts facts = cluster_.machine(cluster_.leader()).consensus().facts();
+  return facts.voters.size() >= 3 && facts.can_lose == facts.voters.size() / 2;
 }
 
 void Faults::bit_flip() {
   const auto number = some_member();
-  if (number == cluster_.size() || !can_lose_a_disk()) return;
+  const bool may_lose = can_lose_a_disk();
+  if (number == cluster_.size() || (!may_lose && !dice_.one_in(6))) return;
   auto& machine = cluster_.machine(number);
-  if (!operator_.voters().contains(machine.id())) return;
+  if (*machine.hello().never_votes) return;
   machine.die(Death::power_lost);
-  if (machine.flip_bit()) return operator_.disk_lost(number);
+  const SimDisk intact = machine.disk();
+  if (machine.flip_bit()) {
+    if (may_lose) return operator_.disk_lost(number);
+    machine.disk() = intact;  // The damage was detected, but the quorum needs this disk.
+  }
   machine.start_after(draw_time(millis(1), secs(1)));
 }
 
 void Faults::disk_loss() {
   const auto number = some_member();
   if (number == cluster_.size() || !can_lose_a_disk()) return;
-  if (operator_.voters().contains(cluster_.machine(number).id())) operator_.disk_lost(number);
+  if (!*cluster_.machine(number).hello().never_votes) operator_.disk_lost(number);
 }
 
 void Faults::clock_jump() {
@@ -189,7 +182,7 @@ void Faults::worker_reboot() {
       dice_.one_in(5)) {
     worker->leave();
     worker->machine().die(Death::power_lost);
-    return operator_.machine_lost(number);
+    return cluster_.retire(number);
   }
   worker->machine().die(Death::power_lost);
   worker->machine().start_after(dice_.one_in(2) ? draw_time(millis(500), secs(8))
@@ -246,10 +239,10 @@ void Faults::deposed_leader() {
     network.block_both(one, other);
     network.block_both(leader, other);
   }
-  cluster_.machine(leader).replica().pause();
+  cluster_.machine(leader).process().pause();
   const Micros sleeps = draw_time(secs(2), millis(9500));
   world_.after(sleeps, [this, leader] {
-    if (cluster_.machine(leader).up()) cluster_.machine(leader).replica().wake();
+    if (cluster_.machine(leader).up()) cluster_.machine(leader).process().wake();
   });
   // It has its answer by then, and hears nothing more.
   world_.after(sleeps + millis(300), [this, one, number = ++partition_] {
@@ -265,7 +258,7 @@ void Faults::copied_folder() {
   auto* worker = some_worker();
   if (worker == nullptr || worker->keeper().stopped() || !can_lose_a_disk()) return;
   const auto number = cluster_.machine_of(worker->machine().id());
-  if (!operator_.voters().contains(worker->machine().id())) return;
+  if (*worker->machine().hello().never_votes) return;
   world_.count(Figure::copied_folders);
   const bool begins_as_itself = cluster_.setup().planted_bug == PlantedBug::copied_folder;
   worker->move_to_copy(begins_as_itself);

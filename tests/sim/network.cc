@@ -51,14 +51,13 @@ void Network::send(Endpoint from, Endpoint to, std::function<void()> deliver, Mi
     world_.count(Figure::messages_doubled);
     carry(from, to, deliver, later);
   }
-  carry(from, to, deliver, later);
+  carry(from, to, std::move(deliver), later);
 }
 
-void Network::carry(Endpoint from, Endpoint to, const std::function<void()>& deliver,
-                    Micros later) {
+void Network::carry(Endpoint from, Endpoint to, std::function<void()> deliver, Micros later) {
   // Of what was on its way when a partition began, some still comes through.
   const bool stubborn = dice_.one_in(2);
-  world_.after(delay() + later, [this, from, to, deliver, stubborn] {
+  world_.after(delay() + later, [this, from, to, deliver = std::move(deliver), stubborn] {
     const bool lost = blocked_[from][to] ? !stubborn : cut_off_[from] || cut_off_[to];
     if (lost) {
       world_.count(Figure::messages_blocked);

@@ -56,7 +56,7 @@ class Network {
  private:
   bool chance(std::uint32_t ppm) { return ppm > 0 && dice_.below(1'000'000) < ppm; }
   Micros delay();
-  void carry(Endpoint from, Endpoint to, const std::function<void()>& deliver, Micros later);
+  void carry(Endpoint from, Endpoint to, std::function<void()> deliver, Micros later);
 
   World& world_;
   Prng dice_;

@@ -1,10 +1,10 @@
 #pragma once
 
-// Who looks after the cluster, step by step and through the leader: brings the membership to what
-// it should be, adding before removing; gives up peers that left; in the end releases what is held.
+// The cluster's administrator: adds, restarts and removes machines, gives up lost peers, and in the
+// end releases held jobs. The product's Membership decides who votes.
 
 #include <cstddef>
-#include <map>
+#include <optional>
 #include <set>
 
 #include "sim/cluster.h"
@@ -19,55 +19,44 @@ class Operator {
   /// Nothing fails any more: the rest is to come to an end.
   void wrap_up() { wrapping_up_ = true; }
 
-  // What should be. Taken up when the leader can.
   /// The member's disk is gone: its machine becomes a new member in its place.
   void disk_lost(std::size_t number);
-  /// A member of the consensus less; one on a spare machine more, as a voter or only a learner.
-  void remove_voter(std::size_t number);
-  void add_voter(std::size_t spare);
-  void add_learner(std::size_t spare);
-  /// A learner that stays until `machine_lost`.
-  void add_reader(std::size_t spare);
-  /// Those that only vote no more; readers stay.
-  void drop_learners();
-  /// The machine is gone for good.
-  void machine_lost(std::size_t number);
+  /// As `gpl leave`, repeated until it succeeds. The machine is then a spare.
+  void leave(std::size_t number);
+  /// Stops the process after it has handed over its vote, and starts it again.
+  void restart(std::size_t number);
+  /// Asks Raft directly for arbitrary changes in quick succession, which Membership must repair.
+  void force_changes(std::uint64_t count);
 
   // Commands that a person gives; lost when nobody leads.
   void prune();
   void begin_epoch();
 
-  /// The leader has committed just the members that should be.
+  /// Whether the leader has committed exactly the existing members, with the right number of
+  /// voters.
   bool settled() const;
-  const std::set<raft::NodeId>& voters() const { return voters_; }
-  bool has_learners() const { return learners_.size() > readers_.size(); }
+  /// Returns the number of members that may vote.
+  std::size_t candidates() const;
   /// Machines that are no members and are not to become any: size() if none.
   std::size_t spare() const;
 
  private:
-  /// When it was first seen that a member has been removed: the log's end then.
-  struct Removal {
-    raft::Term term = 0;
-    raft::Index index = 0;
+  struct Departure {
+    std::size_t machine = 0;
+    bool leaves = false;
+    std::size_t process = 0;  ///< the one that is handing over, or 0
+    bool is_done = false;
   };
 
   void tick();
-  void look_after_members(std::size_t leader);
-  bool add_missing(std::size_t leader, const raft::Configuration& present);
-  void remove_superfluous(std::size_t leader, const raft::Configuration& present);
-  void retire_removed(std::size_t leader);
+  void continue_departure();
   void look_after_peers(std::size_t leader);
   void look_after_jobs(std::size_t leader);
-  void propose(std::size_t leader, Command command);
-  template <class F>
-  void change(std::size_t leader, const char* what, raft::NodeId id, F&& how);
 
   Cluster& cluster_;
   Prng dice_;
-  std::set<raft::NodeId> voters_;
-  std::set<raft::NodeId> learners_;
-  std::set<raft::NodeId> readers_;  ///< of the learners, those that never vote
-  std::map<raft::NodeId, Removal> removals_;
+  std::optional<Departure> departure_;  ///< one at a time
+  bool is_forcing_ = false;
   std::set<std::size_t> joining_;  ///< machines that will be members in a moment
   bool wrapping_up_ = false;
 };

@@ -113,4 +113,29 @@ void PlacementRule::hold(PeerView& peer, const Allocation& allocation) {
   }
 }
 
+Placements place_first_fit(const ClusterState& state, Instant now) {
+  PlacementRule rule(state, now);
+  Placements found;
+  found.gangs = rule.place_gangs();
+  found.places = rule.place_waiting();
+  for (const JobId job : state.placeable())
+    if (const auto at = state.ready_at(job); at && !is_due(*at, now))
+      found.again_at = std::min(found.again_at.value_or(*at), *at);
+  return found;
+}
+
+gpl::PlacementRule rule_of(Scheduler& scheduler, std::size_t max_checks) {
+  return [&scheduler, max_checks](const ClusterState& state, Instant now) {
+    Scheduler::Pass pass = scheduler.pass(state, now, max_checks);
+    return Placements{std::move(pass.places),
+                      pass.complete,
+                      pass.again_at,
+                      milliseconds(10),
+                      std::move(pass.gangs),
+                      std::move(pass.replacements),
+                      std::move(pass.preemptions),
+                      std::move(pass.ahead)};
+  };
+}
+
 }  // namespace gpl::sim

@@ -8,6 +8,8 @@
 
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
+#include "gpl/core/coordinator.h"
+#include "gpl/core/scheduler.h"
 
 namespace gpl::sim {
 
@@ -33,5 +35,10 @@ class PlacementRule {
   Instant now_;
   std::map<PeerId, PeerView> free_;
 };
+
+/// Applies PlacementRule to all waiting jobs.
+Placements place_first_fit(const ClusterState& state, Instant now);
+/// Returns a rule that runs the product's scheduler, which must outlive it.
+gpl::PlacementRule rule_of(Scheduler& scheduler, std::size_t max_checks);
 
 }  // namespace gpl::sim

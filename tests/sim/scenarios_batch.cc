@@ -36,7 +36,7 @@ Played requeue_deferred_jobs(Trace::Mode trace) {
   const auto state = [&]() -> const ClusterState& { return stage.replica(leader).state(); };
   const auto propose = [&](auto command) {
     command.at = stage.machine(leader).clock().wall();
-    stage.cluster().leader_of(leader - 1).propose(std::move(command), [](const auto&) {});
+    stage.cluster().machine(leader - 1).propose(std::move(command));
   };
   stage.elect(leader);
   stage.wait("all workers are at the newest level", secs(120), [&] {

@@ -151,9 +151,9 @@ class CopyLab {
 
   /// Each peer plans from its own replica, which may lag.
   void carry_out_plans(SimWorker& peer) {
-    const ClusterState& known = peer.machine().replica().replica().state();
+    const ClusterState& known = peer.machine().replica().state();
     const PeerId self = peer.peer();
-    const CopyView view{self, PeerId{peer.machine().replica().replica().node().leader().value},
+    const CopyView view{self, PeerId{peer.machine().replica().node().leader().value},
                         peer.machine().clock().wall(),
                         [this](PeerId other) { return is_running(other); },
                         [&](const CopyItem& item, TaskId task) {

@@ -85,22 +85,27 @@ void play_e(Stage& stage, const peer::Replica::Proposed& old) {
   stage.expect(stage.node(2).term_at(old.index) == old.term, "the old entry is there for good");
 }
 
-void entry_by_entry(Setup& setup) { setup.append_limit_bytes = 1; }
-void count_replicas(Setup& setup) {
+/// Five members stay voters only beside two learners.
+void with_learners(Setup& setup) { setup.spares_are_learners = true; }
+void entry_by_entry(Setup& setup) {
+  with_learners(setup);
   setup.append_limit_bytes = 1;
+}
+void count_replicas(Setup& setup) {
+  entry_by_entry(setup);
   setup.planted_bug = PlantedBug::old_term;
 }
 
 Played figure_8(Trace::Mode trace) {
-  Stage lost(5, 1, trace, 0, entry_by_entry);
+  Stage lost(5, 1, trace, 2, entry_by_entry);
   if (const auto old = play_to_c(lost); old && !lost.failure()) {
     lost.expect(lost.node(1).commit_index() < old->index, "m1 does not commit it by counting");
     play_d(lost, *old);
   }
-  Stage kept(5, 1, trace, 0, entry_by_entry);
+  Stage kept(5, 1, trace, 2, entry_by_entry);
   if (const auto old = play_to_c(kept); old && !kept.failure()) play_e(kept, *old);
   // With the mistake that the figure warns of the same story must end in a violation.
-  Stage wrong(5, 1, trace, 0, count_replicas);
+  Stage wrong(5, 1, trace, 2, count_replicas);
   if (const auto old = play_to_c(wrong); old && !wrong.failure()) play_d(wrong, *old);
   const bool found = wrong.world().violation().has_value();
   auto failure = lost.failure() ? lost.failure() : kept.failure();
@@ -155,7 +160,7 @@ Played transferee(Trace::Mode trace) {
   for (auto& fate : fates) stage.propose(1, &fate);
   stage.run(millis(20));
   const Micros asked = stage.now();
-  const auto handover = stage.machine(1).replica().event(
+  const auto handover = stage.machine(1).process().event(
       [](peer::Replica& r) { return r.transfer(raft::NodeId{2}); });
   stage.expect(handover.ok(), "m1 hands over");
   stage.expect(!stage.propose(1).has_value(), "no proposals are taken meanwhile");
@@ -168,7 +173,7 @@ Played transferee(Trace::Mode trace) {
   // One that is dead does not take over, and its leader goes on.
   stage.machine(3).die(Death::killed);
   const Micros again = stage.now();
-  const auto status = stage.machine(2).replica().event(
+  const auto status = stage.machine(2).process().event(
       [&](peer::Replica& r) { return r.transfer(raft::NodeId{3}); });
   stage.expect(status.ok(), "the leader tries to hand over to m3");
   stage.wait("proposals are taken again", secs(5), [&] { return stage.propose(2).has_value(); });
@@ -183,7 +188,7 @@ Played transferee(Trace::Mode trace) {
 Played leader_change(Trace::Mode trace) {
   std::vector<Micros> times;
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
-    Stage stage(seed % 2 == 0 ? 3 : 5, seed, trace);
+    Stage stage(seed % 2 == 0 ? 3 : 5, seed, trace, seed % 2 == 0 ? 0 : 2, with_learners);
     stage.wait("somebody leads", secs(20),
                [&] { return stage.cluster().leader() != stage.size(); });
     stage.run(static_cast<Micros>(stage.world().dice("pause").below(2'000'000)));

@@ -53,7 +53,7 @@ Played compete_for(bool uses_gpus, Trace::Mode trace) {
   const auto state = [&]() -> const ClusterState& { return stage.replica(1).state(); };
   const auto propose = [&](auto command) {
     command.at = stage.machine(1).clock().wall();
-    stage.cluster().leader_of(0).propose(std::move(command), [](const auto&) {});
+    stage.cluster().machine(0).propose(std::move(command));
   };
   Operator operator_(stage.cluster());
   operator_.start();

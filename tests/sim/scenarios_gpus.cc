@@ -59,7 +59,7 @@ class GpuLab {
     submit.job.retries = retries;
     submit.at = stage.machine(1).clock().wall();
     const JobId id = state().next_job();
-    stage.cluster().leader_of(0).propose(std::move(submit), [](const auto&) {});
+    stage.cluster().machine(0).propose(std::move(submit));
     return id;
   }
 

@@ -21,7 +21,7 @@ Played submits_faster_than_syncs(Trace::Mode trace) {
   std::vector<Micros> asked(count), delays;
   delays.reserve(count);
   const auto first = stage.node(1).last_index() + 1;
-  stage.cluster().on_applied = [&](Machine& machine, const peer::AppliedEntry& entry) {
+  stage.on_applied = [&](Machine& machine, const peer::AppliedEntry& entry) {
     if (&machine == &stage.machine(1) && entry.index >= first && entry.index < first + count)
       delays.push_back(stage.now() - asked[entry.index - first]);
   };

@@ -46,7 +46,7 @@ void one_machine(Setup& setup, bool jobs_survive) {
 class ToldOutcomes {
  public:
   explicit ToldOutcomes(Stage& stage) : stage_(stage) {
-    stage.cluster().on_applied = [this](Machine&, const peer::AppliedEntry& entry) {
+    stage.on_applied = [this](Machine&, const peer::AppliedEntry& entry) {
       for (std::size_t i = 0; i < entry.results.size(); ++i)
         applied(entry.commands[i], entry.results[i]);
     };
@@ -166,7 +166,7 @@ class Killer {
         if (number == killed_ && stage_.machine(1).up()) die();
       };
       const bool while_it_writes = dice_.one_in(2);
-      if (while_it_writes) stage_.machine(1).replica().in_next_operation(kill);
+      if (while_it_writes) stage_.machine(1).process().in_next_operation(kill);
       // Perhaps nothing is written for long.
       stage_.world().after(while_it_writes ? millis(300) : 0, kill);
     });

@@ -1,4 +1,4 @@
-// Scenarios of changing members: a leader that removes itself, a learner that never catches up.
+// Scenarios of changing members: a leader that leaves, a learner that never catches up.
 // Scenarios of links: a socket that closes, a cluster of a thousand peers.
 
 #include <algorithm>
@@ -12,15 +12,24 @@ namespace gpl::sim {
 
 namespace {
 
+/// Runs `gpl leave` on the machine, and waits for its result. The process keeps running.
+bool leave_cluster(Stage& stage, std::size_t number) {
+  const auto result = std::make_shared<std::optional<bool>>();
+  stage.machine(number).process().sees([&] {
+    stage.machine(number).consensus().give_up(
+        true, seconds(10), [result](const Status& status) { *result = status.ok(); });
+  });
+  stage.wait("leaving ends", secs(11), [&] { return result->has_value(); });
+  return *result == true;
+}
+
 Played leader_removal(Trace::Mode trace) {
   Stage stage(3, 1, trace);
   stage.elect(1);
   stage.agree();
   std::optional<bool> fate;
   const Micros asked = stage.now();
-  const auto removed =
-      stage.machine(1).replica().event([](peer::Replica& r) { return r.remove(raft::NodeId{1}); });
-  stage.expect(removed.ok(), "m1 takes its own removal");
+  stage.expect(leave_cluster(stage, 1), "m1 leaves");
   stage.wait("another leads", secs(20),
              [&] { return stage.machine(2).leads() || stage.machine(3).leads(); });
   const Micros took = stage.now() - asked;
@@ -34,10 +43,9 @@ Played leader_removal(Trace::Mode trace) {
                "the leader leads on");
   stage.propose(leader, &fate);
   stage.wait("two commit", secs(5), [&] { return fate == true; });
-  return {stage.failure(),
-          "another led " + in_ms(took) +
-              " after the leader took its own removal; in 30 election timeouts the "
-              "removed one ended no term"};
+  return {stage.failure(), "another led " + in_ms(took) +
+                               " after the leader began to leave; in 30 election timeouts the "
+                               "removed one ended no term"};
 }
 
 Played slow_learner(Trace::Mode trace) {
@@ -51,9 +59,9 @@ Played slow_learner(Trace::Mode trace) {
     return m.to == learner && ((append != nullptr && !append->entries.empty()) ||
                                std::holds_alternative<raft::InstallSnapshot>(m.body));
   };
-  const auto on_leader = [&](auto&& what) { return stage.machine(1).replica().event(what); };
-  stage.expect(on_leader([&](peer::Replica& r) { return r.add_learner(learner); }).ok(),
-               "a learner is added");
+  const auto on_leader = [&](auto&& what) { return stage.machine(1).process().event(what); };
+  stage.wait("a learner is added", secs(1),
+             [&] { return stage.node(1).configuration().is_learner(learner); });
   int refusals = 0;
   Micros longest = 0;
   for (int i = 0; i < 200; ++i) {
@@ -67,9 +75,8 @@ Played slow_learner(Trace::Mode trace) {
     stage.run(millis(50));
   }
   stage.expect(refusals == 200, "it is promoted at no time");
-  stage.expect(on_leader([&](peer::Replica& r) { return r.remove(learner); }).ok(),
-               "it can be removed");
-  stage.wait("the voters are three and nobody listens", secs(5), [&] {
+  stage.cluster().retire(3);
+  stage.wait("the voters are three and nobody listens", secs(15), [&] {
     return stage.node(2).configuration().learners.empty() &&
            stage.node(2).commit_index() == stage.node(1).last_index();
   });
@@ -77,11 +84,8 @@ Played slow_learner(Trace::Mode trace) {
                                "; its promotion is refused 200 times; it is removed"};
 }
 
-void lose_link(Stage& stage, std::size_t at, std::uint64_t to) {
-  stage.machine(at).replica().event([&](peer::Replica& replica) {
-    replica.unreachable(raft::NodeId{to});
-    return true;
-  });
+void lose_link(Stage& stage, std::size_t at, std::size_t to) {
+  stage.cluster().links().close(stage.machine(at), stage.machine(to), 0);
 }
 
 Played closed_socket(Trace::Mode trace) {
@@ -131,8 +135,7 @@ Played thousand_peers(Trace::Mode trace) {
     for (std::uint64_t other = 1; other < one; ++other)
       if (hubs.contains(PeerId{one}) || hubs.contains(PeerId{other})) ++links;
     if (hubs.contains(PeerId{one})) continue;
-    stage.replica(1).make_lazy(raft::NodeId{one});
-    stage.replica(one).set_lazy(true);
+    stage.machine(one).process().sees([&] { stage.machine(one).consensus().set_lazy(true); });
   }
   stage.expect(hubs.size() == 7 && links < 7 * peers, "each peer adds at most seven links");
   stage.run(secs(3));

@@ -31,7 +31,7 @@ LoneCrash crash_lone_voter(Stage& stage, std::uint64_t operations) {
     if (left-- == 0) {
       stage.machine(1).die(Death::power_lost);
     } else {
-      stage.machine(1).replica().in_next_operation(count_down);
+      stage.machine(1).process().in_next_operation(count_down);
     }
   };
   count_down();
@@ -82,7 +82,7 @@ TornVote tear_vote(Stage& stage) {
     if (!asks || torn) return stage.number_of(m.from) == 1 && torn;
     if (stage.number_of(m.to) == 3) return true;
     term = m.term;
-    stage.machine(2).replica().in_next_operation([&] {
+    stage.machine(2).process().in_next_operation([&] {
       torn = true;
       stage.machine(2).die(Death::power_lost);
     });

@@ -58,12 +58,9 @@ class TwoPeers {
 
   void begin() {
     stage_.wait("the founder leads", secs(5), [&] { return stage_.machine(voter).leads(); });
-    const auto id = stage_.cluster().join(learner - 1, {});
-    const auto added =
-        stage_.machine(voter).replica().event([&](peer::Replica& r) { return r.add_learner(id); });
-    stage_.expect(added.ok(), "a learner is added");
+    stage_.cluster().join(learner - 1, {});
     stage_.wait("it keeps up", secs(5), [&] { return stage_.node(voter).is_kept_twice(); });
-    stage_.cluster().on_applied = [this](Machine& machine, const peer::AppliedEntry& entry) {
+    stage_.on_applied = [this](Machine& machine, const peer::AppliedEntry& entry) {
       if (&machine == &stage_.machine(voter)) applied(entry);
     };
     ask();
@@ -138,9 +135,9 @@ class TwoPeers {
                              [this, &machine] { stage_.network().reconnect(machine.endpoint()); });
         return;
       case 3:
-        machine.replica().pause();
+        machine.process().pause();
         stage_.world().after(time, [&machine] {
-          if (machine.up()) machine.replica().wake();
+          if (machine.up()) machine.process().wake();
         });
         if (number == voter) pause_watching();
         return;
@@ -160,10 +157,10 @@ class TwoPeers {
   /// At any moment, with its disk. What was told while it was kept twice is at the other.
   void lose_voter() {
     lost_ = true;
-    stage_.cluster().on_applied = nullptr;
+    stage_.on_applied = nullptr;
     stage_.cluster().retire(voter - 1);
     Machine& other = stage_.machine(learner);
-    if (other.up()) other.replica().wake();
+    if (other.up()) other.process().wake();
     other.speed().stalled_until = 0;
     if (other.up() && dice_.one_in(2)) {
       other.die(Death::power_lost);

@@ -14,7 +14,7 @@ namespace {
 /// Returns null if there is no leader.
 const ClusterState* leader_state(Cluster& cluster) {
   if (cluster.leader() == cluster.size()) return nullptr;
-  return &cluster.machine(cluster.leader()).replica().replica().state();
+  return &cluster.machine(cluster.leader()).replica().state();
 }
 
 /// The services must reach their steady state, and stay in it for longer than any message is
@@ -40,8 +40,7 @@ void cancel_services(World& world, Cluster& cluster) {
     });
     const Instant now = cluster.machine(cluster.leader()).clock().wall();
     if (next != state->services().end())
-      cluster.leader_of(cluster.leader())
-          .propose(command::Cancel{next->second, std::nullopt, now}, [](const auto&) {});
+      cluster.machine(cluster.leader()).propose(command::Cancel{next->second, std::nullopt, now});
   }
   world.after(millis(500), [&] { cancel_services(world, cluster); });
 }

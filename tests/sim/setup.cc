@@ -273,7 +273,8 @@ Setup draw_setup(Campaign campaign, std::uint64_t seed, PlantedBug bug) {
   Setup setup;
   setup.campaign = campaign;
   setup.planted_bug = bug;
-  setup.voters = dice.one_in(2) ? 3 : 5;
+  constexpr std::array<std::size_t, 8> sizes{3, 3, 3, 3, 3, 4, 7, 7};
+  setup.voters = sizes.at(dice.below(sizes.size()));
   setup.spares = dice.between(1, 2);
   setup.clients = dice.between(1, 3);
   setup.through_codec = dice.one_in(4);

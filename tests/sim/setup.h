@@ -73,7 +73,7 @@ enum class Fault : std::size_t {
   disk_loss,
   clock_jump,
   transfer,    ///< of leadership
-  membership,  ///< a voter is replaced, one more or one less, a learner for a while
+  membership,  ///< a machine joins, leaves, is replaced or restarts cleanly
   keeper_stop,
   keeper_kill,
   worker_reboot,
@@ -105,13 +105,13 @@ struct FaultMix {
 struct Setup {
   Campaign campaign = Campaign::mixed;
   PlantedBug planted_bug = PlantedBug::none;
-  std::size_t voters = 3;
-  std::size_t spares = 1;            ///< machines that can become voters
+  std::size_t voters = 3;  ///< at the start; Membership keeps five only of seven candidates
+  std::size_t spares = 1;  ///< machines that can become voters
   bool spares_are_learners = false;  ///< from the start
   bool grows_from_one = false;       ///< the others are added one by one
-  bool hasty_operator = false;  ///< asks for changes at once, and for more before they are done
-  std::size_t readers = 0;      ///< machines that never vote
-  std::size_t workers = 0;      ///< machines that run attempts: the last, or the first voters
+  bool hasty_operator = false;       ///< also forces membership changes, without waiting for them
+  std::size_t readers = 0;           ///< machines that never vote
+  std::size_t workers = 0;           ///< machines that run attempts: the last, or the first voters
   std::size_t clients = 2;
   Micros think_low = millis(20);  ///< between a client's requests
   Micros think_high = millis(400);
@@ -150,6 +150,7 @@ struct Setup {
   bool has_quotas() const { return campaign == Campaign::fair_share; }
   /// The voters then run no jobs, and the spares are the nodes of an engine.
   bool has_pool() const { return campaign == Campaign::pools; }
+  bool is_ephemeral(raft::NodeId id) const { return has_pool() && id.value > voters; }
   /// Bursts of short jobs, which are assigned ahead.
   bool has_bursts() const { return campaign == Campaign::ahead; }
   bool uses_real_scheduler() const {

@@ -73,7 +73,7 @@ void SimEngine::start(Job& job) {
   job.start_at = world_.now();
   // The worker proper starts once its ticket has been accepted.
   worker_of(job).leave();
-  admin_.add_reader(*job.node);
+  cluster_.join(*job.node, {}, true);
   job.worker = worker_of(job).peer();
 }
 
@@ -87,11 +87,11 @@ void SimEngine::redeem(Job& job) {
       key,
       roster_change::Redeem{job.ticket, key, "node", job.worker, true},
       cluster_.machine(0).clock().wall()};
-  cluster_.leader_of(cluster_.leader())
-      .propose(request, [this, &job](const std::optional<Applied>& applied) {
-        if (!applied || !job.node || job.is_member) return;
-        if (applied->refused) job.kill_at = 0;
-        if (applied->refused || !cluster_.machine(*job.node).up()) return;
+  cluster_.machine(cluster_.leader())
+      .propose(request, [this, &job](const Result<Applied>& applied) {
+        if (!applied.ok() || !job.node || job.is_member) return;
+        if (applied.value().refused) job.kill_at = 0;
+        if (applied.value().refused || !cluster_.machine(*job.node).up()) return;
         job.is_member = true;
         const SimClock& clock = cluster_.machine(*job.node).clock();
         worker_of(job).become_ephemeral(
@@ -106,13 +106,13 @@ void SimEngine::run(Job& job) {
   if (job.kill_at && world_.now() >= *job.kill_at) return end(job, EnginePhase::ended);
   if (!job.is_member) return redeem(job);
   if (worker.phase() == EphemeralLife::Phase::leaving) {
+    const Machine& machine = worker.machine();
+    if (worker.gone()) job.kill_at = 0;
+    if (!left_cleanly_.insert(job.worker).second || worker.gone()) return;
     world_.count(Figure::clean_departures);
-    left_cleanly_.insert(job.worker);
-    if (cluster_.leader() != cluster_.size())
-      cluster_.leader_of(cluster_.leader())
-          .propose(command::PeerForgotten{job.worker, cluster_.machine(0).clock().wall()},
-                   [](const auto&) {});
-    return end(job, EnginePhase::ended);
+    return machine.process().sees([&machine, &job] {
+      machine.consensus().give_up(true, seconds(5), [&job](const Status&) { job.kill_at = 0; });
+    });
   }
   if (worker.phase() == EphemeralLife::Phase::abandoning) return end(job, EnginePhase::ended);
   if (worker.gone() || chance(1500)) {
@@ -143,9 +143,8 @@ void SimEngine::end(Job& job, EnginePhase phase) {
   job.forgotten_at = world_.now() + (chance(5) ? 0 : secs(300));
   if (!job.node) return;
   worker_of(job).leave();
-  const std::size_t node = *std::exchange(job.node, std::nullopt);
-  if (cluster_.machine(node).up()) cluster_.machine(node).die(Death::killed);
-  admin_.machine_lost(node);
+  cluster_.retire(*job.node);
+  job.node.reset();
 }
 
 std::optional<std::string> SimEngine::find_active() const {

@@ -49,20 +49,20 @@ SimPool::SimPool(Cluster& cluster, Operator& admin)
 }
 
 const ClusterState& SimPool::leader_state() {
-  return cluster_.machine(cluster_.leader()).replica().replica().state();
+  return cluster_.machine(cluster_.leader()).replica().state();
 }
 
 void SimPool::tick() {
   world_.after(millis(250), [this] { tick(); });
   engine_.tick();
   if (cluster_.leader() != cluster_.size() && dice_.one_in(8)) administer(leader_state());
-  if (cluster_.machine(0).up()) cluster_.machine(0).replica().sees([this] { drive(); });
+  if (cluster_.machine(0).up()) cluster_.machine(0).process().sees([this] { drive(); });
 }
 
 void SimPool::administer(const ClusterState& state) {
   const Instant now = cluster_.machine(0).clock().wall();
   const auto propose = [&](Command command) {
-    cluster_.leader_of(cluster_.leader()).propose(std::move(command), [](const auto&) {});
+    cluster_.machine(cluster_.leader()).propose(std::move(command));
   };
   const auto change = [&](PoolChange how) {
     propose(command::ChangePool{removed_.id, std::move(how), now});
@@ -98,8 +98,8 @@ void SimPool::drive() {
     });
     is_busy_ = is_known_ = false;
   }
-  const peer::Replica& replica = machine.replica().replica();
-  if (is_busy_ || replica.failure() || replica.node().leader() == raft::NodeId{} ||
+  const peer::Replica& replica = machine.replica();
+  if (is_busy_ || replica.node().leader() == raft::NodeId{} ||
       replica.applied_term() != replica.node().term())
     return;
   const ClusterState& state = replica.state();

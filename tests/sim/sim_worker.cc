@@ -17,14 +17,13 @@ constexpr Micros socket_delay = 30;
 }  // namespace
 
 SimWorker::SimWorker(World& world, ProcessChecker& checker, const Setup& setup, Machine& machine,
-                     std::size_t number, Send send)
+                     std::size_t number)
     : world_(world),
       checker_(checker),
       setup_(setup),
       machine_(machine),
       name_(machine.name() + "-peer"),
       number_(number),
-      send_(std::move(send)),
       dice_(world.dice("worker", number)),
       release_dice_(world.dice("release", number)),
       results_dice_(world.dice("results", number)),
@@ -83,7 +82,7 @@ void SimWorker::from_keeper(std::function<void(Worker&)> what) {
   if (!connected_) return;
   world_.after(socket_delay, [this, number = connection_, what = std::move(what)] {
     if (number != connection_ || !machine_.up()) return;
-    machine_.replica().sees([this, number, what] {
+    machine_.process().sees([this, number, what] {
       if (number != connection_ || !own_) return;
       what(own_->worker);
       look_soon();
@@ -138,19 +137,7 @@ void SimWorker::joined() {
 
 void SimWorker::begin() {
   const std::uint64_t number = dice_.next();
-  own_.emplace(Peer{Worker({}, self(), number),
-                    peer::Proposals(self(), {[this](const std::vector<Command>& commands) {
-                                               return machine_.replica().event(
-                                                   [&](peer::Replica& replica) {
-                                                     return replica.propose(commands);
-                                                   });
-                                             },
-                                             [this](PeerId to, wire::Propose ask) {
-                                               send_(raft::NodeId{to.value}, std::move(ask));
-                                             }}),
-                    {}});
-  const auto& replica = machine_.replica().replica();
-  own_->proposals.restored(now(), replica.applied_index(), replica.applied_term());
+  own_.emplace(Peer{Worker({}, self(), number)});
   if (setup_.uses_real_scheduler() || (setup_.upgrades && !release_dice_.one_in(3)))
     installed_ = newest_feature_level;
   own_->level = installed_;
@@ -159,8 +146,9 @@ void SimWorker::begin() {
   if (setup_.samples_cards) sample_cards_later();
   // A keeper that is touched before the state is current: the planted bug.
   if (setup_.planted_bug == PlantedBug::stale_state)
-    own_->worker.renewed({{number, now()}, {}, 0, replica.state().epoch()});
+    own_->worker.renewed({{number, now()}, {}, 0, machine_.replica().state().epoch()});
   connect();
+  look_soon();
 }
 
 PeerOffer SimWorker::offer() const {
@@ -191,13 +179,13 @@ void SimWorker::announce_leaving() {
 void SimWorker::sample_cards_later() {
   world_.after(secs(2), [this, process = process_] {
     if (process != process_ || !machine_.up()) return;
-    machine_.replica().sees([this, process] {
+    machine_.process().sees([this, process] {
       if (process != process_ || !own_) return;
       if (setup_.disturbs_cards && world_.now() >= setup_.faults_until)
         cards_.restore();
       else if (setup_.disturbs_cards && card_dice_.one_in(4))
         cards_.change_one(card_dice_);
-      const ClusterState& state = machine_.replica().replica().state();
+      const ClusterState& state = machine_.replica().state();
       if (cards_.sample(offer(), state, self(), now(), own_->watch)) {
         own_->worker.offers(offer());
         look_soon();
@@ -228,7 +216,7 @@ void SimWorker::signal(bool hits_jobs) {
 
 void SimWorker::step_life() {
   const auto before = std::exchange(
-      phase_, life_->step({now(), machine_.clock().wall()}, &machine_.replica().replica().state(),
+      phase_, life_->step({now(), machine_.clock().wall()}, &machine_.replica().state(),
                           own_->worker.is_current(now())));
   if (phase_ == before) return;
   world_.tell(name_, [&] {
@@ -241,8 +229,13 @@ void SimWorker::step_life() {
 
 bool SimWorker::propose(std::vector<Command> commands, peer::Proposals::Done done) {
   if (!own_) return false;
-  own_->proposals.add(now(), std::move(commands), std::move(done));
-  look_soon();
+  machine_.process().sees(
+      [this, process = process_, commands = std::move(commands), done = std::move(done)]() mutable {
+        machine_.consensus().propose_together(std::move(commands),
+                                              [this, process, done](Result<Applied> result) {
+                                                if (process == process_) done(std::move(result));
+                                              });
+      });
   return true;
 }
 
@@ -258,53 +251,44 @@ void SimWorker::down() {
   tick_due_.reset();
 }
 
+void SimWorker::stop_working() {
+  stopped_ = self();
+  keeper_->lose_power();
+  down();
+}
+
 void SimWorker::after_event() {
-  if (gone_) return;
-  if (!own_) begin();
-  const auto& node = machine_.replica().replica().node();
-  const raft::NodeId leader = machine_.is_elected() ? machine_.id() : node.leader();
-  if (std::exchange(own_->leader, leader) != leader) own_->worker.leader_changed();
+  if (!own_ && !gone_ && stopped_ != self()) begin();
+}
+
+void SimWorker::leader_changed() {
+  if (own_) own_->worker.leader_changed();
   look_soon();
 }
 
 void SimWorker::applied(const peer::AppliedEntry& entry) {
   if (!own_) return;
   for (const Command& command : entry.commands) {
-    if (feature_level_of(command) > machine_.replica().replica().state().feature_level())
+    if (feature_level_of(command) > machine_.replica().state().feature_level())
       world_.violate(name_ + " meets '" + describe(command) + "' above the cluster's level");
     const auto* raise = std::get_if<command::SetFeatureLevel>(&command);
     if (raise == nullptr || raise->level <= own_->level) continue;
     // The links, which are not simulated, admit a later member only once it has been upgraded.
-    const auto mark = machine_.replica().replica().node().mark_at(entry.index);
+    const auto mark = machine_.replica().node().mark_at(entry.index);
     if (!mark || !mark->configuration.contains(machine_.id())) continue;
     world_.violate(name_ + " meets '" + describe(command) + "', which its release cannot apply");
   }
   for (const Applied& result : entry.results)
     for (const JobId id : result.ended)
-      if (const JobRecord* job = machine_.replica().replica().state().find_job(id))
-        copy_results(*job);
-  own_->proposals.applied(now(), entry);
+      if (const JobRecord* job = machine_.replica().state().find_job(id)) copy_results(*job);
+  look_soon();
 }
 
-void SimWorker::restored() {
-  const auto& replica = machine_.replica().replica();
-  if (own_) own_->proposals.restored(now(), replica.applied_index(), replica.applied_term());
-}
-
-void SimWorker::receive(raft::NodeId from, const wire::LinkMessage& message) {
+void SimWorker::renewed(Renewed grant) {
   if (!own_) return;
-  const PeerId peer{from.value};
-  if (const auto* proposed = std::get_if<wire::Proposed>(&message)) {
-    own_->proposals.take(now(), peer, *proposed);
-  } else if (const auto* refused = std::get_if<wire::NotProposed>(&message)) {
-    own_->proposals.take(now(), peer, *refused);
-  } else if (const auto* renewed = std::get_if<Renewed>(&message)) {
-    Renewed answer = *renewed;
-    // A lease that is counted from the answer: the planted bug.
-    if (setup_.planted_bug == PlantedBug::lease_answer) answer.asked.asked_at = now();
-    if (setup_.planted_bug == PlantedBug::deposed_grant) answer.unconfirmed = {};
-    own_->worker.renewed(answer);
-  }
+  if (setup_.planted_bug == PlantedBug::lease_answer) grant.asked.asked_at = now();
+  if (setup_.planted_bug == PlantedBug::deposed_grant) grant.unconfirmed = {};
+  own_->worker.renewed(grant);
   look_soon();
 }
 
@@ -313,8 +297,8 @@ void SimWorker::look_soon() {
   if (!own_ || std::exchange(own_->looks, true)) return;
   world_.after(0, [this] {
     if (!machine_.up()) return;
-    machine_.replica().sees([this] {
-      if (!own_ || machine_.replica().replica().failure()) return;
+    machine_.process().sees([this] {
+      if (!own_) return;
       own_->looks = false;
       look();
     });
@@ -322,20 +306,11 @@ void SimWorker::look_soon() {
 }
 
 void SimWorker::look() {
-  run_proposals();
-  if (!own_) return;
-  const auto& replica = machine_.replica().replica();
+  const auto& replica = machine_.replica();
   if (life_) step_life();
   own_->worker.look({{now(), machine_.clock().wall()}, replica.state(), replica.applied_index()});
   perform(own_->worker.take_output());
   if (own_) arm_timer();
-}
-
-void SimWorker::run_proposals() {
-  own_->proposals.leader_is(now(), PeerId{own_->leader.value});
-  if (const auto due = own_->proposals.wake_at(); due && *due <= now()) own_->proposals.tick(now());
-  if (!own_) return;
-  for (auto& [done, result] : own_->proposals.take_finished()) done(std::move(result));
 }
 
 void SimWorker::perform(WorkerOutput output) {
@@ -363,18 +338,17 @@ void SimWorker::perform(WorkerOutput output) {
     }
   }
   if (output.current) to_keeper([at = *output.current](SimKeeper& keeper) { keeper.current(at); });
-  if (output.ask) send_(own_->leader, *output.ask);
+  if (output.ask) machine_.consensus().ask(*output.ask);
   if (output.report.empty()) return;
   world_.tell(name_, [&] {
     std::string text = "reports";
     for (const Command& command : output.report) text += " [" + describe(command) + "]";
     return text;
   });
-  own_->proposals.add(now(), std::move(output.report), [this](const Result<Applied>& applied) {
+  propose(std::move(output.report), [this](const Result<Applied>& applied) {
     own_->worker.reported(now(), applied.ok() && !applied.value().refused);
     look_soon();
   });
-  run_proposals();
 }
 
 void SimWorker::take_probe(const Fence& fence, bool is_ready) {
@@ -389,7 +363,7 @@ void SimWorker::set_in_use_later(const Fence& fence, bool is_in_use) {
   if (is_in_use && world_.now() + delay >= setup_.faults_until) return;
   world_.after(delay, [this, process = process_, fence, is_in_use] {
     if (!machine_.up()) return;
-    machine_.replica().sees([this, process, fence, is_in_use] {
+    machine_.process().sees([this, process, fence, is_in_use] {
       if (process != process_) return;
       if (own_->worker.set_in_use(now(), fence, is_in_use)) look_soon();
       set_in_use_later(fence, !is_in_use);
@@ -416,7 +390,7 @@ void SimWorker::take_end(const EndedAttempt& ended) {
 void SimWorker::copy_results(const JobRecord& job) {
   using What = command::Copied::What;
   if (!setup_.records_random_copies) return;
-  const ClusterState& state = machine_.replica().replica().state();
+  const ClusterState& state = machine_.replica().state();
   for (const StoredTasks& row : state.stored(job.id)) {
     if (row.results == TaskResults{} || copy_holder(state, job, row.worker) != self()) continue;
     const What what = row.results.has_files ? What::files : What::output;
@@ -432,9 +406,9 @@ void SimWorker::record_later(command::Copied copied) {
   world_.after(takes, [this, copied = std::move(copied)]() mutable {
     if (!machine_.up()) return;
     copied.at = machine_.clock().wall();
-    machine_.replica().sees([this, copied] {
+    machine_.process().sees([this, copied] {
       if (!own_ || copied.holder != self()) return;
-      own_->proposals.add(now(), {copied}, [](const Result<Applied>&) {});
+      propose({copied}, [](const Result<Applied>&) {});
       look_soon();
     });
   });
@@ -445,18 +419,17 @@ void SimWorker::report_for_another(const Fence& fence) {
   const auto ended = ends_.find(fence);
   const auto job = jobs_.find(fence);
   if (ended == ends_.end() || job == jobs_.end()) return;
-  const ClusterState& state = machine_.replica().replica().state();
+  const ClusterState& state = machine_.replica().state();
   for (const AttemptId id : state.placed_of(job->second)) {
     const PlacedTasks& placed = *state.find_placed(id);
     if (placed.name == fence.placing() || !has_task(placed.tasks, fence.task)) continue;
     const EndedAttempt& end = ended->second;
-    own_->proposals.add(now(),
-                        {command::Report{placed.name,
-                                         {{{fence.task, fence.task}, end.outcome}},
-                                         end.started_at,
-                                         {},
-                                         machine_.clock().wall()}},
-                        [](const Result<Applied>&) {});
+    propose({command::Report{placed.name,
+                             {{{fence.task, fence.task}, end.outcome}},
+                             end.started_at,
+                             {},
+                             machine_.clock().wall()}},
+            [](const Result<Applied>&) {});
   }
 }
 
@@ -474,7 +447,7 @@ void SimWorker::prepare(AttemptOrder order) {
 
 void SimWorker::arm_timer() {
   Moment wake = own_->worker.wake_at();
-  if (const auto due = own_->proposals.wake_at()) wake = std::min(wake, *due);
+  if (life_) wake = std::min(wake, now() + milliseconds(250));
   const Micros delay = std::max<Micros>(machine_.clock().until(wake), 1000);
   const Micros at = world_.now() + delay;
   if (tick_due_ && *tick_due_ <= at) return;

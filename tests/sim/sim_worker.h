@@ -1,6 +1,6 @@
 #pragma once
 
-// A machine's own work: the product's Worker and Proposals in the process with its replica, and the
+// A machine's own work: the product's Worker in the process with its Consensus, and the
 // keeper beside it. The process dies with its replica, the keeper on its own.
 
 #include <cstdint>
@@ -25,10 +25,8 @@ namespace gpl::sim {
 
 class SimWorker {
  public:
-  using Send = std::function<void(raft::NodeId to, const wire::LinkMessage& message)>;
-
   SimWorker(World& world, ProcessChecker& checker, const Setup& setup, Machine& machine,
-            std::size_t number, Send send);
+            std::size_t number);
 
   Machine& machine() { return machine_; }
   SimKeeper& keeper() { return *keeper_; }
@@ -40,9 +38,10 @@ class SimWorker {
   // Events of the machine's process.
   void after_event();
   void applied(const peer::AppliedEntry& entry);
-  void restored();
+  void restored() { look_soon(); }
   void down();
-  void receive(raft::NodeId from, const wire::LinkMessage& message);
+  void renewed(Renewed grant);
+  void leader_changed();
 
   /// The machine has lost power, and is about to start again; or its disk, and is a new member.
   void lost_power();
@@ -56,6 +55,8 @@ class SimWorker {
   void install(FeatureLevel level) { installed_ = level; }
   /// Asks the other peers to take over the data of this member.
   void announce_leaving();
+  /// Ends the jobs of this member, and runs no more until the machine joins again.
+  void stop_working();
   /// The machine never comes back.
   void leave() { gone_ = true; }
 
@@ -72,8 +73,6 @@ class SimWorker {
   /// What lives as long as the machine's process.
   struct Peer {
     Worker worker;
-    peer::Proposals proposals;
-    raft::NodeId leader;
     std::set<Fence> preparing = {};     ///< their files are being brought
     std::set<Fence> with_traffic = {};  ///< replicas for which connections are simulated
     bool looks = false;
@@ -92,7 +91,6 @@ class SimWorker {
   void connect();
   void look_soon();
   void look();
-  void run_proposals();
   void perform(WorkerOutput output);
   void prepare(AttemptOrder order);
   void take_probe(const Fence& fence, bool is_ready);
@@ -112,7 +110,6 @@ class SimWorker {
   Machine& machine_;
   std::string name_;
   std::size_t number_;
-  Send send_;
   Prng dice_;
   Prng release_dice_;
   Prng results_dice_;
@@ -124,6 +121,7 @@ class SimWorker {
   std::unique_ptr<SimKeeper> keeper_;
   PeerId peer_;
   std::optional<PeerId> leaving_;
+  PeerId stopped_;
   bool gone_ = false;
   std::optional<EphemeralOptions> ephemeral_;
   std::optional<EphemeralLife> life_;

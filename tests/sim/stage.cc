@@ -33,6 +33,14 @@ Stage::Stage(std::size_t voters, std::uint64_t seed, Trace::Mode trace, std::siz
       return false;
     return !(loses && loses(message));
   };
+  cluster_.on_applied = [this](Machine& member, const peer::AppliedEntry& entry) {
+    std::erase_if(proposals_, [&](const Proposal& proposal) {
+      if (proposal.machine != &member || proposal.place.index > entry.index) return false;
+      *proposal.fate = proposal.place.index == entry.index && proposal.place.term == entry.term;
+      return true;
+    });
+    if (on_applied) on_applied(member, entry);
+  };
   cluster_.start();
 }
 
@@ -62,12 +70,10 @@ std::optional<peer::Replica::Proposed> Stage::propose(std::size_t number,
   submit.submitter.client = "scenario";
   submit.job.spec.command = {"true"};
   submit.at = machine(number).clock().wall();
-  auto place = machine(number).replica().event(
+  auto place = machine(number).process().event(
       [&](peer::Replica& r) { return r.propose({Command(submit)}); });
   if (!place.ok()) return std::nullopt;
-  if (fate != nullptr)
-    machine(number).desk().wait_for(
-        place.value(), [fate](const peer::AppliedEntry* entry) { *fate = entry != nullptr; });
+  if (fate != nullptr) proposals_.push_back({&machine(number), place.value(), fate});
   return place.value();
 }
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "sim/cluster.h"
 
@@ -20,7 +21,7 @@ class Stage {
                  std::size_t spares = 0, const std::function<void(Setup&)>& change = nullptr);
 
   Machine& machine(std::size_t number) { return cluster_.machine(number - 1); }
-  peer::Replica& replica(std::size_t number) { return machine(number).replica().replica(); }
+  peer::Replica& replica(std::size_t number) { return machine(number).replica(); }
   const raft::Node& node(std::size_t number) { return replica(number).node(); }
   std::size_t size() const { return cluster_.size(); }
   World& world() { return world_; }
@@ -32,6 +33,8 @@ class Stage {
   void candidates(std::set<std::size_t> numbers) { candidates_ = std::move(numbers); }
   /// A message for which it holds is lost.
   std::function<bool(const raft::Message&)> loses;
+  /// Sees every entry that any member applies.
+  std::function<void(Machine&, const peer::AppliedEntry&)> on_applied;
   /// The machine of a message's end.
   std::size_t number_of(raft::NodeId id) const { return cluster_.machine_of(id) + 1; }
 
@@ -54,6 +57,12 @@ class Stage {
   std::optional<std::string> failure() const;
 
  private:
+  struct Proposal {
+    const Machine* machine = nullptr;
+    peer::Replica::Proposed place;
+    std::optional<bool>* fate = nullptr;
+  };
+
   static Setup quiet(std::size_t voters, std::size_t spares,
                      const std::function<void(Setup&)>& change);
 
@@ -62,6 +71,7 @@ class Stage {
   Cluster cluster_;
   std::set<std::size_t> candidates_;
   std::optional<std::string> failure_;
+  std::vector<Proposal> proposals_;  ///< whose fate is unknown
   std::uint64_t requests_ = 0;
 };
 
