@@ -48,6 +48,21 @@ Played leader_removal(Trace::Mode trace) {
                                "removed one ended no term"};
 }
 
+/// The leader removes a peer only after its `gpl leave` has timed out, and then stops sending to
+/// it.
+Played late_removal(Trace::Mode trace) {
+  Stage stage(3, 1, trace, 1, [](Setup& setup) { setup.spares_are_learners = true; });
+  stage.elect(1);
+  stage.agree();
+  stage.candidates({1});
+  for (std::size_t voter = 2; voter <= 3; ++voter)
+    stage.machine(voter).speed().stalled_until = stage.now() + secs(12);
+  stage.expect(!leave_cluster(stage, 4), "m4 cannot leave without a quorum");
+  stage.run(secs(10));
+  stage.expect(leave_cluster(stage, 4), "m4 leaves at the second attempt");
+  return {stage.failure(), "a removed peer that knew no leader finished leaving"};
+}
+
 Played slow_learner(Trace::Mode trace) {
   Stage stage(3, 1, trace, 1);
   stage.elect(1);
@@ -165,6 +180,7 @@ Played thousand_peers(Trace::Mode trace) {
 
 std::vector<Scenario> membership_scenarios() {
   return {{"leader-removal", leader_removal},
+          {"late-removal", late_removal},
           {"slow-learner", slow_learner},
           {"closed-socket", closed_socket},
           {"thousand-peers", thousand_peers}};

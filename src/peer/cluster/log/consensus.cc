@@ -246,7 +246,9 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
     membership_.asked_to_let_go(from, give_up->leave);
     members_at_ = now;
   } else if (std::get_if<wire::GivenUp>(&message) != nullptr) {
-    if (giving_up_ && giving_up_->asked == from) given_up(success());
+    if (giving_up_ &&
+        (giving_up_->asked == from || (giving_up_->leave && giving_up_->asked == PeerId{})))
+      given_up(success());
   } else {
     return;
   }
@@ -424,11 +426,14 @@ void Consensus::go_on_giving_up(Moment now) {
                                   : "Its votes remain valid, and the cluster will treat it as "
                                     "unreachable for a while")});
   const PeerId leader = peer_of(replica_->node().leader());
-  if (leader == PeerId{} || is_elected() || !reach_.is_up(leader)) return;
+  // A peer that has already been removed hears from no leader. Only the leader will respond.
+  const bool asks_all = leader == PeerId{} && giving_up_->leave;
+  if (is_elected() || (!asks_all && !reach_.is_up(leader))) return;
   if (leader == giving_up_->asked && now < giving_up_->ask_at) return;
   giving_up_->asked = leader;
   giving_up_->ask_at = now + ask_again;
-  reach_.send(leader, wire::GiveUp{giving_up_->leave});
+  for (const PeerId peer : asks_all ? reach_.up() : std::vector{leader})
+    reach_.send(peer, wire::GiveUp{giving_up_->leave});
 }
 
 void Consensus::given_up(Status status) {
