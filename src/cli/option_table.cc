@@ -34,6 +34,11 @@ constexpr SlurmEquivalent slurm_equivalents[] = {{"--time", "--time-limit", "90m
 
 Error unknown_option(std::span<const OptionRow> table, const std::string& word) {
   const std::string given = word.substr(0, word.find('='));
+  for (const OptionRow& row : table)
+    if (row.kind == Kind::unavailable &&
+        (given == "--" + std::string(row.name) || given == std::string{'-', row.letter}))
+      return Error{Code::invalid,
+                   given + " cannot be combined with this kind of job. " + std::string(row.help)};
   std::vector<std::string> known;
   for (const OptionRow& row : with_help(table))
     if (!is_later(row)) known.push_back("--" + std::string(row.name));
@@ -120,6 +125,7 @@ std::string left_of(const OptionRow& row) {
 
 std::vector<OptionRow> with_help(std::span<const OptionRow> table) {
   std::vector<OptionRow> rows(table.begin(), table.end());
+  std::erase_if(rows, [](const OptionRow& row) { return row.kind == Kind::unavailable; });
   for (OptionRow& row : rows)
     if (row.name == "quiet") row.letter = 'q';
   const auto last = std::find_if(rows.rbegin(), rows.rend(), [](const OptionRow& row) {

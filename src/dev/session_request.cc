@@ -5,6 +5,7 @@
 #include <cstdlib>
 
 #include "gpl/core/grid.h"
+#include "gpl/core/job_fields.h"
 #include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_request.h"
 
@@ -32,12 +33,8 @@ void make_session(JobSpec& spec, const std::string& name) {
 void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   const JobDescription& old = *origin.job.description;
   JobSpec& spec = job.spec;
+  copy_fields(FieldUse::session, old, job);
   spec.env.insert(spec.env.begin(), old.spec.env.begin(), old.spec.env.end());
-  spec.staging = old.spec.staging;
-  spec.folder = old.spec.folder;
-  spec.umask = old.spec.umask;
-  spec.worker_data = old.spec.worker_data;
-  spec.python_path = old.spec.python_path;
   // Another user's job must not choose local paths.
   if (origin.job.is_own) {
     spec.stage = old.spec.stage;
@@ -49,7 +46,6 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
     if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
       job.after.push_back({input.job, After::any});
   }
-  job.tree = old.tree;
   job.has_lines = old.has_lines && !old.spec.calls;
   // The task keeps its number, and with it its line and its checkpoint.
   if (origin.tasks) job.shape = Array{*origin.tasks, std::nullopt};
@@ -58,7 +54,6 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   if (const auto* array = std::get_if<Array>(&old.shape))
     for (const EnvironmentVariable& whole : slurm_variables_of(*array))
       spec.env.insert(spec.env.begin(), whole);
-  job.checkpoint = old.checkpoint;
   if (!job.checkpoint) return;
   job.checkpoint->rerun_of = origin.job.id;
   job.checkpoint->resumes = status_of(origin.job).checkpoint == CheckpointState::saved;
@@ -93,8 +88,8 @@ bool has_job_options(const cli::ParsedOptions& options) {
       options.values, [](const auto& each) { return is_among(client_options, each.first); });
 }
 
-Result<JobId> submit_session(const cli::ParsedOptions& options, const std::string& name,
-                             const client::Voice& voice) {
+Result<jobspec::JobRequest> read_session_request(const cli::ParsedOptions& options,
+                                                 const std::string& name) {
   cli::ParsedOptions given = options;
   given.rest = {"--", "sshd"};
   Result<jobspec::JobRequest> request =
@@ -104,6 +99,13 @@ Result<JobId> submit_session(const cli::ParsedOptions& options, const std::strin
   JobSpec& spec = request.value().job.spec;
   spec.command = {"gpl", "dev"};
   make_session(spec, name);
+  return request;
+}
+
+Result<JobId> submit_session(const cli::ParsedOptions& options, const std::string& name,
+                             const client::Voice& voice) {
+  const Result<jobspec::JobRequest> request = read_session_request(options, name);
+  if (!request.ok()) return request.error();
   const Result<jobspec::SubmittedJob> submitted = jobspec::submit_request(request.value(), voice);
   if (!submitted.ok()) return submitted.error();
   return submitted.value().id;
@@ -146,8 +148,9 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
 
   const JobDescription& old = *origin.job.description;
   JobDescription& job = submission.value().job;
+  const Requirement requested = job.requirement;
   inherit_job(job, origin);
-  job.requirement = merge_requirements(old.requirement, job.requirement, options);
+  job.requirement = merge_requirements(job.requirement, requested, options);
   make_session(job.spec, name);
   read.value().job = job;
   jobspec::warn_of_ignored_options(read.value(), jobspec::RunMode::detached);

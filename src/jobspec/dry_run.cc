@@ -7,6 +7,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/text_table.h"
+#include "gpl/jobspec/project_defaults.h"
 #include "gpl/views/grid_json.h"
 #include "gpl/views/json.h"
 #include "jobspec/job_options.h"
@@ -98,6 +99,24 @@ std::string origins_text(const std::vector<OptionOrigin>& origins) {
   return std::ranges::all_of(origins, is_flag) ? "" : "\n" + client::to_text(table, std::nullopt);
 }
 
+std::string skipped_text(const std::vector<SkippedDefault>& skipped) {
+  std::string text;
+  for (const SkippedDefault& each : skipped)
+    text += "The default " + each.key + " (" + printable(each.origin) + ") " +
+            (each.reason.empty() ? "applies here, but is skipped by gpl " + in_words(each.commands)
+                                 : "is skipped: " + each.reason) +
+            ".\n";
+  return text.empty() ? "" : "\n" + text;
+}
+
+Json skipped_json(const std::vector<SkippedDefault>& skipped) {
+  Json list = Json::array();
+  for (const SkippedDefault& each : skipped)
+    if (!each.reason.empty())
+      list.push_back({{"key", each.key}, {"origin", each.origin}, {"reason", each.reason}});
+  return list;
+}
+
 Json origin_json(const OptionOrigin& each) {
   return {{"key", each.option}, {"value", each.value}, {"origin", each.origin}};
 }
@@ -150,7 +169,8 @@ Result<PlannedTasks> plan_grid_tasks(const client::SubmissionRequest& request) {
 
 std::string travel_text(const JobDescription& job, artifact::Selection selection,
                         const std::vector<artifact::Entry>& python,
-                        const std::vector<OptionOrigin>& origins, const PlannedTasks& tasks,
+                        const std::vector<OptionOrigin>& origins,
+                        const std::vector<SkippedDefault>& skipped, const PlannedTasks& tasks,
                         bool as_json) {
   const Boxed<JobPython>& own = job.requirement.python;
   const SizeTree packages = sizes_of(python);
@@ -162,6 +182,7 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
         {{"schema", 1},
          {"files", list_of(selection.entries, views::file_json)},
          {"options", list_of(origins, origin_json)},
+         {"skipped_defaults", skipped_json(skipped)},
          {"task_count", count_tasks(job.shape)},
          {"tasks", tasks.json},
          {"inputs",
@@ -190,11 +211,10 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),
                   packages.bytes, table);
   return tasks.text + client::to_text(table, std::nullopt) + inputs_text(*job.spec.inputs) +
-         ignored_text(selection.ignored) + origins_text(origins);
+         ignored_text(selection.ignored) + skipped_text(skipped) + origins_text(origins);
 }
 
-}  // namespace
-
+/// Includes the options that a cluster job gets from gpl.toml.
 std::vector<OptionOrigin> origins_in_cluster(const JobRequest& request,
                                              const config::Configuration& configuration) {
   std::vector<OptionOrigin> origins;
@@ -203,15 +223,26 @@ std::vector<OptionOrigin> origins_in_cluster(const JobRequest& request,
   for (const EnvironmentVariable& variable : forwarded.env)
     if (std::ranges::count(request.job.spec.env, variable.name, &EnvironmentVariable::name) == 0)
       origins.push_back({"env", variable.name, "gpl.toml"});
-  if (!request.options.has("notify") && !configuration.notify.empty())
+  if (!request.job.spec.calls && !request.options.has("notify") && !configuration.notify.empty())
     origins.push_back({"notify", configuration.notify, "gpl.toml"});
   origins.insert(origins.end(), request.origins.begin(), request.origins.end());
   return origins;
 }
 
-Result<std::string> dry_run_text(client::Session* session, client::SubmissionRequest request,
-                                 std::vector<OptionOrigin> origins, bool as_json,
+}  // namespace
+
+Result<std::string> dry_run_text(client::Session* session, std::span<const cli::OptionRow> table,
+                                 const JobRequest& asked, const Surroundings& around,
                                  const client::Voice& voice) {
+  Result<client::SubmissionRequest> whole = submission_of(asked, around.folders, around.here);
+  if (!whole.ok()) return whole.error();
+  client::SubmissionRequest request = std::move(whole).value();
+  client::choose_python(request, session == nullptr, voice);
+  const bool as_json = asked.options.has("json");
+  const std::vector<SkippedDefault> skipped =
+      skipped_defaults(table, asked.origins, session == nullptr);
+  std::vector<OptionOrigin> origins =
+      session != nullptr ? origins_in_cluster(asked, around.configuration) : asked.origins;
   prepare_for_display(origins);
   const Result<PlannedTasks> tasks = plan_grid_tasks(request);
   if (!tasks.ok()) return tasks.error();
@@ -221,7 +252,7 @@ Result<std::string> dry_run_text(client::Session* session, client::SubmissionReq
     if (!made.ok()) return made.error();
     client::say_notes(made.value().selection().notes, voice);
     return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
-                       origins, tasks.value(), as_json);
+                       origins, skipped, tasks.value(), as_json);
   }
   Result<artifact::Selection> selection = client::select_for_job(request, voice);
   if (!selection.ok()) return selection.error();
@@ -229,7 +260,7 @@ Result<std::string> dry_run_text(client::Session* session, client::SubmissionReq
     if (Status added = client::add_data(selection.value(), wish.path, wish.name); !added.ok())
       return added.error();
   client::say_notes(selection.value().notes, voice);
-  return travel_text(request.job, std::move(selection).value(), {}, origins, tasks.value(),
+  return travel_text(request.job, std::move(selection).value(), {}, origins, skipped, tasks.value(),
                      as_json);
 }
 

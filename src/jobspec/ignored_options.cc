@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/input_warnings.h"
 
@@ -12,7 +13,7 @@ namespace {
 struct IgnoredOptions {
   std::string_view names;
   bool applies;
-  std::string_view condition;  ///< follows "--NAME has no effect"
+  std::string condition;  ///< follows "--NAME has no effect"
 };
 
 /// Combinations that are refused need no row. The first row that applies to an option is printed.
@@ -21,9 +22,10 @@ std::vector<IgnoredOptions> ignored_options_of(const JobRequest& request, RunMod
   const JobSpec& spec = job.spec;
   const bool is_in_place = spec.staging == StagingMode::none;
   const bool is_local = mode == RunMode::local;
-  const bool has_inputs =
-      !spec.inputs->empty() ||
-      !std::ranges::all_of(request.data, &std::string::empty, &client::DataWish::job);
+  JobKind kind = kind_of(job);
+  if (!std::ranges::all_of(request.data, &std::string::empty, &client::DataWish::job))
+    kind = kind.with({JobTrait::job_data});
+  const KindRule* not_ahead = find_rule(KindRule::Effect::ignored, kind);
   return {
       {"data stage", is_in_place,
        "on the job's files with --no-stage: the job sees this directory as it is"},
@@ -36,12 +38,8 @@ std::vector<IgnoredOptions> ignored_options_of(const JobRequest& request, RunMod
       {"gpu-idle-limit no-build-check", job.requirement.gpus == 0, "without --gpus"},
       {"max-failures", !std::holds_alternative<Array>(job.shape),
        "without --array, --each-line or --grid"},
-      {"assign-ahead", is_spread(job), "on an array or a multi-node job"},
-      {"assign-ahead",
-       *job.preemptible || job.checkpoint || !job.services->empty() || spec.pass_stdin ||
-           *spec.port || has_inputs || *job.requirement.is_exclusive,
-       "with --preemptible, --checkpoint, --service, --stdin, --tty, --forward, --data JOB:PATH or "
-       "#SBATCH --exclusive"},
+      {"assign-ahead", not_ahead != nullptr,
+       not_ahead != nullptr ? "with " + format_other_trait(*not_ahead, kind) : ""},
       {"output-dir", mode == RunMode::detached, "on a submitted job. Use 'gpl logs'"},
       {"forward", mode == RunMode::detached,
        "on this machine for a submitted job. Use 'gpl forward'"},
@@ -67,7 +65,7 @@ void warn_of_ignored_options(const JobRequest& request, RunMode mode) {
     for (const std::string_view name : split(row.names, ' ')) {
       if (!is_given_by_user(request, name) || std::ranges::count(warned, name) > 0) continue;
       warned.push_back(name);
-      warn_once("--" + std::string(name) + " has no effect " + std::string(row.condition));
+      warn_once("--" + std::string(name) + " has no effect " + row.condition);
     }
   }
 }

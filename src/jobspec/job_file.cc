@@ -111,9 +111,10 @@ Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::stri
   if (!job.rest.empty()) job.rest.front() = cli::expand_home(job.rest.front());
   job.rest.insert(job.rest.end(), arguments.begin(), arguments.end());
   if (is_service) mark_as_service(job);
-  const int scope = JobOption::in_file | (is_service ? JobOption::in_serve : JobOption::in_run);
+  const int scope = is_service ? JobOption::in_serve : JobOption::in_run;
   for (const JobOption& option : job_options)
-    if ((option.scope & scope) == scope) read_key(table, option, job);
+    if ((option.scope & JobOption::in_file) != 0 && option.is_in(scope))
+      read_key(table, option, job);
   if (Status known = table.finish(); !known.ok()) return std::move(known).error();
 
   std::string faulty;

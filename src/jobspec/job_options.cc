@@ -29,6 +29,9 @@ constexpr int in_file = JobOption::in_file;
 constexpr int in_functions = in_call | in_map;
 constexpr int all_commands = in_run | in_submit | in_serve | in_dev | in_functions;
 constexpr int everywhere = all_commands | in_file;
+constexpr int except_submit = everywhere & ~in_submit;  ///< the option needs an attached client
+constexpr int except_serve = everywhere & ~in_serve;    ///< a service has its own declaration
+constexpr int for_queue = JobOption::for_queue;
 
 template <class Value, class Target>
 Status assign(const Value& value, Target& target) {
@@ -244,8 +247,10 @@ constexpr JobOption declared_options[] = {
       "run in a container, with apptainer, singularity, podman or Docker. IMAGE is a name such as "
       "ubuntu:24.04, or a .sif file, which is uploaded once"},
      Type::path,
-     in_run | in_submit | in_serve | in_dev | in_file,
-     Requires::nothing},
+     everywhere,
+     Requires::nothing,
+     nullptr,
+     {JobTrait::image}},
     {{"platform", Kind::value, "OS/ARCH", "Resources:",
       "require an operating system (linux, macos), an architecture or both, such as linux/aarch64. "
       "The default is that of the uploaded program; 'any' turns this off"},
@@ -296,31 +301,35 @@ constexpr JobOption declared_options[] = {
     {{"stdin", Kind::flag, "",
       "Job:", "forward standard input to the job (-i). By default its input is empty", 'i'},
      Type::flag,
-     in_run | in_file,
+     except_submit,
      Requires::nothing,
-     [](Text, JobRequest& to) { return assign(true, to.job.spec.pass_stdin); }},
+     [](Text, JobRequest& to) { return assign(true, to.job.spec.pass_stdin); },
+     {JobTrait::input}},
     {{"tty", Kind::flag, "", "Job:", "allocate a terminal (-t), as for bash, python or vim", 't'},
      Type::flag,
-     in_run | in_file,
-     Requires::nothing},
+     except_submit,
+     Requires::nothing,
+     nullptr,
+     {JobTrait::tty}},
     {{"time-limit", Kind::value, "DUR", "Job:",
       "terminate the job after it has run for DUR. Sends SIGTERM, then SIGKILL after --grace "
       "(default: no limit)",
       0, "terminate the job after DUR, such as 2h"},
      Type::duration,
-     in_run | in_submit | in_functions | in_dev | in_file,
+     except_serve,
      Requires::nothing,
      [](Text text, JobRequest& to) { return store(parse_duration(text), to.job.spec.time_limit); }},
     {{"gpu-idle-limit", Kind::value, "DUR", "Job:",
       "warn and then stop the job if its GPUs have been idle for this long and another job waits "
       "for them (exit code 124)"},
      Type::duration,
-     in_run | in_submit | in_dev | in_functions | in_file,
+     everywhere | for_queue,
      Requires::nothing,
      [](Text text, JobRequest& to) {
        const Status parsed = store(parse_duration(text), *to.job.gpu_idle_limit);
        return parsed.ok() ? validate_gpu_idle_limit(**to.job.gpu_idle_limit) : parsed;
-     }},
+     },
+     {JobTrait::gpu_idle_limit}},
     {{"grace", Kind::value, "DUR", "Job:",
       "time between SIGTERM and SIGKILL when the job reaches its time limit, is preempted or loses "
       "its pool worker (default: 10s, at most 1h)"},
@@ -342,51 +351,56 @@ constexpr JobOption declared_options[] = {
       "restart a failed job up to N times (default: 0). Reaching the time limit counts as a "
       "failure. For a lost machine, see --on-loss"},
      Type::integer,
-     in_run | in_submit | in_functions | in_file,
+     everywhere | for_queue,
      Requires::cluster_if_set,
-     [](Text text, JobRequest& to) { return store(parse_retries(text), to.job.retries); }},
+     [](Text text, JobRequest& to) { return store(parse_retries(text), to.job.retries); },
+     {JobTrait::retries}},
     {{"retry-on", Kind::value, "CODES", "Job:",
       "with --retries: retry only after these comma-separated exit codes, such as 1,2,75 (default: "
       "any failure)"},
      Type::exit_codes,
-     in_run | in_submit | in_functions | in_file,
+     everywhere | for_queue,
      Requires::nothing,
-     [](Text text, JobRequest& to) { return store(parse_codes(text), to.job.retry_on); }},
+     [](Text text, JobRequest& to) { return store(parse_codes(text), to.job.retry_on); },
+     {JobTrait::retries}},
     {{"on-loss", Kind::value, "POLICY", "Job:",
       "what to do if the job's machine becomes unreachable. POLICY is 'wait' (until it returns; "
       "default), 'restart' (like 'wait', but run the job again once it is known to be dead, as "
       "after a reboot), 'retry' (on another machine after 3 minutes) or 'fail'"},
      Type::loss_policy,
-     in_run | in_submit | in_functions | in_file,
+     except_serve | for_queue,
      Requires::cluster,
-     [](Text text, JobRequest& to) { return store(parse_on_loss(text), to.job.on_loss); }},
+     [](Text text, JobRequest& to) { return store(parse_on_loss(text), to.job.on_loss); },
+     {JobTrait::on_loss}},
     {{"priority", Kind::value, "N", "Job:", "queue priority; higher starts first (default: 0)"},
      Type::integer,
-     everywhere,
+     everywhere | for_queue,
      Requires::cluster,
      [](Text text, JobRequest& to) { return store(parse_priority(text), to.job.priority); }},
     {{"notify", Kind::value, "COMMAND", "Job:",
       "run this shell command on a worker when the job ends, with the job's JSON on standard "
       "input. An empty COMMAND turns off 'notify' of gpl.toml"},
      Type::text,
-     everywhere,
+     everywhere | for_queue,
      Requires::cluster_if_set,
      [](Text text, JobRequest& to) { return assign(text, to.job.notify); }},
     {{"preemptible", Kind::flag, "", "Job:",
       "run on idle capacity, even beyond your quota. The job is stopped and queued again when a "
       "regular job needs the room; use --checkpoint to keep its progress"},
      Type::flag,
-     in_run | in_submit | in_functions | in_file,
+     everywhere | for_queue,
      Requires::cluster,
-     [](Text, JobRequest& to) { return assign(true, to.job.preemptible); }},
+     [](Text, JobRequest& to) { return assign(true, to.job.preemptible); },
+     {JobTrait::preemptible}},
     {{"assign-ahead", Kind::flag, "", "Job:",
       "let a short job wait on a worker behind similar ones, which is faster for thousands of "
       "them. "
       "If that worker fails, --on-loss applies as if the job had started"},
      Type::flag,
-     in_run | in_submit | in_functions | in_file,
+     everywhere | for_queue,
      Requires::cluster,
-     [](Text, JobRequest& to) { return assign(true, to.job.assigns_ahead); }},
+     [](Text, JobRequest& to) { return assign(true, to.job.assigns_ahead); },
+     {JobTrait::assign_ahead}},
     {{"after", Kind::list, "JOB[:COND]", "Job:",
       "start only after JOB (a number, a name or 'last') has ended. COND is 'ok' (exit code 0, "
       "default), 'fail', 'any', 'start' (JOB has started) or 'each' (task N of this array starts "
@@ -402,15 +416,17 @@ constexpr JobOption declared_options[] = {
       "queue the job even if no current machine could ever run it. A job always waits for busy "
       "machines"},
      Type::flag,
-     everywhere,
+     everywhere | for_queue,
      Requires::cluster,
      [](Text, JobRequest& to) { return assign(true, to.job.allow_pending); }},
     {{"forward", Kind::value, "[ADDR:]PORT", "Job:",
       "forward this local port to the job while it runs. The job must listen on the port that it "
       "gets in {port}, $PORT and $GPL_PORT"},
      Type::integer_or_text,
-     in_run | in_file,
-     Requires::nothing},
+     except_submit,
+     Requires::nothing,
+     nullptr,
+     {JobTrait::forward}},
     {{"service", Kind::list, "NAME", "Job:",
       "start once this service is ready, and get a local HOST:PORT for it in a variable: "
       "$GPL_SERVICE_LLM for the name llm (repeatable)"},
@@ -422,63 +438,80 @@ constexpr JobOption declared_options[] = {
       "10). Append %64 to run at most 64 tasks at a time",
       0, "run one task per number, such as 0-99"},
      Type::range,
-     in_run | in_submit | in_file,
-     Requires::cluster},
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::array}},
     {{"each-line", Kind::value, "FILE", arrays_group,
       "run one task per line of FILE (- for standard input). The line is passed as the last "
       "argument and in $GPL_TASK_LINE. Blank lines are skipped"},
      Type::path,
-     in_run | in_submit | in_file,
-     Requires::cluster},
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::each_line, JobTrait::array}},
     {{"grid", Kind::list, "NAME=A,B", arrays_group,
       "run one task per value, which replaces {NAME} in the command. Repeat it for all "
       "combinations. 1:10 and 0:1:0.25 are ranges. Each task's output files get their own "
       "directory"},
      Type::text,
-     in_run | in_submit | in_file,
-     Requires::cluster},
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::grid, JobTrait::array}},
     {{"grid-file", Kind::value, "FILE", arrays_group,
       "like --grid, with one task per row of a CSV or JSON Lines file (- for standard input)"},
      Type::path,
-     in_run | in_submit | in_file,
-     Requires::cluster},
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::grid, JobTrait::array}},
     {{"max-failures", Kind::value, "N", arrays_group,
       "cancel the remaining tasks once N have failed (default: no limit)"},
      Type::integer,
-     in_run | in_submit | in_file,
+     everywhere,
      Requires::cluster,
-     [](Text text, JobRequest& to) {
-       return store(parse_max_failures(text), to.job.max_failures);
-     }},
+     [](Text text, JobRequest& to) { return store(parse_max_failures(text), to.job.max_failures); },
+     {JobTrait::max_failures}},
     {{"output-dir", Kind::value, "DIR", arrays_group,
       "save the stdout and stderr of task N as DIR/N.out"},
      Type::path,
-     in_run | in_file,
-     Requires::cluster},
+     except_submit,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::array}},
     {{"nodes", Kind::value, "N[-M]", "Multi-node jobs:",
       "run on N machines (nodes) at once. N-M waits for N and uses up to M if they are free. "
       "Resource options apply to each machine"},
      Type::integer_or_text,
-     in_run | in_submit | in_file,
-     Requires::cluster},
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::nodes}},
     {{"ranks-per-node", Kind::value, "N", "Multi-node jobs:",
       "processes (ranks) per machine. The default is 1, or one per GPU with a launcher. Without "
       "GPUs, mpirun starts one per --cpus"},
      Type::integer,
-     in_run | in_submit | in_file,
-     Requires::nothing},
+     everywhere,
+     Requires::nothing,
+     nullptr,
+     {JobTrait::nodes}},
     {{"launcher", Kind::value, "NAME", "Multi-node jobs:",
       "the launcher that COMMAND uses (default: detected). NAME is torchrun, accelerate, "
       "deepspeed, mpirun, a .toml file that defines one, or 'plain' to run COMMAND itself on every "
       "node"},
      Type::path,
-     in_run | in_submit | in_file,
-     Requires::nothing},
+     everywhere,
+     Requires::nothing,
+     nullptr,
+     {JobTrait::nodes}},
     {{"start-timeout", Kind::value, "DUR", "Multi-node jobs:",
       "fail if the assigned machines are not all ready within DUR (default: 5m)"},
      Type::duration,
-     in_run | in_submit | in_file,
-     Requires::nothing},
+     except_serve,
+     Requires::nothing,
+     nullptr,
+     {JobTrait::nodes}},
     {{"out", Kind::list, "PATTERN", files_group,
       "download new and changed files that match this glob when the job ends (repeatable). They "
       "stay stored, with a second copy if the cluster has another machine",
@@ -525,19 +558,21 @@ constexpr JobOption declared_options[] = {
       "back up the job's subdirectory DIR to a second machine, and restore it when the job is "
       "retried or restarted"},
      Type::text,
-     in_run | in_submit | in_serve | in_dev | in_file,
+     everywhere | for_queue,
      Requires::cluster,
      [](Text text, JobRequest& to) {
        return assign(plain_path(text), to.job.checkpoint.emplace().folder);
-     }},
+     },
+     {JobTrait::checkpoint}},
     {{"checkpoint-every", Kind::value, "DUR", files_group,
       "interval between checkpoint backups (default: 5m)"},
      Type::duration,
-     in_run | in_submit | in_serve | in_dev | in_file,
+     everywhere | for_queue,
      Requires::nothing,
      [](Text text, JobRequest& to) {
        return store(parse_duration(text), to.job.checkpoint->every);
-     }},
+     },
+     {JobTrait::checkpoint}},
     {{"no-git", Kind::flag, "", files_group,
       "omit the minimal .git directory that lets the job run git status, describe and rev-parse"},
      Type::flag,
@@ -580,7 +615,7 @@ constexpr JobOption declared_options[] = {
     {{"dry-run", Kind::flag, "",
       "General:", "show which files would be uploaded and where options come from, and exit"},
      Type::flag,
-     in_run,
+     in_run | in_dev | in_functions,
      Requires::nothing},
     {{"json", Kind::flag, "", "General:",
       "print a JSON report to stdout when the job ends. The job's own stdout is redirected to "
@@ -635,8 +670,13 @@ constexpr auto rows_in = [] {
              static_cast<std::size_t>(std::ranges::count_if(declared_options, has_scope))>
       rows{};
   std::size_t count = 0;
-  for (const JobOption& option : declared_options)
-    if (has_scope(option)) rows[count++] = option.row;
+  for (const JobOption& option : declared_options) {
+    if (!has_scope(option)) continue;
+    const std::string_view instead = option_alternative(JobOption::kind_for(scope), option.traits);
+    rows[count++] =
+        instead.empty() ? option.row : cli::OptionRow{option.row.name, Kind::unavailable, "", "",
+                                                      instead,         option.row.letter};
+  }
   return rows;
 }();
 

@@ -399,8 +399,7 @@ Result<Surroundings> look_around() {
                       std::move(here).value()};
 }
 
-Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& options,
-                                                   const Surroundings& around, bool has_cluster) {
+Result<JobRequest> read_function_job(const cli::ParsedOptions& options, bool has_cluster) {
   cli::ParsedOptions own = options;
   if (own.has("no-stage")) own.values.erase("stage");
   const Result<ProjectDefaults> defaults = ProjectDefaults::select(call_options, own);
@@ -410,6 +409,15 @@ Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& opt
   if (!has_cluster) drop_queue_defaults(asked.value());
   if (const std::string option = needing_cluster(asked.value()); !has_cluster && !option.empty())
     return Error{Code::invalid, option + cli::needs_cluster_message};
+  return asked;
+}
+
+Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& options,
+                                                   const Surroundings& around, bool has_cluster) {
+  if (options.has("dry-run"))
+    return Error{Code::invalid, "a Python function has no dry run. Use 'gpl call --dry-run'"};
+  Result<JobRequest> asked = read_function_job(options, has_cluster);
+  if (!asked.ok()) return asked.error();
   Result<client::SubmissionRequest> request =
       submission_of(asked.value(), around.folders, around.here);
   if (options.has("stage")) asked.value().options.values.try_emplace("stage");

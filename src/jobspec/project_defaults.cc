@@ -53,12 +53,34 @@ bool has_project_key(const JobOption& option) {
   return (option.scope & JobOption::in_file) != 0 || option.row.name == "peers";
 }
 
+struct JobCommand {
+  std::string_view name;
+  const std::span<const cli::OptionRow>* table;
+  int scope;
+};
+constexpr JobCommand job_commands[] = {{"run", &run_options, JobOption::in_run},
+                                       {"submit", &submit_options, JobOption::in_submit},
+                                       {"serve", &serve_options, JobOption::in_serve},
+                                       {"dev", &dev_options, JobOption::in_dev},
+                                       {"call", &call_options, JobOption::in_call},
+                                       {"map", &map_options, JobOption::in_map}};
+
+bool is_for_queue(std::string_view name) {
+  return std::ranges::any_of(job_options, [&](const JobOption& option) {
+    return option.row.name == name && (option.scope & JobOption::for_queue) != 0;
+  });
+}
+
 /// A command may have its own declaration of a name, which is no key, such as a session's --name.
 bool takes_default(std::span<const cli::OptionRow> table, std::string_view name) {
+  JobKind kind;
+  for (const JobCommand& command : job_commands)
+    if (command.table->data() == table.data()) kind = JobOption::kind_for(command.scope);
   const auto row = std::ranges::find(table, name, &cli::OptionRow::name);
   return row != table.end() && std::ranges::any_of(job_options, [&](const JobOption& option) {
            return option.row.name == name && option.row.help == row->help &&
-                  has_project_key(option);
+                  has_project_key(option) &&
+                  find_rule(KindRule::Effect::no_default, kind.with(option.traits)) == nullptr;
          });
 }
 
@@ -228,12 +250,33 @@ void record_origins(JobRequest& request, const cli::ParsedOptions& options,
   }
 }
 
+std::vector<SkippedDefault> skipped_defaults(std::span<const cli::OptionRow> table,
+                                             const std::vector<OptionOrigin>& origins,
+                                             bool is_local) {
+  std::vector<SkippedDefault> skipped;
+  // With --no-default all, the file may be invalid.
+  const Project project = read_project().value_or({});
+  for (const ProjectSetting& setting : project.settings) {
+    const std::string name = setting.name();
+    if (!skipped.empty() && skipped.back().key == key_of(name)) continue;
+    SkippedDefault row{key_of(name), setting.location, "", {}};
+    for (const JobCommand& command : job_commands)
+      if (!takes_default(*command.table, name)) row.commands.emplace_back(command.name);
+    if (std::ranges::none_of(origins, [&](const OptionOrigin& each) {
+          return each.is_default && each.option == name;
+        }))
+      row.reason = !takes_default(table, name) ? "this command does not take it from the project"
+                   : is_local && is_for_queue(name)
+                       ? "a local run has no queue"
+                       : "the job's other options replace it or rule it out";
+    if (!row.reason.empty() || !row.commands.empty()) skipped.push_back(std::move(row));
+  }
+  return skipped;
+}
+
 void drop_queue_defaults(JobRequest& request) {
-  constexpr std::string_view names =
-      "retries retry-on on-loss priority notify preemptible assign-ahead allow-pending checkpoint "
-      "checkpoint-every gpu-idle-limit";
   const auto drop = [&](const OptionOrigin& each) {
-    return each.is_default && is_name_in(names, each.option) &&
+    return each.is_default && is_for_queue(each.option) &&
            request.options.values.erase(each.option) > 0;
   };
   if (std::erase_if(request.origins, drop) == 0) return;

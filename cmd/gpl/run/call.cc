@@ -14,6 +14,7 @@
 #include "gpl/client/prepared_calls.h"
 #include "gpl/client/python_hints.h"
 #include "gpl/core/user_text.h"
+#include "gpl/jobspec/dry_run.h"
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/json_input.h"
@@ -122,6 +123,16 @@ Result<int> stay_with(client::Session& session, client::CallValues& values, Func
   }
 }
 
+int show_call_plan(const Call& call, client::Session* session,
+                   const jobspec::Surroundings& around) {
+  Result<jobspec::JobRequest> asked = jobspec::read_function_job(call.options, session != nullptr);
+  if (!asked.ok()) return complain_of(asked.error(), exit_failed);
+  asked.value().job.spec.calls.emplace();
+  const Result<std::string> text =
+      jobspec::dry_run_text(session, jobspec::call_options, asked.value(), around, call.voice);
+  return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
+}
+
 /// The exit code for what gpl or a signal did to it; 0: each call has had its answer.
 int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
                FunctionCalls::Told told, const int& print_failed) {
@@ -138,6 +149,8 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   constexpr std::size_t most_listed = 200;
   call.options.rest.resize(std::min<std::size_t>(call.options.rest.size(), 20));
   for (std::string& word : call.options.rest) word.resize(std::min(word.size(), most_listed));
+  if (call.options.has("dry-run"))
+    return show_call_plan(call, session.value().get(), around.value());
   Result<client::SubmissionRequest> request =
       jobspec::function_request(call.options, around.value(), session.value() != nullptr);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
@@ -315,6 +328,7 @@ Result<MapInput> read_map_input(const Call& call) {
 }
 
 int map_function(Call& call) {
+  if (call.options.has("dry-run")) return make_calls(call, "line", {}, {}, 0);
   Result<MapInput> input = read_map_input(call);
   if (!input.ok() && input.error().code == Code::invalid)
     return usage_error("map", input.error().message);

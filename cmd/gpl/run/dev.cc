@@ -10,6 +10,7 @@
 #include "gpl/dev/session_host.h"
 #include "gpl/dev/session_request.h"
 #include "gpl/dev/ssh_entry.h"
+#include "gpl/jobspec/dry_run.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/views/json.h"
 
@@ -41,6 +42,8 @@ std::string dev_fault(const ParsedOptions& options) {
            ". Name the session with --name, and run commands in it with ssh";
   if (options.has("sync") && options.has("no-stage"))
     return "--sync cannot be combined with --no-stage, which already uses this directory";
+  if (options.has("dry-run") && options.has("from"))
+    return "--dry-run cannot be combined with --from, which uploads nothing. Use 'gpl status JOB'";
   const Status valid =
       options.has("name") ? dev::validate_session_name(options.last("name")) : success();
   return valid.ok() ? "" : valid.error().message;
@@ -176,6 +179,14 @@ int develop(Call& call) {
   std::string name = origin ? "dev-" + client::selector_of({*origin}) : "dev";
   std::ranges::replace(name, '.', '-');
   if (call.options.has("name")) name = call.options.last("name");
+  if (call.options.has("dry-run")) {
+    const Result<jobspec::JobRequest> asked = dev::read_session_request(call.options, name);
+    const Result<std::string> text =
+        asked.ok() ? jobspec::dry_run_text(call.session.get(), jobspec::dev_options, asked.value(),
+                                           around.value(), call.voice)
+                   : asked.error();
+    return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
+  }
 
   const dev::SshEntry entry(around.value().folders, name);
   bool is_new = false;

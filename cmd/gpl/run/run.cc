@@ -312,19 +312,17 @@ int run(Call& call) {
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   jobspec::warn_of_ignored_options(
       asked, session == nullptr ? jobspec::RunMode::local : jobspec::RunMode::attached);
+  if (asked.options.has("dry-run") && !asked.options.has("explain")) {
+    const Result<std::string> text =
+        jobspec::dry_run_text(session, jobspec::run_options, asked, around.value(), voice);
+    return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
+  }
   request.value().listing = std::move(listing);
   if (session != nullptr && !asked.options.has("notify"))
     request.value().job.notify = configuration.notify;
   client::choose_python(request.value(), session == nullptr, voice);
   if (asked.options.has("explain"))
     return show_explanation(explain(session, std::move(request).value(), configuration), asked);
-  if (asked.options.has("dry-run")) {
-    const Result<std::string> text = jobspec::dry_run_text(
-        session, std::move(request).value(),
-        session != nullptr ? jobspec::origins_in_cluster(asked, configuration) : asked.origins,
-        asked.options.has("json"), voice);
-    return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
-  }
   if (wants_terminal(asked.job.spec))
     voice.say(
         "this command has no terminal and its standard input is empty. For an interactive session, "

@@ -18,6 +18,7 @@ struct OptionRow {  // NOLINT(clang-analyzer-optin.performance.Padding): rows ar
     list,            ///< may be repeated
     optional_value,  ///< may be given without one: "" then
     later_flag,      ///< named by the design, refused until a version has it
+    unavailable,  ///< an option of other kinds of job. It is not listed; `help` is the alternative
   };
   std::string_view name;  ///< without the dashes
   Kind kind = Kind::flag;

@@ -129,11 +129,6 @@ struct JobDescription {
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 
-/// A function that copies selected fields of a job asserts this, so that a new field is not omitted
-/// unnoticed.
-inline constexpr std::size_t job_field_count =
-    member_count<JobSpec> + member_count<Requirement> + member_count<JobDescription>;
-
 inline bool is_notification(const JobDescription& job) { return !job.notifies.is_default(); }
 inline bool is_build(const JobDescription& job) { return !job.builds_for.is_default(); }
 inline bool is_gang(const JobDescription& job) { return std::holds_alternative<Gang>(job.shape); }

@@ -79,10 +79,12 @@ class JobKind {
 /// Restricts the jobs that have `trait` and any of `others`.
 struct KindRule {
   enum class Effect : std::uint8_t {
-    refused,    ///< the job is invalid
-    added,      ///< the job needs `level`, in the cluster and in its keepers
-    no_option,  ///< the job is valid, but the command for `trait` lacks those options
-    ignored,    ///< the job is valid, but `trait` has no effect
+    refused,     ///< the job is invalid
+    added,       ///< the job needs `level`, in the cluster and in its keepers
+    repaired,    ///< like `added`, but logs from below `level` may contain such a job
+    no_default,  ///< the command for `trait` skips the project's defaults for those options
+    no_option,   ///< the job is valid, but the command for `trait` lacks those options
+    ignored,     ///< the job is valid, but `trait` has no effect
   };
   Effect effect;
   JobTrait trait;
@@ -127,6 +129,8 @@ inline constexpr KindRule kind_rules[] = {
     {refused, call, {nodes, script, sbatch}, "Call the function from a script, and use 'gpl run'"},
     {refused, call, {forward}, "Use 'gpl forward' with --remote-port"},
     {no_option, call, {array, max_failures}, "Use 'gpl map' or the function's map()"},
+    {repaired, call, {checkpoint}, "", 5},
+    {no_default, call, {checkpoint}},
     {refused, array, {actor, stream}, "Start one for each task"},
 
     {refused, grid, {each_line}, "Put the lines into a column of --grid-file"},
@@ -156,6 +160,15 @@ constexpr const KindRule* find_rule(KindRule::Effect effect, JobKind kind) {
   for (const KindRule& rule : kind_rules)
     if (rule.effect == effect && rule.applies_to(kind)) return &rule;
   return nullptr;
+}
+
+/// If a command for jobs of `kind` lacks the options with `traits`, returns what to use instead.
+/// Otherwise returns "".
+constexpr std::string_view option_alternative(JobKind kind, JobKind traits) {
+  for (const KindRule& rule : kind_rules)
+    if (!rule.instead.empty() && kind.has(rule.trait) && traits.has_any(rule.others))
+      return rule.instead;
+  return "";
 }
 
 JobKind kind_of(const JobDescription& job);

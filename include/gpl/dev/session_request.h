@@ -4,6 +4,7 @@
 
 #include "gpl/cli/option_table.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/jobspec/job_request.h"
 
 namespace gpl::dev {
 
@@ -21,5 +22,9 @@ Result<client::ChosenJob> choose_origin(client::Session& peer, const std::string
 Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob& origin,
                                   const cli::ParsedOptions& options, const std::string& name,
                                   const client::Voice& voice);
+
+/// The job that `submit_session` would queue.
+Result<jobspec::JobRequest> read_session_request(const cli::ParsedOptions& options,
+                                                 const std::string& name);
 
 }  // namespace gpl::dev

@@ -102,6 +102,8 @@ struct SubmittedJob {
 /// Connects to the cluster, uploads the job's files and queues it. `voice` must outlive the result.
 Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice& voice);
 
+/// Reads the options of a function's calls, with the project's defaults.
+Result<JobRequest> read_function_job(const cli::ParsedOptions& options, bool has_cluster);
 /// The job of a function's calls, but for those and its Python: `options.rest` is what listings
 /// show.
 Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& options,

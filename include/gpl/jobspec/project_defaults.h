@@ -30,6 +30,18 @@ class ProjectDefaults {
 void record_origins(JobRequest& request, const cli::ParsedOptions& options,
                     const cli::ParsedOptions& flags, const std::string& file);
 
+/// A key of the project that this job, or some command, does not use.
+struct SkippedDefault {
+  std::string key;
+  std::string origin;                 ///< FILE:LINE
+  std::string reason;                 ///< why this job skips it; "" if it does not
+  std::vector<std::string> commands;  ///< those that always skip it
+};
+/// `origins` are those of a job that the command with the options `table` has read.
+std::vector<SkippedDefault> skipped_defaults(std::span<const cli::OptionRow> table,
+                                             const std::vector<OptionOrigin>& origins,
+                                             bool is_local);
+
 /// For a local run: removes the defaults that only concern the queue, such as `retries`.
 void drop_queue_defaults(JobRequest& request);
 

@@ -12,6 +12,7 @@
 #include "attempt/guard.h"
 #include "attempt/isolation/errands.h"
 #include "gpl/attempt/lent_work.h"
+#include "gpl/core/job_fields.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -38,16 +39,10 @@ bool is_of_task(std::string_view variable) {
 /// Equal for the calls that one interpreter may serve.
 std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::Start& start,
                             const AttemptSite& site) {
-  // A new field of a job fails the assertion in abridged(), which refers here.
   AttemptOrder same;
   same.allocation = order.allocation;
   same.allocation.borrows_cpus = false;
-  same.description.spec.folder = order.description.spec.folder;
-  same.description.spec.worker_data = order.description.spec.worker_data;
-  same.description.spec.python_path = order.description.spec.python_path;
-  same.description.spec.umask = order.description.spec.umask;
-  same.description.requirement.cpus = order.description.requirement.cpus;
-  same.description.requirement.python = order.description.requirement.python;
+  copy_fields(FieldUse::interpreter, order.description, same.description);
   same.description.spec.env = site.job_variables;
   // A card's index can stop being valid when another card fails.
   if (const auto devices = device_variables(order, site.offer, OtherCards::accessible);
@@ -307,8 +302,9 @@ Interpreters::~Interpreters() = default;
 std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
                                                  const wire::to_keeper::Start& start) {
   const JobSpec& spec = order.description.spec;
-  const bool stays = spec.calls && !is_actor(spec) && spec.secrets.empty() &&
-                     spec.staging == StagingMode::copy && can_swap();
+  // Checkpoints are taken from the attempt's own directory, which a warm interpreter would borrow.
+  const bool stays = spec.calls && !order.description.checkpoint && !is_actor(spec) &&
+                     spec.secrets.empty() && spec.staging == StagingMode::copy && can_swap();
   const std::string key = stays ? interpreter_key(order, start, site_) : "";
   // What they hold of memory is nowhere accounted for.
   if (order.allocation.memory_bytes > 0)

@@ -13,6 +13,7 @@
 #include "gpl/client/embedded_run.h"
 #include "gpl/client/peer_run.h"
 #include "gpl/core/gpu_idle.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
@@ -75,13 +76,13 @@ bool FunctionCalls::is_due() const {
   return ended_ && files_ != Files::checking && (sources_ != Sources::checking || cancelled_);
 }
 
-/// The job of all that have no answer yet. A time limit and retries are a task's: so each call is
-/// one then.
+/// The job of the unanswered calls. A time limit, retries and a checkpoint belong to a task, so
+/// with any of them each call is its own task.
 Result<JobDescription> FunctionCalls::plan(bool as_one_task) {
   JobDescription job = request_.job;
   job.spec.call_format = calls_.format;
   job.shape = Single{};
-  const bool each_alone = job.spec.time_limit || job.retries > 0;
+  const bool each_alone = job.spec.time_limit || job.retries > 0 || job.checkpoint;
   open_.clear();
   for (std::size_t call = 0; call < answered_.size(); ++call)
     if (!answered_[call] && !(as_one_task && each_alone && !open_.empty())) open_.push_back(call);
@@ -188,6 +189,11 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   job.value().retries = std::max(job.value().retries, calls_.restarts);
   if (Status added = add_arguments(job.value()); !added.ok()) return added;
   if (Status valid = validate(job.value()); !valid.ok()) return valid;
+  // An older peer would accept a checkpoint, and never save it.
+  if (required_level(kind_of(job.value())) > session.level())
+    return Error{
+        Code::unsupported,
+        "the peer is too old for this call's options. Upgrade gpl there, or omit the checkpoint"};
   const Result<RequestId> id = draw_request_id();
   if (!id.ok()) return id.error();
   job_.reset();
@@ -315,9 +321,12 @@ void FunctionCalls::take_answers(std::string& bytes) {
     if (answered_[call] && held_.erase(call) == 0) continue;
     answered_[call] = true;
     const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
-    // The files come before the last answer, and another try may do better.
-    if ((!request_.job.spec.outputs.empty() && call == open_.back()) ||
-        (kind == Answer::raised && request_.job.retries > 0 && calls_.format != CallFormat::actor))
+    // The files and the last checkpoint come before the last answer. Another attempt may do better
+    // than an exception, such as that of a call that saves and exits when it is preempted.
+    const JobDescription& job = request_.job;
+    const bool is_function = calls_.format != CallFormat::actor;
+    if (((!job.spec.outputs.empty() || (is_function && job.checkpoint)) && call == open_.back()) ||
+        (kind == Answer::raised && is_function && (job.retries > 0 || job.checkpoint)))
       held_[call] = {kind, std::string(data)};
     else
       told_.answer(call, kind, data);

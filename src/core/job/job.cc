@@ -8,6 +8,7 @@
 
 #include "core/job/job_checks.h"
 #include "gpl/core/grid.h"
+#include "gpl/core/job_fields.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -145,33 +146,14 @@ Status validate_gpu_idle_limit(Duration limit) {
 }
 
 JobDescription abridged(const JobDescription& job) {
-  static_assert(
-      job_field_count == 74,
-      "a job has a new field. Decide whether abridged() keeps it for an ended job, "
-      "whether interpreter_key() in interpreters.cc separates calls by it, and whether "
-      "notification_for() in notification_jobs.cc and build_for() in build_jobs.cc pass it on");
   JobDescription row;
+  copy_fields(FieldUse::history, job, row);
   row.spec.command = shortened(job.spec.command);
-  row.spec.name = job.spec.name;
-  row.spec.staging = job.spec.staging;
-  row.spec.folder = job.spec.folder;
-  row.spec.time_limit = job.spec.time_limit;
-  row.spec.secrets = job.spec.secrets;
   if (job.spec.calls) row.spec.calls.emplace();
   if (const BatchScript* batch = job.spec.batch->get())
     row.spec.batch->emplace().labels =
         BatchLabels{batch->labels->partition, batch->labels->account};
-  row.spec.has_long_command = job.spec.has_long_command;
-  row.spec.port = job.spec.port;
-  row.requirement.data = job.requirement.data;
-  row.shape = job.shape;
   if (auto* gang = std::get_if<Gang>(&row.shape)) gang->own = {};
-  row.tree = job.tree;
-  row.has_lines = job.has_lines;
-  row.checkpoint = job.checkpoint;
-  row.submitted_by = job.submitted_by;
-  row.notifies = job.notifies;
-  row.builds_for = job.builds_for;
   return row;
 }
 

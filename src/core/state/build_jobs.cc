@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/job_fields.h"
 #include "gpl/core/service.h"
 
 namespace gpl {
@@ -10,27 +11,18 @@ namespace {
 constexpr Duration build_time_limit = seconds(std::int64_t{4} * 3600);
 
 JobDescription build_for(const JobRecord& record) {
-  // A new field of a job fails the assertion in abridged(), which refers here.
   const JobDescription& subject = *record.description;
   JobDescription job;
+  copy_fields(FieldUse::build, subject, job);
   // Only for listings: the keeper derives the real command from `locked`.
   job.spec.command = {"build", (*subject.requirement.locked)->file};
   job.spec.name = "environment-" + std::to_string(record.id.value);
-  job.spec.env = subject.spec.env;
-  job.spec.sealed = subject.spec.sealed;
-  job.spec.staging = subject.spec.staging;
-  job.spec.folder = subject.spec.folder;
-  // A machine that lacks the data refuses the build, and then the job.
-  job.spec.worker_data = subject.spec.worker_data;
   job.spec.time_limit = build_time_limit;
-  job.tree = subject.tree;
-  job.requirement.locked = subject.requirement.locked;
   for (const DataSet& set : subject.requirement.data)
     if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)
       job.requirement.data.push_back(set);
   // The waiting jobs can go elsewhere as soon as the worker is unreachable.
   job.on_loss = OnLoss::fail;
-  job.submitted_by = subject.submitted_by;
   job.builds_for = record.id;
   return job;
 }

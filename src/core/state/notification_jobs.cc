@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/state/state_change.h"
+#include "gpl/core/job_fields.h"
 #include "gpl/core/notification.h"
 
 namespace gpl {
@@ -15,28 +16,17 @@ bool is_former_member(const Roster& roster, const std::string& person, Instant a
 }
 
 JobDescription notification_for(JobId id, const JobDescription& subject) {
-  // A new field of a job fails the assertion in abridged(), which refers here.
   JobDescription job;
+  copy_fields(FieldUse::notification, subject, job);
   job.spec.command = {"sh", "-c", *subject.notify};
   job.spec.name = "notify-" + std::to_string(id.value);
-  job.spec.env = subject.spec.env;
-  job.spec.sealed = subject.spec.sealed;
-  job.spec.staging = subject.spec.staging;
-  job.spec.folder = subject.spec.folder;
-  job.spec.umask = subject.spec.umask;
   job.spec.pass_stdin = true;
   job.spec.time_limit = notification_time_limit;
-  job.tree = subject.tree;
-  job.requirement.on = subject.requirement.on;
-  job.requirement.exclude = subject.requirement.exclude;
-  job.requirement.hosts = subject.requirement.hosts;
-  job.requirement.labels = subject.requirement.labels;
   for (const DataSet& set : subject.requirement.data)
     if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)
       job.requirement.data.push_back(set);
   // The dependency keeps the subject's record until the notification has ended.
   job.after = {{id, After::any}};
-  job.submitted_by = subject.submitted_by;
   job.notifies = id;
   return job;
 }

@@ -101,11 +101,21 @@ Status audit_service(const JobRecord& job) {
   return success();
 }
 
+/// History drops `is_session`, without which an array cannot have a port.
+Status validate_recorded(const JobRecord& job) {
+  if (!job.is_abridged || !*job.description->spec.port ||
+      !std::holds_alternative<Array>(job.description->shape))
+    return validate(*job.description);
+  JobDescription session = *job.description;
+  session.spec.is_session = true;
+  return validate(session);
+}
+
 Status audit_job(const State& state, const JobRecord& job) {
   if (job.id == JobId{} || job.id >= state.counters.next_job)
     return wrong(name_of_job(job.id) + " has an ID that was never issued");
   if (job.description == nullptr) return wrong(name_of_job(job.id) + " has no description");
-  Status valid = validate(*job.description);
+  Status valid = validate_recorded(job);
   if (!valid.ok()) return wrong(name_of_job(job.id) + ": " + valid.error().message);
   if (std::max(levels::of(job), job.feature_level()) > state.counters.feature_level)
     return wrong(name_of_job(job.id) + " is above the feature level");

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/cli/user_files.h"
+#include "gpl/core/job_fields.h"
 #include "jobspec/job_options.h"
 #include "jobspec/option_values.h"
 #include "jobspec/rerun/rerun_shape.h"
@@ -56,11 +57,8 @@ bool replaces_software(const Requirement& old, const cli::ParsedOptions& changes
 /// `needs` has what the options alone describe.
 void merge_requirement(Requirement& needs, const Requirement& old,
                        const cli::ParsedOptions& changes) {
-  static_assert(member_count<Requirement> == 23, "decide whether a rerun keeps the new field");
-  needs.is_exclusive = old.is_exclusive;
+  fill_fields(FieldUse::rerun, old, needs);
   if (!changes.has("on")) needs.hosts = old.hosts;
-  if (!needs.cpus) needs.cpus = old.cpus;
-  if (!needs.memory_bytes) needs.memory_bytes = old.memory_bytes;
   if (!changes.has("platform")) needs.platform = old.platform;
   if (!changes.has("on") && std::ranges::count(*needs.exclude, old.on) == 0) needs.on = old.on;
   for (const std::string& peer : *old.exclude)
@@ -72,7 +70,6 @@ void merge_requirement(Requirement& needs, const Requirement& old,
   for (const FrameworkWish& wish : old.frameworks)
     if (!changes.has("image") && std::ranges::count(given, wish.name, &FrameworkWish::name) == 0)
       needs.frameworks.push_back(wish);
-  needs.data = old.data;
   if (!changes.has("image") && !(*old.image && replaces_software(old, changes)))
     needs.built_for = old.built_for;
   if (replaces_software(old, changes)) return;

@@ -6,6 +6,7 @@
 
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch_attachment.h"
+#include "gpl/core/job_fields.h"
 #include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_attachments.h"
 #include "gpl/slurm/submit/shared_directory.h"
@@ -43,7 +44,9 @@ Status take_current_script(JobRequest& asked, const client::Voice& voice) {
 
 Result<JobRequest> original_request(client::Session& session, const Rerun& rerun) {
   JobRequest asked;
-  JobDescription& job = asked.job = *rerun.job.description;
+  JobDescription& job = asked.job;
+  for (const FieldUse use : {FieldUse::rerun, FieldUse::rerun_merged})
+    copy_fields(use, *rerun.job.description, job);
   job.after = rerun.after;
   if (job.checkpoint) {
     job.checkpoint->rerun_of = rerun.job.id;

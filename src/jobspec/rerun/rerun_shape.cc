@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "gpl/core/grid.h"
+#include "gpl/core/job_kind.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -28,15 +29,18 @@ std::string shape_conflict(const JobDescription& old, const cli::ParsedOptions& 
   const bool for_array = options.has("array") || has_any_of(options, list_option_names);
   const bool is_array = std::holds_alternative<Array>(old.shape);
   const bool has_grid = grid_of(old) != nullptr;
-  if ((is_service(old) || old.spec.calls || *old.spec.is_session) && (for_gang || for_array))
-    return "a service, a session or a Python call takes no options for arrays or multi-node jobs";
+  const JobKind kind = kind_of(old);
+  if (kind.has_any({JobTrait::service, JobTrait::session, JobTrait::call}) &&
+      (for_gang || for_array))
+    return "this kind of job takes no options for arrays or multi-node jobs. " +
+           std::string(option_alternative(kind, {for_gang ? JobTrait::nodes : JobTrait::array}));
   if ((is_array && for_gang) || (is_gang(old) && for_array))
     return "a job cannot be both an array and a multi-node job";
   if (*old.spec.batch && for_gang)
     return "the nodes of a batch script cannot be changed. Use 'gpl submit'";
   if ((has_grid && options.has("each-line")) ||
       (old.has_lines && has_any_of(options, "grid grid-file")))
-    return "a job cannot have both --each-line and a grid";
+    return check_kind({JobTrait::grid, JobTrait::each_line}).error().message;
   const bool renumbers =
       has_any_of(options, "each-line grid-file") || (options.has("grid") && !has_grid);
   if (!rerun.tasks.empty() && (renumbers || names_task_numbers(options)))

@@ -134,7 +134,7 @@ def _coalescer(_pid: int) -> _Coalescer:
 
 def submit(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> Future[Any] | None:
     """Return None if the call needs a job of its own, as gpulayer(3) lists. So does the call that opens the link."""
-    if _jobs.outer_options is not None or options.get("out"):
+    if _jobs.outer_options is not None or options.get("out") or options.get("checkpoint"):
         return None
     context = _jobs.context_for(options)
     if not context.link:

@@ -56,6 +56,7 @@ class _Submission:
         is_detached = "detached" in extra
         # Calls that wait for their own calls could hold every CPU. If none is free, the inner ones run in place.
         self.may_run_here = (outer_options is not None and not is_actor and not is_detached and
+                             not options.get("checkpoint") and
                              _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
         self.writer = _arguments.Writer()
         what = "the class" if is_actor and "generator" not in extra else "the function"

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/job_fields.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
@@ -21,7 +22,9 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
   void begin() override {
     read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
       if (found.empty()) return refuse(Error{Code::not_found, options_lost});
-      JobDescription& job = asked_.job = std::move(found.begin()->second);
+      JobDescription& job = asked_.job;
+      for (const FieldUse use : {FieldUse::rerun, FieldUse::rerun_merged})
+        copy_fields(use, found.begin()->second, job);
       original_trees_ = trees_of(job);
       original_tree_ = job.tree;
       if (*rerun_.description) job = **rerun_.description;
