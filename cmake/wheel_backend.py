@@ -18,6 +18,7 @@ import stat
 import subprocess
 import sys
 import tarfile
+import tempfile
 import zipfile
 from pathlib import Path
 from typing import Mapping
@@ -136,13 +137,21 @@ def _record_line(path: str, content: bytes) -> str:
     return f"{path},sha256={digest},{len(content)}\n"
 
 
+def _package_file(path: Path) -> bytes:
+    if b"@options " not in (content := path.read_bytes()):
+        return content
+    with tempfile.NamedTemporaryFile() as filled:
+        _cmake(f"-DINPUT={path}", f"-DOUTPUT={filled.name}", "-P", str(ROOT / "cmake/option_lists.cmake"))
+        return filled.read()
+
+
 def pack_wheel(binary: Path, directory: Path) -> Path:
     """Writes the wheel for `binary` into `directory` and returns its path. Equal inputs give equal bytes."""
     program = binary.read_bytes()
     version, platforms, notices = _describe(binary, program)
     site = ROOT / "src" / "python"
     script = f"{NAME}-{version}.data/scripts/gpl"
-    files = {str(path.relative_to(site)): path.read_bytes() for path in sorted(site.glob("*/*"))
+    files = {str(path.relative_to(site)): _package_file(path) for path in sorted(site.glob("*/*"))
              if path.suffix in (".py", ".pyi", ".typed")}
     files[script] = program
     files.update(_dist_info(version, platforms, notices))

@@ -2,13 +2,19 @@
 find_program(SCDOC scdoc)
 set(made)
 if(SCDOC)
+  set(fill "${PROJECT_SOURCE_DIR}/cmake/option_lists.cmake")
+  include("${fill}")
   file(GLOB pages CONFIGURE_DEPENDS *.scd)
   foreach(page IN LISTS pages)
     cmake_path(GET page STEM LAST_ONLY name)  # gpl-run.1
     string(REGEX REPLACE ".*\\." "" section "${name}")
     set(output "${CMAKE_CURRENT_BINARY_DIR}/${name}")
-    add_custom_command(OUTPUT "${output}" COMMAND "${SCDOC}" < "${page}" > "${output}"
-                       DEPENDS "${page}" VERBATIM)
+    add_custom_command(
+      OUTPUT "${output}"
+      COMMAND "${CMAKE_COMMAND}" "-DINPUT=${page}" "-DOUTPUT=${output}.scd" -P "${fill}"
+      COMMAND "${SCDOC}" < "${output}.scd" > "${output}"
+      COMMAND "${CMAKE_COMMAND}" -E rm "${output}.scd"
+      DEPENDS "${page}" ${option_list_sources} VERBATIM)
     install(FILES "${output}" DESTINATION "${CMAKE_INSTALL_MANDIR}/man${section}")
     list(APPEND made "${output}")
   endforeach()

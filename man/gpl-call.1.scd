@@ -26,8 +26,8 @@ A worker reuses the interpreter for later calls. See INTERPRETERS in *gpulayer*(
 # OPTIONS
 
 The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--tty*,
-*--forward*, *--checkpoint* and *--checkpoint-every*. So do *--local*, *--peers* and
-*--quiet*. In addition:
+*--forward* and *--image*. So do *--local*, *--peers*, *--dry-run* and *--quiet*. For
+*--checkpoint*, see CHECKPOINTS in *gpulayer*(3). In addition:
 
 *--result* _FILE_
 	Write the result to _FILE_ instead of printing it. The suffix selects the format:

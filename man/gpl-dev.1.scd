@@ -39,6 +39,9 @@ whole cluster needs gpl 0.3.0.
 	*--secret*, *--time-limit*, *--gpu-idle-limit*, *--priority* and *--allow-pending* work
 	too. Other job options are refused.
 
+*--dry-run*
+	Show the files and the project defaults that a new session would get, and exit.
+
 *--edit-ssh-config*
 	Add the Include line to ~/.ssh/config without asking. Otherwise gpl asks on a
 	terminal, until you respond with yes or no.

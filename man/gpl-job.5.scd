@@ -25,9 +25,7 @@ Paths and patterns are relative to the current directory, not to the job file. A
 *each_line*, *grid_file*, *env_file*, *output_dir* and *launcher*. It is not expanded in the command's
 arguments.
 
-Repeatable options on the command line are added to those in the file: *--env*,
-*--env-file*, *--out*, *--stage*, *--framework*, *--integration*, *--label*, *--exclude*, *--after*,
-*--secret*, *--service*, *--data* and *--worker-data*.
+Repeatable options, whose keys take a list, are added to those in the file.
 Other options override the file, and so do the
 variables of *--env* and *--env-file*.
 
@@ -37,123 +35,18 @@ variables of *--env* and *--env-file*.
 	The command and its arguments. Arguments after *--* are appended to it. Without this
 	key, they are the command. For a shell, use ["sh", "-c", "..."].
 
-*name* = _STRING_
-	Same as *--name*.
-
 *env* = { _K_ = "_V_", ... }, or *env* = ["_K_=_V_", "_K_", ...]
 	Same as *--env*. In the list form a name without a value copies the variable from
 	your environment.
 
-*env_file* = [_FILE_, ...]
-	Same as *--env-file*.
-
-*stdin* = true|false
-	Same as *--stdin*.
-
-*tty* = true|false
-	Same as *--tty*.
-
-*time_limit* = "_DUR_"
-	Same as *--time-limit*.
-
-*grace* = "_DUR_"
-	Same as *--grace*.
-
-*signal* = "_SIG_@_DUR_"
-	Same as *--signal*.
-
-*out* = [_PATTERN_, ...]
-	Same as *--out*.
-
-*stage* = [_PATH_, ...]
-	Same as *--stage*.
-
-*checkpoint* = "_DIR_"
-	Same as *--checkpoint*.
-
-*checkpoint_every* = "_DUR_"
-	Same as *--checkpoint-every*.
-
-*no_git* = true|false
-	Same as *--no-git*.
-
-*no_stage* = true|false
-	Same as *--no-stage*.
-
-*gpus* = _N_
-	Same as *--gpus*.
-
-*gpu* = "_KIND_"
-	Same as *--gpu*.
-
-*gpu_memory* = "_SIZE_"
-	Same as *--gpu-memory*.
-
-*gpu_share* = true|false
-	Same as *--gpu-share*.
-
-*gpu_model* = "_GLOB_"
-	Same as *--gpu-model*.
-
-*compute_capability* = "_V_"
-	Same as *--compute-capability*.
-
-*no_build_check* = *true*|*false*
-	Same as *--no-build-check*.
-
-*cpus* = _N_
-	Same as *--cpus*.
-
-*memory* = "_SIZE_"
-	Same as *--memory*.
-
-*framework* = ["_SPEC_", ...]
-	Same as *--framework*.
-
-*integration* = ["_NAME_", ...]
-	Same as *--integration*.
-
-*environment* = "_NAME_"
-	Same as *--environment*.
-
-*on* = "_PEER_"
-	Same as *--on*.
-
-*image* = "_IMAGE_"
-	Same as *--image*.
-
-*platform* = "_OS_/_ARCH_"
-	Same as *--platform*.
-
-*exclude* = ["_PEER_", ...]
-	Same as *--exclude*.
-
-*label* = ["_K=V_", ...]
-	Same as *--label*.
-
-*retries* = _N_
-	Same as *--retries*.
-
-*retry_on* = "_CODES_"
-	Same as *--retry-on*.
-
 *on_loss* = "wait"|"restart"|"retry"|"fail"
 	Same as *--on-loss*.
-
-*priority* = _N_
-	Same as *--priority*.
-
-*notify* = "_COMMAND_"
-	Same as *--notify*.
 
 *gpu_idle_limit* = "_DUR_"
 	Same as *--gpu-idle-limit*. A service cannot have it.
 
 *preemptible* = true|false
 	Same as *--preemptible*. A service cannot have it.
-
-*assign_ahead* = true|false
-	Same as *--assign-ahead*.
 
 *after* = ["_JOB_[:ok|any|fail|each]", ...]
 	Same as *--after*.
@@ -164,9 +57,6 @@ variables of *--env* and *--env-file*.
 *data* = ["_PATH_[=_NAME_]", "_JOB_:_PATH_[=_NAME_]", ...]
 	Same as *--data*.
 
-*worker_data* = ["_PATH_[=_NAME_]", ...]
-	Same as *--worker-data*.
-
 *array* = "_RANGE_[%_N_]"
 	Same as *--array*.
 
@@ -174,38 +64,13 @@ variables of *--env* and *--env-file*.
 	Same as *--grid*. It may also be a table of strings: *{ lr = "0.1,0.01" }*. A flag
 	replaces the job file's parameter of the same name.
 
-*grid_file* = "_FILE_"
-	Same as *--grid-file*.
-
-*each_line* = "_FILE_"
-	Same as *--each-line*.
-
 *nodes* = _N_ | "_N_-_M_"
 	Same as *--nodes*.
-
-*ranks_per_node* = _N_
-	Same as *--ranks-per-node*.
-
-*launcher* = "_NAME_"
-	Same as *--launcher*.
-
-*start_timeout* = "_DUR_"
-	Same as *--start-timeout*.
-
-*max_failures* = _N_
-	Same as *--max-failures*.
-
-*output_dir* = "_DIR_"
-	Same as *--output-dir*.
-
-*allow_pending* = true|false
-	Same as *--allow-pending*.
 
 *forward* = _PORT_ | "[_ADDR_:]_PORT_"
 	Same as *--forward*. *gpl submit* gives the job its port, but forwards nothing.
 
-*service* = ["_NAME_", ...]
-	Same as *--service*.
+; @options keys run@
 
 # SERVICES
 
@@ -242,6 +107,9 @@ is false in a job file or in Python turns its default off. These defaults are sk
 - For a batch script, *cpus*, *array*, *each_line*, *grid*, *grid_file*,
   *nodes*, *no_stage* and *tty*.
 - For a call from Python, *no_stage*. For an actor, also *retries*.
+- For all calls and actors, *image*, *checkpoint* and *checkpoint_every*.
+
+*--dry-run* of *gpl run*, *gpl call*, *gpl map* and *gpl dev* lists the skipped defaults.
 
 ## Permissions
 

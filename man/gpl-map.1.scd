@@ -32,8 +32,8 @@ cluster, the calls run one at a time and the results are printed at the end.
 # OPTIONS
 
 The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--tty*,
-*--forward*, *--checkpoint* and *--checkpoint-every*. So do *--local*, *--peers* and
-*--quiet*. In addition:
+*--forward* and *--image*. So do *--local*, *--peers*, *--dry-run* and *--quiet*. For
+*--checkpoint*, see CHECKPOINTS in *gpulayer*(3). In addition:
 
 *--unordered*
 	Print results as they complete, and print no result for a failed call.

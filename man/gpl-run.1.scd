@@ -225,6 +225,8 @@ warning. A default of the project does not.
 	ready, the job fails to start with code 125. The job's peer serves the address, so
 	connections fail while that peer restarts. May be repeated. Needs a cluster.
 
+; @options flags run@
+
 ## Arrays
 
 These options need a cluster. See ARRAYS.
@@ -1328,7 +1330,8 @@ would be uploaded), *files* and *size_bytes*.
 *task*, *values*, *directory* and *command*.
 
 It also has *options*, whose elements have *key*, *value* and *origin*. Variables that are
-not from the project file are listed without their values.
+not from the project file are listed without their values. *skipped_defaults* has the
+keys of the project file that the job does not use, each with *key*, *origin* and *reason*.
 
 # EXAMPLES
 

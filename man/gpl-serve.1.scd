@@ -76,23 +76,9 @@ restart one replica.
 
 ## Job
 
-*--env*, *--env-file*, *--secret*, *--priority*, *--after*, *--allow-pending*, *--service*, *--notify*, *--grace*, *--signal*
-	As in *gpl-run*(1).
+*gpl-run*(1) describes these options in full. They apply to each replica.
 
-*--out*, *--stage*, *--data*, *--checkpoint*, *--checkpoint-every*, *--no-git*, *--no-stage*
-	Select the files, as in *gpl-submit*(1).
-
-*--worker-data*, *--no-default*
-	As in *gpl-run*(1).
-
-*--gpus*, *--gpu*, *--gpu-memory*, *--gpu-share*, *--gpu-model*, *--compute-capability*, *--cpus*, *--memory*
-	Reserve resources for each replica, as in *gpl-run*(1).
-
-*--framework*, *--integration*, *--environment*, *--no-build-check*, *--on*, *--exclude*, *--label*
-	Select the environment and the machines, as in *gpl-run*(1).
-
-*--image*, *--platform*
-	Run each replica in a container, or on a given platform, as in *gpl-run*(1).
+; @options flags serve@
 
 ## General
 

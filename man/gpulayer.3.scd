@@ -53,7 +53,7 @@ A remote function can make remote calls; see NESTED CALLS.
 	files as they are when it is submitted, usually within 50 ms. Cancelling such a call
 	stops it only if it has not been sent or the job has no other pending call. A job has
 	up to 4,096 calls, and up to 16 tasks unless _timeout_ or _retries_ gives each call its
-	own. Results always go to the caller. A call still gets its own job if it has _out_, a
+	own. Results always go to the caller. A call still gets its own job if it has _out_, _checkpoint_, a
 	Future or an argument of 64 KiB or more, if another call makes it, or if there is no
 	cluster.
 
@@ -312,6 +312,19 @@ computed again too, if their calls allow it. A chain of calls is remembered for 
 
 Values pass through the caller if they are smaller, come from or go to an actor, or involve
 _no_stage_. So do those beyond the first 100 of one job.
+
+# CHECKPOINTS
+
+With _checkpoint_="DIR", a call or an actor saves its subdirectory DIR as in CHECKPOINTS of
+*gpl-run*(1). The directory is restored before a retry, after preemption or the loss of a
+machine, and before an actor restarts. The function or constructor then starts from its
+beginning, and must read the directory itself. *gpl rerun --resume* continues a call that
+has ended, but not an actor or a generator.
+
+Each call of a *map* has its own checkpoint, so _chunksize_ has no effect, and the limit is
+1,000 calls. Each call starts a new interpreter. Exceptions are raised when the job has ended.
+The option needs a cluster with gpl 0.4.0 on every machine, and is never taken from the
+project's defaults.
 
 # NESTED CALLS
 

@@ -103,7 +103,10 @@ def render_markdown(source: Path) -> BeautifulSoup:
 
 
 def render_man_page(source: Path) -> BeautifulSoup:
-    roff = subprocess.check_output(["scdoc"], input=source.read_bytes())
+    if b"@options " in (text := source.read_bytes()):
+        text = subprocess.check_output(["cmake", f"-DINPUT={source}", "-DOUTPUT=/dev/stdout", "-P",
+                                        ROOT / "cmake/option_lists.cmake"])
+    roff = subprocess.check_output(["scdoc"], input=text)
     # scdoc writes each list item in two forms. The one for terminals loses its indentation in HTML.
     roff = roff.replace(b"\n.ie n ", b"\n.ie t ")
     html = subprocess.check_output(["mandoc", "-T", "html", "-O", "fragment"], input=roff).decode()

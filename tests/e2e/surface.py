@@ -135,9 +135,9 @@ class Survey:
         """The words of a manual page and of the record that are keys. No key takes a date, so nothing runs."""
         candidates = set(re.findall(r"\*([a-z_]+)\*", (ROOT / "man" / manual).read_text()))
         candidates |= {entry.split()[1] for entry in known if entry.startswith(kind + " ")}
-        if kind == "job-file":
+        if kind in ("job-file", "service-file"):
             candidates |= {entry.split()[2][2:].replace("-", "_") for entry in self.entries
-                           if entry.startswith("flag run --")}
+                           if entry.startswith(f"flag {command[0]} --")}
         for key in candidates:
             path.write_text(f"{key} = 2000-01-01\n")
             message = self.place(*command).stderr.decode()

@@ -1,4 +1,5 @@
 """Checks the README, docs/ and the man pages against each other and against the binary's --help."""
+import functools
 import re
 import subprocess
 from urllib.parse import unquote
@@ -35,8 +36,16 @@ def prose(page):
     return CODE_BLOCK.sub("", page.read_text())
 
 
+@functools.cache
+def with_option_lists(path):
+    if "@options " not in (text := path.read_text()):
+        return text
+    return subprocess.check_output(["cmake", f"-DINPUT={path}", "-DOUTPUT=/dev/stdout", "-P",
+                                    ROOT / "cmake/option_lists.cmake"], text=True)
+
+
 def man(page):
-    return (ROOT / "man" / f"{page}.scd").read_text()
+    return with_option_lists(ROOT / "man" / f"{page}.scd")
 
 
 @pytest.fixture(scope="module")

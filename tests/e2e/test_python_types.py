@@ -4,7 +4,7 @@ import sys
 
 import pytest
 from conftest import ROOT
-from test_docs import flags_in_help
+from test_docs import flags_in_help, with_option_lists
 from test_functions import script, with_package
 from type_checking import MYPY, check_types
 
@@ -15,7 +15,7 @@ ALIASES = {"timeout", "frameworks", "labels", "secrets"}
 
 
 def definitions(*stubs):
-    return {node.name: node for stub in stubs for node in ast.parse((SITE / "gpulayer" / stub).read_text()).body
+    return {node.name: node for stub in stubs for node in ast.parse(with_option_lists(SITE / "gpulayer" / stub)).body
             if hasattr(node, "name")}
 
 
@@ -34,8 +34,8 @@ def test_mypy_accepts_the_documented_examples_and_rejects_mistakes(run):
 
 
 @pytest.mark.parametrize("options, command, added, omitted", [
-    ("FunctionOptions", "call", {"coalesce", "stream"}, {"result"}),
-    ("ActorOptions", "call", {"replicas", "restarts", "concurrency"}, {"result", "retries"}),
+    ("FunctionOptions", "call", {"coalesce", "stream"}, {"result", "dry_run"}),
+    ("ActorOptions", "call", {"replicas", "restarts", "concurrency"}, {"result", "dry_run", "retries"}),
     ("RunOptions", "run", {"input", "capture_output", "text", "check"}, set()),
     ("ServeOptions", "serve", set(), {"name"})])
 def test_the_keywords_are_the_flags_of_the_binary(run, options, command, added, omitted):

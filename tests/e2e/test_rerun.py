@@ -12,7 +12,8 @@ from test_habits import job, said
 pytestmark = pytest.mark.keeps_files
 
 OWN_OPTIONS = {"failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help"}
-# For each job option: its value, and after "|" the options that the original job needs for it.
+SAMPLES = {"": "", "N": "2", "DUR": "1h", "SIZE": "1G"}  # by the placeholder in --help
+# For the job options that need more than a sample: a value, and after "|" the options of the original job.
 OPTIONS = {
     "gpus": "2", "gpu": "rocm", "gpu-memory": "40G | --gpus 2", "gpu-share": "| --gpu-memory 1G",
     "gpu-model": "*A100*", "compute-capability": "8.0", "no-build-check": "| --gpus 1", "cpus": "3",
@@ -76,10 +77,14 @@ def description(peer, of):
     return fields
 
 
+def job_options(run, command):
+    """Maps each to its value."""
+    found = re.findall(r"^  (?:-\w, )?--([a-z-]+) (\S*)", said(run, command, "--help"), re.MULTILINE)
+    return {name: OPTIONS.get(name, SAMPLES.get(value, "text")) for name, value in found if name not in OWN_OPTIONS}
+
+
 def test_rerun_has_every_job_option_of_submit(run):
-    def options_of(command):
-        return set(re.findall(r"^  (?:-\w, )?--([a-z-]+)", said(run, command, "--help"), re.MULTILINE))
-    assert options_of("rerun") - OWN_OPTIONS == options_of("submit") - OWN_OPTIONS - {"no-default"} == set(OPTIONS)
+    assert set(job_options(run, "rerun")) == set(job_options(run, "submit")) - {"no-default"} >= set(OPTIONS)
 
 
 def test_each_option_gives_the_job_that_submit_would_and_survives_another_change(peer, run):
@@ -88,7 +93,7 @@ def test_each_option_gives_the_job_that_submit_would_and_survives_another_change
     said(run, "peers", "drain")
     said(run, "serve", "--detach", "--allow-pending", "--name", "web", "--", "true")
     originals = {}
-    for name, text in sorted(OPTIONS.items(), key=lambda item: item[0] == "no-git"):
+    for name, text in sorted(job_options(run, "rerun").items(), key=lambda item: item[0] == "no-git"):
         value, _, needed = text.partition("|")
         change = ["--" + name, *value.split()]
         base = (*needed.split(), *["--allow-pending"] * (name != "allow-pending"))

@@ -10,6 +10,7 @@ from typing import Any, Iterable, Mapping
 from ._errors import Error
 
 _OPTIONS = {"timeout": "time-limit", "frameworks": "framework", "labels": "label", "secrets": "secret"}
+_DURATIONS = "timeout @options durations run@".split()  # See cmake/option_lists.cmake.
 
 
 def program() -> str:
@@ -54,7 +55,7 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
             if value is False:
                 words.append("--no-default=" + ("gpus" if key == "gpu" else name[2:]))
             continue
-        if key in ("timeout", "time_limit", "grace", "gpu_idle_limit") and not isinstance(value, str):
+        if key in _DURATIONS and not isinstance(value, str):
             value = f"{-int(-value // 1)}s"
         if key == "grid" and isinstance(value, Mapping):
             value = {parameter: _grid_values(values) for parameter, values in value.items()}

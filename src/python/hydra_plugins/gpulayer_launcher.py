@@ -10,12 +10,8 @@ from hydra.core.config_store import ConfigStore
 from hydra.core.utils import JobReturn
 from hydra.plugins.launcher import Launcher
 
-# The options of gpulayer.function that apply to a run. tests/e2e/test_python_types.py compares the two.
-SETTINGS = """
-    after allow_pending assign_ahead compute_capability cpus data env env_file environment exclude framework frameworks
-    gpu gpu_idle_limit gpu_memory gpu_model gpu_share gpus grace integration label labels local memory name
-    no_build_check no_default no_git no_stage notify on on_loss out peers platform preemptible priority quiet retries
-    retry_on secret secrets service signal stage time_limit timeout worker_data"""
+# The options of gpulayer.function that apply to a run. See cmake/option_lists.cmake.
+SETTINGS = "frameworks labels secrets timeout @options names call -result -dry-run@"
 
 
 class GplLauncher(Launcher):
