@@ -27,7 +27,8 @@ PROBE = """
 import importlib.util, json, os, socket, sys, time, uuid
 def probe(*_):
     report = dict(os.environ, files=os.listdir(), directory=os.getcwd(), tty=os.isatty(0),
-                  locked=bool(importlib.util.find_spec("thing")), input=sys.stdin.read() if "READ" in os.environ else "")
+                  locked=bool(importlib.util.find_spec("thing")),
+                  input=sys.stdin.read() if "READ" in os.environ else "")
     os.makedirs("saved", exist_ok=True)
     with open("saved/state", "w") as file: file.write("x")
     server = "LISTEN" in os.environ and socket.create_server(("127.0.0.1", int(os.environ["GPL_PORT"])))
@@ -65,7 +66,8 @@ def site(gpl):
         front = cluster.settle().nodes[0]
         front.place.env["PYTHONPATH"] = ok(front, "python", "--path")
         ok(front, "run", "--name", "maker", "--on", "lab1", "--", "touch", "made")
-        ok(front, "serve", "--name", "used", "--on", "lab1", "--", "python3", "-m", "http.server", "-b", "127.0.0.1", "{port}")
+        ok(front, "serve", "--name", "used", "--on", "lab1", "--",
+           "python3", "-m", "http.server", "-b", "127.0.0.1", "{port}")
         yield cluster
 
 
@@ -87,15 +89,18 @@ class Cell:
             options["restarts"] = options.pop("retries", 0)
         if self.kind in PYTHON:
             function = "" if self.kind == "actor" else "function = gpulayer.function(**options)(probe.probe)"
-            words = [sys.executable, "-c", f"import gpulayer, probe\noptions = {options}\n{function}\n{PYTHON[self.kind]}"]
+            words = [sys.executable, "-c",
+                     f"import gpulayer, probe\noptions = {options}\n{function}\n{PYTHON[self.kind]}"]
         elif self.kind == "session":
             words = ["sh", "-c", 'login=$(gpl dev -q "$@") && $login python3 probe.py', "sh", *flags(options)]
         elif self.kind == "service":
             words = ["gpl", "serve", "--detach", *flags(options), "--", "python3", "probe.py"]
         else:
-            words = ["gpl", "run", *flags(options), *(["job.sbatch"] if self.kind == "script" else ["--", "python3", "probe.py"])]
+            words = ["gpl", "run", *flags(options),
+                     *(["job.sbatch"] if self.kind == "script" else ["--", "python3", "probe.py"])]
         with open(self.log, "ab") as log, open(self.work / "lines") as lines:
-            self.client = subprocess.Popen(words, cwd=self.work, env=self.front.place.env, stdin=lines, stdout=log, stderr=log)
+            self.client = subprocess.Popen(words, cwd=self.work, env=self.front.place.env,
+                                           stdin=lines, stdout=log, stderr=log)
         return self
 
     def seen(self, count=1, is_later=False):

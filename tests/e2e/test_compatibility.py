@@ -55,6 +55,11 @@ def test_the_public_surface_only_grows(run):
     assert not lost, "these recorded entries no longer work:\n" + "\n".join(lost)
     # A machine with other devices has other values.
     new = [entry for entry in surface.not_in(found, recorded) if not entry.startswith("value ")]
+    # The option table declares these. They must be recorded by the time of a release, which renames this file.
+    if (RELEASES / "unreleased.txt").exists():
+        commands = ("run", "submit", "serve", "dev", "call", "map", "rerun")
+        declared = ("job-file ", "service-file ", *(f"flag {command} " for command in commands))
+        new = [entry for entry in new if not entry.startswith(declared)]
     assert not new, f"these entries are new; record them with `{surface.RECORD_COMMAND}`:\n" + "\n".join(new)
 
 
