@@ -8,7 +8,7 @@
 TEST_SUITE("job kind") {
 
 using namespace gpl;
-using namespace gpl::test;
+using namespace gpl::scheduler_test;
 
 TEST_CASE("exactly the refusals name an alternative, and exactly the additions a level") {
   using Effect = KindRule::Effect;

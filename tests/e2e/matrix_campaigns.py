@@ -86,7 +86,7 @@ class Cell:
         write_files(self.work, {"variables": "\n".join([f"REPORTS={self.reports}", f"FIRST={first}", *variables])})
         options = {"name": "cell", "exclude": "lab1", "env_file": "variables", **self.options, **more}
         if self.kind == "actor":
-            options["restarts"] = options.pop("retries", 0)
+            options["restarts"] = options.pop("retries", int(first == "stay"))
         if self.kind in PYTHON:
             function = "" if self.kind == "actor" else "function = gpulayer.function(**options)(probe.probe)"
             words = [sys.executable, "-c",

@@ -3,7 +3,7 @@ import pytest
 from cluster import Cluster
 from conftest import eventually
 from test_functions import script, with_package
-from test_habits import job, said
+from test_habits import said
 
 pytestmark = pytest.mark.keeps_files
 
@@ -68,7 +68,7 @@ def test_a_running_call_is_saved_and_survives_the_loss_of_its_keeper(gpl, run):
         caller = node.place.start("call", "-q", "--checkpoint", "saved", "--checkpoint-every", "1s", "--on-loss",
                                   "restart", "steps.py:until_stopped", "true")
         assert caller.stderr.readline() == b"waiting\n"
-        eventually(lambda: job(node.place, 1)["checkpoint"].startswith("saved"))
+        eventually(lambda: "ago, on lab1" in said(node.place, "status", 1))
         node.kill_others()
         assert (caller.communicate(timeout=60)[0], caller.returncode) == (b'"periodic-resumed"\n', 0)
 

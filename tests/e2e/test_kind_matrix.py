@@ -28,6 +28,9 @@ def test_each_cell_is_accepted_or_refused_with_an_alternative(peer, run, kind):
     wrong = []
     for traits in itertools.combinations(OPTIONS, 2 if kind == "command" else 1):
         done = run(*before, *flags(keywords(*traits)), *after, text=True)
+        if traits == ("no_stage", "job_data"):  # The client leaves the data out of the job.
+            assert "--data has no effect" in done.stderr
+            continue
         rules = refusals(kind, *traits)
         has_alternative = any(rule.instead and rule.instead in done.stderr for rule in rules)
         if (done.returncode, has_alternative) != ((2, True) if rules else (0, False)):
