@@ -5,12 +5,13 @@ import re
 from conftest import ROOT
 from locked_projects import write_files
 
-Rule = collections.namedtuple("Rule", "effect trait others instead")
+Rule = collections.namedtuple("Rule", "effect trait others instead unless")
 
 _HEADER = (ROOT / "include/gpl/core/job_kind.h").read_text()
 TRAITS = set(re.findall(r"^  (\w+),", _HEADER.split("enum class JobTrait")[1].split("};")[0], re.MULTILINE))
-RULES = [Rule(effect, trait, set(others.split(", ")), instead) for effect, trait, others, instead
-         in re.findall(r'^    \{(\w+), (\w+), \{(.*?)\}(?:, "(.*?)")?', _HEADER, re.MULTILINE)]
+RULES = [Rule(effect, trait, set(others.split(", ")), instead, set(unless.split(", ")))
+         for effect, trait, others, instead, unless
+         in re.findall(r'^    \{(\w+), (\w+), \{(.*?)\}(?:, "(.*?)")?(?:, \w+, \{(.*?)\})?', _HEADER, re.MULTILINE)]
 
 # As Python keywords. They need the files of `write_inputs`, a job `maker` with the output `made`, and a service `used`.
 OPTIONS = {
@@ -56,4 +57,5 @@ def refusals(*traits):
     """The rules that keep a user from combining these traits."""
     kind = {*traits, *(_IMPLIED.get(trait) for trait in traits)}
     return [rule for rule in RULES
-            if rule.effect in ("refused", "no_option") and rule.trait in kind and rule.others & kind]
+            if rule.effect in ("refused", "no_option") and rule.trait in kind and rule.others & kind
+            and not rule.unless & kind]
