@@ -85,6 +85,10 @@ std::string joined(const std::vector<std::string>& parts, std::string_view betwe
   return text;
 }
 
+bool has_word(std::string_view list, std::string_view word) {
+  return std::ranges::count(split(list, ' '), word) > 0;
+}
+
 std::vector<std::string_view> split(std::string_view text, char between) {
   std::vector<std::string_view> pieces;
   for (;;) {

@@ -19,10 +19,6 @@ constexpr std::string_view gpu_options =
 constexpr std::string_view other_origin_options =
     "cpus memory on exclude env env-file secret time-limit gpu-idle-limit priority allow-pending";
 
-bool is_among(std::string_view names, std::string_view name) {
-  return std::ranges::count(split(names, ' '), name) > 0;
-}
-
 void make_session(JobSpec& spec, const std::string& name) {
   spec.name = name;
   spec.is_session = true;
@@ -62,7 +58,7 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
 Requirement merge_requirements(Requirement old, const Requirement& given,
                                const cli::ParsedOptions& options) {
   if (std::ranges::any_of(options.values,
-                          [](const auto& each) { return is_among(gpu_options, each.first); })) {
+                          [](const auto& each) { return has_word(gpu_options, each.first); })) {
     old.gpus = options.has("gpus") ? given.gpus : std::max(old.gpus, given.gpus);
     old.kind = given.kind;
     old.gpu_memory_bytes = given.gpu_memory_bytes;
@@ -85,7 +81,7 @@ Requirement merge_requirements(Requirement old, const Requirement& given,
 
 bool has_job_options(const cli::ParsedOptions& options) {
   return !std::ranges::all_of(
-      options.values, [](const auto& each) { return is_among(client_options, each.first); });
+      options.values, [](const auto& each) { return has_word(client_options, each.first); });
 }
 
 Result<jobspec::JobRequest> read_session_request(const cli::ParsedOptions& options,
@@ -135,8 +131,8 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
                                   const cli::ParsedOptions& options, const std::string& name,
                                   const client::Voice& voice) {
   for (const auto& [option, values] : options.values)
-    if (!is_among(client_options, option) && !is_among(gpu_options, option) &&
-        !is_among(other_origin_options, option))
+    if (!has_word(client_options, option) && !has_word(gpu_options, option) &&
+        !has_word(other_origin_options, option))
       return Error{Code::invalid,
                    "--" + option + " cannot be combined with --from, which takes it from the job"};
   cli::ParsedOptions given = options;

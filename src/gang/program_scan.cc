@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
@@ -18,16 +19,6 @@ constexpr std::size_t max_scanned_bytes = std::size_t{4} << 20U;
 /// A job's batch script has a fixed name, attempt::script_path.
 bool is_shell_file(std::string_view path) {
   return path.ends_with(".sh") || path.ends_with("/.gpl/script");
-}
-
-std::vector<std::string_view> tokens_in(std::string_view line, std::string_view separators) {
-  std::vector<std::string_view> tokens;
-  while (!line.empty()) {
-    const std::size_t end = std::min(line.find_first_of(separators), line.size());
-    if (end > 0) tokens.push_back(line.substr(0, end));
-    line.remove_prefix(std::min(end + 1, line.size()));
-  }
-  return tokens;
 }
 
 }  // namespace
@@ -44,8 +35,9 @@ bool ProgramScan::mentions(std::string_view text) const {
 void ProgramScan::scan_shell(std::string_view code) {
   for (const std::string_view line : split(code, '\n')) {
     if (trimmed(line).starts_with('#')) continue;
-    const std::vector<std::string_view> words = tokens_in(line, " \t\r\"';");
-    shell_.append(joined({words.begin(), words.end()}, " ")).push_back('\n');
+    const std::vector<std::string> words =
+        shell_tokens(line, {.separators = " \t\r\"';", .removed = ""});
+    shell_.append(joined(words, " ")).push_back('\n');
     for (std::size_t i = 0; i < words.size(); ++i) {
       if (i > 0 && words[i - 1] == "-m")
         scan_module(words[i], top_);
@@ -57,17 +49,16 @@ void ProgramScan::scan_shell(std::string_view code) {
 
 void ProgramScan::scan_python(std::string_view code, const std::string& folder) {
   python_.append(code).push_back('\n');
-  for (const std::string_view statement : tokens_in(code, "\n;")) {
-    const std::vector<std::string_view> words = tokens_in(statement, " \t\r,()");
+  for (const std::string& statement : shell_tokens(code, {.separators = "\n;", .removed = ""})) {
+    const std::vector<std::string> words =
+        shell_tokens(statement, {.separators = " \t\r,()", .removed = ""});
     const bool is_from = words.size() > 3 && words[0] == "from" && words[2] == "import";
     if (is_from) scan_module(words[1], folder);
     if (!is_from && (words.empty() || words[0] != "import")) continue;
     // A name after `from PACKAGE import` may be a module too.
-    const std::string package =
-        is_from ? std::string(words[1]) + (words[1].ends_with('.') ? "" : ".") : "";
+    const std::string package = is_from ? words[1] + (words[1].ends_with('.') ? "" : ".") : "";
     for (std::size_t i = is_from ? 3 : 1; i < words.size() && !words[i].starts_with('#'); ++i)
-      if (words[i] != "as" && words[i - 1] != "as")
-        scan_module(package + std::string(words[i]), folder);
+      if (words[i] != "as" && words[i - 1] != "as") scan_module(package + words[i], folder);
   }
 }
 

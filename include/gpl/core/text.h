@@ -92,6 +92,9 @@ std::string joined(const std::vector<std::string>& parts, std::string_view betwe
 /// The pieces between the separators: always one more than there are of them.
 std::vector<std::string_view> split(std::string_view text, char between);
 
+/// Whether `word` is one of the space-separated words of `list`.
+bool has_word(std::string_view list, std::string_view word);
+
 /// "job spec" of "gpl::JobSpec".
 std::string words_of(std::string_view type);
 

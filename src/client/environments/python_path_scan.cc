@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
@@ -17,20 +18,8 @@ namespace gpl::client {
 namespace {
 
 constexpr std::size_t max_script_bytes = std::size_t{256} * 1024;
-
-/// Returns the words of one line of shell code, without quotes and without a comment.
-std::vector<std::string> shell_words_of(std::string_view line) {
-  std::vector<std::string> words(1);
-  for (const char each : line) {
-    if (each == '#' && words.back().empty()) break;
-    if (std::string_view(" \t;&|").find(each) != std::string_view::npos)
-      words.emplace_back();
-    else if (each != '"' && each != '\'')
-      words.back() += each;
-  }
-  std::erase(words, "");
-  return words;
-}
+constexpr ShellSyntax script_syntax{.separators = " \t;&|",
+                                    .comments = ShellSyntax::Comments::at_word_start};
 
 bool replaces_python_path(const std::vector<std::string>& words) {
   for (auto word = words.begin(); word != words.end(); ++word) {
@@ -74,7 +63,7 @@ bool python_script_sets_python_path(const std::filesystem::path& path) {
   const std::string text =
       posix::read_file_at(AT_FDCWD, path.c_str(), max_script_bytes).value_or("");
   return std::ranges::any_of(split(text, '\n'), [](std::string_view line) {
-    const std::string code = joined(shell_words_of(line), "");
+    const std::string code = joined(shell_tokens(line, script_syntax), "");
     const std::size_t at = code.find("PYTHONPATH");
     if (at == std::string::npos || at != code.rfind("PYTHONPATH") || at == 0) return false;
     const std::string_view rest = std::string_view(code).substr(at - 1);
@@ -107,7 +96,7 @@ bool drops_python_path(const std::vector<std::string>& command, const std::strin
   for (std::size_t i = 0; i < texts.size(); ++i) {
     const std::string text = std::move(texts[i]);
     for (const std::string_view line : split(text, '\n')) {
-      const std::vector<std::string> words = shell_words_of(line);
+      const std::vector<std::string> words = shell_tokens(line, script_syntax);
       if (replaces_python_path(words) || ignores_python_path(words)) return true;
       for (const std::string& word : words) {
         if (texts.size() > max_scripts || names.size() >= max_names || !names.insert(word).second)

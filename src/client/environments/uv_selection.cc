@@ -14,10 +14,6 @@ namespace {
 
 using LockedDependencies = probe::LockedPackage::Dependencies;
 
-bool is_listed_in(std::string_view names, std::string_view name) {
-  return std::ranges::count(split(names, ' '), name) > 0;
-}
-
 /// The names of the installable packages that these dependencies need on every platform.
 std::set<std::string> required_by(const probe::LockFile& lock, LockedDependencies pending) {
   std::multimap<std::string_view, const probe::LockedPackage*> by_name;
@@ -94,16 +90,16 @@ UvRunOptions read_uv_run(const std::vector<std::string>& command) {
       if (equals != std::string::npos) return command[i].substr(equals + 1);
       return ++i < command.size() ? command[i] : "";
     };
-    if (is_listed_in("--extra --no-extra --group --no-group --only-group --package", name))
+    if (has_word("--extra --no-extra --group --no-group --only-group --package", name))
       options.selection.push_back(name + "=" + normalised_package_name(take_value()));
-    else if (is_listed_in("--all-extras --all-groups --all-packages --no-dev --no-default-groups",
-                          name))
+    else if (has_word("--all-extras --all-groups --all-packages --no-dev --no-default-groups",
+                      name))
       options.selection.push_back(name);
-    else if (is_listed_in("-w --with --with-editable --with-requirements --env-file", name))
+    else if (has_word("-w --with --with-editable --with-requirements --env-file", name))
       take_value();
-    else if (!is_listed_in("-m --module -q --quiet -n --no-cache --no-progress --dev --frozen "
-                           "--locked --offline --exact --inexact --no-editable",
-                           name))
+    else if (!has_word("-m --module -q --quiet -n --no-cache --no-progress --dev --frozen "
+                       "--locked --offline --exact --inexact --no-editable",
+                       name))
       options.syncs_project = false;
   }
   return options;
@@ -120,7 +116,7 @@ LockComparison compare_with_lock(const probe::LockFile& lock, const std::string&
   LockComparison result;
   for (const std::string& name : installed)
     if (std::ranges::count(lock.packages, name, &probe::LockedPackage::name) == 0 &&
-        !is_listed_in("pip setuptools wheel uv gpulayer", name))
+        !has_word("pip setuptools wheel uv gpulayer", name))
       result.unlisted.push_back(name);
   const probe::LockedPackage* root = root_project_of(lock);
   for (const probe::LockedPackage& package : lock.packages)

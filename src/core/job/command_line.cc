@@ -5,13 +5,6 @@
 #include "gpl/core/text.h"
 
 namespace gpl {
-namespace {
-
-bool is_listed(std::string_view word, std::string_view list) {
-  return std::ranges::count(split(list, ' '), word) > 0;
-}
-
-}  // namespace
 
 std::string_view base_name(std::string_view path) { return path.substr(path.rfind('/') + 1); }
 
@@ -25,12 +18,12 @@ std::size_t program_index(const std::vector<std::string>& command) {
     std::size_t next = program + 1;
     if (name == "uv" && next < command.size() && command[next] == "run")
       ++next;
-    else if (!is_listed(name, "env time nice timeout stdbuf numactl"))
+    else if (!has_word("env time nice timeout stdbuf numactl", name))
       return program;
     for (; next < command.size(); ++next) {
       const std::string& word = command[next];
       if (word == "-m" && name == "uv") return program;
-      if (is_listed(word, options_with_names))
+      if (has_word(options_with_names, word))
         ++next;
       else if (!word.empty() && !word.starts_with('-') && !is_digit(word[0]) &&
                word.find('=') == std::string::npos)

@@ -4,6 +4,7 @@
 
 #include "gpl/core/command_line.h"
 #include "gpl/core/grid.h"
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -62,10 +63,6 @@ bool has_no_active_subscript(std::string_view text) {
   return text.find_first_of("$`", text.find('[')) == std::string_view::npos;
 }
 
-bool is_listed_in(std::string_view names, std::string_view name) {
-  return std::ranges::count(split(names, ' '), name) > 0;
-}
-
 struct CodeRunner {
   std::string_view programs;
   std::string_view flags;  ///< the letters of the options that take code; "": no option is needed
@@ -91,7 +88,7 @@ const CodeRunner* find_code_runner(std::string_view program) {
   program = base_name(program);
   program = program.substr(0, program.find_last_not_of("0123456789.") + 1);
   for (const CodeRunner& runner : code_runners)
-    if (is_listed_in(runner.programs, program)) return &runner;
+    if (has_word(runner.programs, program)) return &runner;
   return nullptr;
 }
 
@@ -110,15 +107,15 @@ std::size_t find_code(const std::vector<std::string>& command, std::size_t start
       continue;
     }
     const bool is_long = argument.starts_with("--");
-    const bool takes_code = is_long ? is_listed_in("--command --eval --print --run --split-string",
-                                                   argument.substr(0, argument.find('=')))
+    const bool takes_code = is_long ? has_word("--command --eval --print --run --split-string",
+                                               argument.substr(0, argument.find('=')))
                                     : argument.find_first_of(runner.flags) != std::string::npos;
     has_flag = has_flag || takes_code;
     if (takes_code && argument.find('{') != std::string::npos) return i;
     const bool takes_value =
         runner.kind == ArgumentKind::shell_script
             ? (!is_long && to_lower(argument.back()) == 'o') || argument.ends_with("file")
-            : is_listed_in(runner.flags.empty() ? "-v -F" : "-W -X", argument);
+            : has_word(runner.flags.empty() ? "-v -F" : "-W -X", argument);
     if (takes_value) ++i;
   }
   return command.size();
@@ -139,7 +136,7 @@ std::vector<std::size_t> find_sed_scripts(const std::vector<std::string>& comman
     }
     const bool is_long = argument.starts_with("--");
     const std::size_t at = is_long ? 2 : argument.find_first_of("efil");
-    if (at >= argument.size() || !is_listed_in("e f l", argument.substr(at, 1)) ||
+    if (at >= argument.size() || !has_word("e f l", argument.substr(at, 1)) ||
         argument.starts_with("--fo"))
       continue;
     if (is_long ? lacks_character<'='>(argument) : at + 1 == argument.size()) ++i;
@@ -190,26 +187,18 @@ std::string find_unquotable(const std::string& script) {
         end != std::string::npos && script[end] == '{')
       return "${";
   if (script.find("}]=") != std::string::npos) return "]=";
-  std::string spaced;
-  for (const char c : script) {
-    if (std::string_view(";&|()\n").find(c) != std::string_view::npos)
-      spaced += " ; ";
-    else if (c != '"' && c != '\'' && c != '\\')
-      spaced += is_whitespace(c) ? ' ' : c;
-  }
-  std::vector<std::string> words;
-  for (const std::string_view word : split(spaced, ' '))
-    if (!word.empty()) words.emplace_back(word);
+  const std::vector<std::string> words =
+      shell_tokens(script, {.operators = ";&|()\n", .removed = R"("'\)"});
   for (std::size_t i = 0; i < words.size(); ++i) {
     const bool starts_command =
         i == 0 ||
-        is_listed_in("; { ! if then else elif do while until command builtin time", words[i - 1]);
-    if (starts_command && is_listed_in("eval trap let alias declare typeset [[", words[i]))
+        has_word("; { ! if then else elif do while until command builtin time", words[i - 1]);
+    if (starts_command && has_word("eval trap let alias declare typeset [[", words[i]))
       return words[i];
     const CodeRunner* runner = find_code_runner(words[i]);
     if (runner == nullptr) continue;
     const bool reads_input = runner->kind != ArgumentKind::shell_command && starts_command &&
-                             (i + 1 == words.size() || is_listed_in("; - -s", words[i + 1]));
+                             (i + 1 == words.size() || has_word("; - -s", words[i + 1]));
     if (reads_input || find_code(words, i, *runner) < words.size()) return words[i];
   }
   return "";

@@ -8,7 +8,7 @@
 #include "slurm/runtime/step.h"
 
 /// The variables that only a job with BatchScript::is_in_place exports. The names must agree with
-/// is_set_only_in_place.
+/// the table in slurm_variables.cc.
 namespace gpl::slurm {
 
 void export_job_variables(posix::Command& script, const BatchScript& batch);

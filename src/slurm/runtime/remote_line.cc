@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/core/text.h"
+#include "gpl/core/user_text.h"
 #include "gpl/slurm/runtime/batch_script.h"
 #include "slurm/runtime/batch_context.h"
 
@@ -27,8 +28,7 @@ std::string quoted_with_references(std::string_view text,
 bool is_dropped_by_sh(std::string_view entry) {
   const std::string_view name = entry.substr(0, entry.find('='));
   if (name.empty() || name.front() == '-') return false;  // env cannot set it
-  return is_digit(name.front()) ||
-         !std::ranges::all_of(name, [](char c) { return is_alphanumeric(c) || c == '_'; });
+  return !is_variable_name(name);
 }
 
 }  // namespace

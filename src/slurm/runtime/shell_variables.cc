@@ -7,9 +7,11 @@
 
 #include "gpl/core/command_line.h"
 #include "gpl/core/job.h"
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/program_scan.h"
 #include "gpl/posix/file.h"
+#include "gpl/slurm/syntax/slurm_variables.h"
 #include "slurm/runtime/batch_context.h"
 
 namespace gpl::slurm {
@@ -58,11 +60,9 @@ std::vector<std::string> interpreter_of(const std::string& path) {
   const posix::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
   const auto head = file.valid() ? posix::read_bytes(file.get(), max_line_bytes) : std::nullopt;
   if (!head || !head->starts_with("#!")) return {};
-  std::string line = head->substr(2, head->find('\n') - 2);
-  std::ranges::replace(line, '\t', ' ');
-  std::vector<std::string> words;
-  for (const std::string_view word : split(line, ' '))
-    if (!word.empty() && word != "-" && word != "-S") words.emplace_back(word);
+  auto words =
+      shell_tokens(head->substr(2, head->find('\n') - 2), {.separators = " \t", .removed = ""});
+  std::erase_if(words, [](const std::string& word) { return word == "-" || word == "-S"; });
   return words;
 }
 
@@ -107,10 +107,7 @@ std::string unexported_variable_warning(const posix::Command& script) {
   const std::string text =
       posix::read_file_at(AT_FDCWD, script.argv.front(), max_script_bytes).value_or("");
   const gang::ProgramScan scan(posix::Command{{text}, {}, script.working_folder});
-  std::vector<std::string> names = {"SLURM_JOB_ID", "SLURM_JOBID",    "SLURM_NTASKS",
-                                    "SLURM_NPROCS", "SLURM_NODELIST", "SLURM_TASKS_PER_NODE"};
-  if (!scan.mentions("srun"))
-    names.insert(names.end(), {"SLURM_PROCID", "SLURM_LOCALID", "SLURM_NODEID"});
+  std::vector<std::string> names = unexported_variables(scan.mentions("srun"));
   std::erase_if(names, [&](const std::string& name) {
     const bool is_read = scan.mentions('"' + name + '"') || scan.mentions('\'' + name + '\'');
     return !is_read || !variable_of(script, name).empty() ||

@@ -11,10 +11,6 @@
 namespace gpl::slurm {
 namespace {
 
-bool is_listed(std::string_view names, const std::string& name) {
-  return std::ranges::count(split(names, ' '), name) > 0;
-}
-
 class StepReader {
  public:
   StepReader(const BatchContext& context, const JobResources& job, const posix::Command& caller)
@@ -28,11 +24,11 @@ class StepReader {
     const auto& [name, value] = option;
     // gpl 0.2.0 lets the remaining tasks finish.
     if (name == "wait" && !is_in_place(caller_)) return success();
-    if (is_listed("ntasks nodes ntasks-per-node ntasks-per-gpu cpus-per-task", name)) {
+    if (has_word("ntasks nodes ntasks-per-node ntasks-per-gpu cpus-per-task", name)) {
       const Result<std::uint32_t> count = parse_count(option);
       if (!count.ok()) return count.error();
       counts_[name] = count.value();
-    } else if (is_listed("gres gpus gpus-per-node gpus-per-task", name)) {
+    } else if (has_word("gres gpus gpus-per-node gpus-per-task", name)) {
       const Result<GpuRequest> gpus = parse_gpus(option);
       if (!gpus.ok()) return gpus.error();
       counts_[name == "gres" ? "gpus-per-node" : name] = gpus.value().count;
@@ -112,7 +108,7 @@ class StepReader {
       step_.is_cyclic = is_in_place(caller_) && value.starts_with("cyclic");
     else
       return is_site_option(name) ||
-             is_listed(
+             has_word(
                  "accel-bind cpus-per-gpu disable-status exact exclusive gpu_bind mem mem_bind "
                  "mem-per-cpu mem-per-gpu no-requeue quit-on-interrupt requeue resv-ports "
                  "slurmd-debug unbuffered whole",
@@ -129,7 +125,7 @@ class StepReader {
       if (equals != item.npos)
         step_.variables.push_back(
             {std::string(item.substr(0, equals)), std::string(item.substr(equals + 1))});
-      else if (is_listed("all none", to_lower(item)))
+      else if (has_word("all none", to_lower(item)))
         exports_all = to_lower(item) == "all";
       else
         names.emplace(item);

@@ -7,6 +7,7 @@
 #include "gpl/cli/user_files.h"
 #include "gpl/config/configuration.h"
 #include "gpl/core/job.h"
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/probe/glob.h"
@@ -77,13 +78,8 @@ void append_script(std::string_view script, std::set<std::string>& files, std::s
   for (const std::string_view line : split(script, '\n')) {
     if (trimmed(line).starts_with('#')) continue;
     code.append(line).push_back('\n');
-    std::string plain(line);
-    std::erase_if(plain, [](char c) { return c == '"' || c == '\''; });
-    std::ranges::replace_if(
-        plain, [](char c) { return c == ';' || is_whitespace(c); }, ' ');
     bool is_sourced = false;
-    for (std::string_view word : split(plain, ' ')) {
-      if (word.empty()) continue;
+    for (std::string_view word : shell_tokens(line, {.separators = " \t\v\f\r;"})) {
       const bool is_script =
           std::exchange(is_sourced, word == "." || word == "source") || word.ends_with(".sh");
       // As in $SLURM_SUBMIT_DIR/config.sh. An absolute path belongs to the job's machine.
@@ -105,22 +101,16 @@ std::string with_included_scripts(std::string_view script) {
 }
 
 std::vector<std::string> unset_slurm_variables(std::string_view script,
-                                               const std::vector<std::string>& env) {
-  // ENVIRONMENT and SRUN in gpl-sbatch(7).
-  const std::vector<std::string_view> provided = split(
-      "SUBMIT_DIR TMPDIR JOB_NAME CPUS_PER_TASK CPUS_ON_NODE JOB_CPUS_PER_NODE MEM_PER_NODE "
-      "GPUS_ON_NODE JOB_NODELIST JOB_NUM_NODES NNODES NTASKS_PER_NODE JOB_ID JOBID NTASKS NPROCS "
-      "TASKS_PER_NODE NODELIST PROCID LOCALID NODEID",
-      ' ');
-  constexpr std::string_view prefix = "SLURM_";
+                                               const std::vector<std::string>& env,
+                                               Dialect dialect) {
   std::vector<std::string> unset;
   for (const std::string& name : variables_read_in(script)) {
     const auto sets_it = [&](const std::string& entry) {
       return entry.substr(0, entry.find('=')) == name;
     };
-    if (name.starts_with(prefix) && !name.starts_with("SLURM_ARRAY_") &&
-        std::ranges::count(provided, name.substr(prefix.size())) == 0 &&
-        std::ranges::none_of(env, sets_it) && !assigns_variable(script, name))
+    if (name.starts_with("SLURM_") && !name.starts_with("SLURM_ARRAY_") &&
+        !is_provided(name, dialect) && std::ranges::none_of(env, sets_it) &&
+        !assigns_variable(script, name))
       unset.push_back(name);
   }
   return unset;

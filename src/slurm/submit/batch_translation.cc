@@ -27,17 +27,6 @@ std::string advice_on(const std::string& name) {
   return "Remove the line, or disable it by writing ##SBATCH";
 }
 
-/// Slurm passes the values of these options to the job.
-constexpr std::pair<std::string_view, const char*> repeated_options[] = {
-    {"partition", "SLURM_JOB_PARTITION"},
-    {"account", "SLURM_JOB_ACCOUNT"},
-    {"qos", "SLURM_JOB_QOS"},
-    {"gpus", "SLURM_GPUS"},
-    {"gpus-per-node", "SLURM_GPUS_PER_NODE"},
-    {"gpus-per-task", "SLURM_GPUS_PER_TASK"},
-    {"ntasks-per-gpu", "SLURM_NTASKS_PER_GPU"},
-    {"cpus-per-gpu", "SLURM_CPUS_PER_GPU"}};
-
 /// squeue and sacct show the values of these options.
 constexpr std::pair<std::string_view, std::string BatchLabels::*> listed_options[] = {
     {"partition", &BatchLabels::partition},
@@ -83,20 +72,20 @@ bool needs_real_directory(std::string_view script, bool is_array) {
 
 class BatchTranslation {
  public:
-  BatchTranslation(const cli::ParsedOptions& flags, const std::string& here)
-      : flags_(flags), here_(here) {}
-
-  /// The caller passes the job's variables itself.
-  void follow_slurm_conventions() { result_.batch.is_in_place = true; }
+  /// In Dialect::slurm, the caller passes the job's variables itself.
+  BatchTranslation(const cli::ParsedOptions& flags, const std::string& here, Dialect dialect)
+      : flags_(flags), here_(here), dialect_(dialect) {
+    result_.batch.is_in_place = dialect == Dialect::slurm;
+  }
 
   Status read(const Option& option) {
     const auto& [name, value] = option;
-    for (const auto& [repeated, variable] : repeated_options)
-      if (name == repeated) variables_[variable] = value;
+    if (const std::string variable = variable_for_option(name); !variable.empty())
+      variables_[variable] = value;
     for (const auto& [listed, label] : listed_options) {
       if (name != listed) continue;
       (*result_.batch.labels).*label = value.substr(0, BatchLabels::max_bytes);
-      if (*result_.batch.is_in_place) return success();
+      if (dialect_ == Dialect::slurm) return success();
     }
     if (name == "job-name") return set("name", value);
     if (name == "array") return read_array(value);
@@ -122,7 +111,7 @@ class BatchTranslation {
     if (!is_site_option(name))
       return Error{Code::invalid, "gpl does not support --" + name + ". " + advice_on(name)};
     // Tools set these labels on every job.
-    if (*result_.batch.is_in_place &&
+    if (dialect_ == Dialect::slurm &&
         std::ranges::count(split("account comment partition qos wckey", ' '), name) > 0)
       return success();
     if (std::ranges::count(skipped_, "--" + name) == 0) skipped_.push_back("--" + name);
@@ -133,10 +122,10 @@ class BatchTranslation {
     const std::string script = with_included_scripts(text);
     settle_variables();
     settle_resources();
-    if (*result_.batch.is_in_place) export_task_counts();
+    if (dialect_ == Dialect::slurm) export_task_counts();
     settle_files();
     cli::ParsedOptions& options = result_.options;
-    if (!*result_.batch.is_in_place)
+    if (dialect_ == Dialect::gpl)
       options.add(options_for_export(text_of("export"), script, flags_));
     if (!flags_.has("out") && !flags_.has("no-stage")) options.values["out"] = {"."};
     if (flags_.has("after")) options.values.erase("after");
@@ -144,17 +133,15 @@ class BatchTranslation {
     settle_scheduling(script, result_);
     if (options.last("nodes") == "1")
       for (const char* name : {"nodes", "ranks-per-node", "launcher"}) options.values.erase(name);
-    std::vector<std::string> unset = unset_slurm_variables(script, options.all("env"));
-    std::erase(unset, "SLURM_RESTART_COUNT");
-    if (*result_.batch.is_in_place) std::erase_if(unset, is_set_only_in_place);
+    const auto unset = unset_slurm_variables(script, options.all("env"), dialect_);
     if (!unset.empty())
       result_.notes.push_back("warning: gpl does not set " + in_words(unset) +
                               " for this script. To supply a value, pass " +
-                              (*result_.batch.is_in_place ? "--export=ALL," : "--env ") +
+                              (dialect_ == Dialect::slurm ? "--export=ALL," : "--env ") +
                               "NAME=VALUE");
     const bool exports_all = to_lower(text_of("export").value_or("all")).starts_with("all");
     for (std::string& warning :
-         setup_warnings(text, {!options.has("no-stage"), *result_.batch.is_in_place && exports_all,
+         setup_warnings(text, {!options.has("no-stage"), dialect_ == Dialect::slurm && exports_all,
                                std::ranges::count(options.all("env"), "MODULEPATH") > 0}))
       result_.notes.push_back(std::move(warning));
     for (std::string& warning : site_warnings(script, result_))
@@ -248,7 +235,7 @@ class BatchTranslation {
 
   /// Leaves out the values that a flag has overridden.
   void settle_variables() {
-    if (*result_.batch.is_in_place) variables_.try_emplace("SLURM_JOB_PARTITION", "main");
+    if (dialect_ == Dialect::slurm) variables_.try_emplace("SLURM_JOB_PARTITION", "main");
     variables_["SLURM_SUBMIT_HOST"] = probe::host_name();
     variables_["SLURM_JOB_USER"] = probe::current_user().name;
     if (memory_.first.starts_with("mem-per-") && !flags_.has("memory"))
@@ -262,7 +249,7 @@ class BatchTranslation {
   /// Derives the counts that other counts imply.
   void complete_counts() {
     const auto tasks = count_of("ntasks");
-    if (*result_.batch.is_in_place && tasks && counts_.contains("ntasks-per-node"))
+    if (dialect_ == Dialect::slurm && tasks && counts_.contains("ntasks-per-node"))
       counts_.try_emplace("nodes", divided_up(*tasks, counts_.at("ntasks-per-node")));
     const auto per_gpu = count_of("ntasks-per-gpu");
     if (!per_gpu) return;
@@ -400,6 +387,7 @@ class BatchTranslation {
 
   const cli::ParsedOptions& flags_;
   const std::string& here_;
+  Dialect dialect_;
   BatchOptions result_;
   std::map<std::string, std::uint64_t> counts_;
   std::map<std::string, std::string> texts_;
@@ -415,7 +403,7 @@ Result<BatchOptions> translate_batch_script(std::string_view text, const std::st
                                             const std::string& here) {
   const Result<BatchDirectives> directives = parse_batch_directives(text, file);
   if (!directives.ok()) return directives.error();
-  BatchTranslation translation(flags, here);
+  BatchTranslation translation(flags, here, Dialect::gpl);
   for (const auto& [option, line] : directives.value().active)
     if (Status read = translation.read(option); !read.ok())
       return Error{Code::invalid,
@@ -431,8 +419,7 @@ Result<BatchOptions> translate_batch_script(std::string_view text, const std::st
 Result<BatchOptions> translate_in_place(const InPlaceJob& job, std::string& faulty) {
   cli::ParsedOptions flags = job.flags;
   flags.values["no-stage"] = flags.values["no-git"] = {};
-  BatchTranslation translation(flags, job.directory);
-  translation.follow_slurm_conventions();
+  BatchTranslation translation(flags, job.directory, Dialect::slurm);
   for (const Option& option : job.options) {
     if (Status read = translation.read(option); !read.ok()) {
       faulty = option.name;

@@ -9,6 +9,7 @@
 
 #include "gpl/cli/user_files.h"
 #include "gpl/core/command_line.h"
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
@@ -18,10 +19,6 @@ namespace gpl::slurm {
 namespace {
 
 using ShellWords = std::vector<std::string>;
-
-bool is_among(std::string_view word, std::string_view list) {
-  return std::ranges::count(split(list, ' '), word) > 0;
-}
 
 /// `signs` are separated by "|".
 bool has_any_sign(std::string_view text, std::string_view signs) {
@@ -42,15 +39,13 @@ bool caller_has_program(const std::string& name) {
 }
 
 /// An approximation without quotes and leading keywords, which also sees into `bash -c '...'`.
-ShellWords words_of_command(std::string text) {
-  std::erase_if(text, [](char c) { return c == '"' || c == '\''; });
-  std::ranges::replace_if(text, is_whitespace, ' ');
+ShellWords words_of_command(std::string_view text) {
   ShellWords words;
-  for (const std::string_view word : split(text, ' ')) {
-    if (word.starts_with('#')) break;
+  for (const std::string& word :
+       shell_tokens(text, {.comments = ShellSyntax::Comments::at_word_start})) {
     if (word == "-c" && !words.empty() && words.back().ends_with("sh"))
       words.clear();
-    else if (!word.empty() && !(words.empty() && is_among(word, "then else do { (")))
+    else if (!words.empty() || !has_word("then else do { (", word))
       words.emplace_back(word);
   }
   return words;
@@ -81,16 +76,16 @@ class SetupCheck {
 
   /// `earlier` is the code that precedes the command.
   void read(std::string_view command, std::string_view earlier) {
-    ShellWords words = words_of_command(std::string(command));
+    ShellWords words = words_of_command(command);
     if (!words.empty() && words[0] == "module")
       std::erase_if(words, [](const std::string& word) { return word.starts_with('-'); });
-    const bool is_sourced = words.size() > 1 && is_among(words[0], "source .");
+    const bool is_sourced = words.size() > 1 && has_word("source .", words[0]);
     if (words.size() > 1) {
       if ((words[0] == "ml" && words[1] != "=") ||
-          (words[0] == "module" && is_among(words[1], "load add purge restore swap switch use")))
+          (words[0] == "module" && has_word("load add purge restore swap switch use", words[1])))
         check_module(words);
       else if (words[1] == "activate" &&
-               (is_sourced || is_among(words[0], "conda mamba micromamba")))
+               (is_sourced || has_word("conda mamba micromamba", words[0])))
         check_conda(words);
       else if (is_sourced)
         check_sourced(words[1], earlier);
@@ -98,7 +93,7 @@ class SetupCheck {
     note_definitions(command);
     if (is_sourced && words[1].ends_with(".bashrc")) note_definitions(bashrc_for_scripts());
     if (is_sourced && has_any_sign(words[1], "profile|bashrc")) has_profile_ = true;
-    if (!words.empty() && is_among(words[0], "cd pushd") && !has_any_sign(command, "SUBMIT_DIR"))
+    if (!words.empty() && has_word("cd pushd", words[0]) && !has_any_sign(command, "SUBMIT_DIR"))
       has_moved_ = true;
   }
 
@@ -172,7 +167,7 @@ class SetupCheck {
   }
 
   void check_conda(const ShellWords& words) {
-    const bool is_sourced = is_among(words[0], "source .");
+    const bool is_sourced = has_word("source .", words[0]);
     const std::string line = in_quotes(words[0] + " activate");
     const bool has_program =
         has_conda_module_ || caller_has_program(is_sourced ? "activate" : words[0]);
@@ -196,9 +191,9 @@ class SetupCheck {
     if (++checked_files_ > max_checked_files) return;
     const std::string first = written.substr(0, written.find('/'));
     std::string path = written;
-    if (is_among(first, "~ $HOME ${HOME}"))
+    if (has_word("~ $HOME ${HOME}", first))
       path.replace(0, first.size(), callers_variable("HOME"));
-    else if (is_among(first, "$SLURM_SUBMIT_DIR ${SLURM_SUBMIT_DIR} $PWD ${PWD}"))
+    else if (has_word("$SLURM_SUBMIT_DIR ${SLURM_SUBMIT_DIR} $PWD ${PWD}", first))
       path.replace(0, first.size(), ".");
     const bool is_environment = path.ends_with(activate);
     if (is_environment && creates_venv_) return;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 
@@ -11,40 +12,19 @@ namespace {
 
 constexpr std::string_view directive_prefix = "#SBATCH";
 
-/// Splits at whitespace outside quotes. An unquoted '#' starts a comment.
-Result<std::vector<std::string>> split_directive(std::string_view line) {
-  std::vector<std::string> words;
-  TextCursor in(line);
-  for (in.take_while(is_whitespace); !in.at_end() && !in.next_is('#');
-       in.take_while(is_whitespace)) {
-    std::string& word = words.emplace_back();
-    while (!in.at_end() && !in.next_is('#') && !is_whitespace(in.rest().front())) {
-      const char next = in.rest().front();
-      in.take(next);
-      if (next == '"' || next == '\'') {
-        word += in.take_while([&](char c) { return c != next; });
-        if (!in.take(next)) return Error{Code::invalid, "a closing quote is missing"};
-      } else if (next == '\\') {
-        word += in.take_while([](char) { return true; }, 1);
-      } else {
-        word += next;
-      }
-    }
-  }
-  return words;
-}
-
 Result<std::vector<slurm::Option>> options_in_directive(std::string_view line) {
-  const Result<std::vector<std::string>> words = split_directive(line);
-  if (!words.ok()) return words.error();
+  bool lacks_quote = false;
+  const std::vector<std::string> words = shell_tokens(
+      line, {.has_quoting = true, .comments = ShellSyntax::Comments::anywhere}, &lacks_quote);
+  if (lacks_quote) return Error{Code::invalid, "a closing quote is missing"};
   // Web pages and word processors replace spaces, dashes and quotes with similar characters.
-  for (const std::string& word : words.value())
+  for (const std::string& word : words)
     if (word.find("\xc2\xa0") != std::string::npos || word.starts_with("\xe2\x80") ||
         word.starts_with("-\xe2\x80") || word.find("=\xe2\x80") != std::string::npos)
       return Error{
           Code::invalid,
           "the line has a typographic dash, a curly quote or a non-breaking space. Type it again"};
-  Result<slurm::Arguments> parsed = slurm::parse_arguments(slurm::Program::sbatch, words.value());
+  Result<slurm::Arguments> parsed = slurm::parse_arguments(slurm::Program::sbatch, words);
   if (!parsed.ok()) return parsed.error();
   if (parsed.value().rest.empty()) return std::move(parsed.value().options);
   const std::string& extra = parsed.value().rest.front();

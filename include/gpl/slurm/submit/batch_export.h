@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "gpl/cli/option_table.h"
-#include "gpl/core/job.h"
+#include "gpl/slurm/syntax/slurm_variables.h"
 
 namespace gpl::slurm {
 
@@ -22,7 +22,8 @@ std::string with_included_scripts(std::string_view script);
 
 /// Returns the SLURM_* variables that `script` refers to, and that neither gpl nor `env` sets.
 std::vector<std::string> unset_slurm_variables(std::string_view script,
-                                               const std::vector<std::string>& env);
+                                               const std::vector<std::string>& env,
+                                               Dialect dialect);
 /// Likewise for a script that `job` runs as an ordinary command.
 std::vector<std::string> unset_slurm_variables(std::string_view script, const JobDescription& job);
 

@@ -13,8 +13,15 @@ inline constexpr const char* in_place_variable = "GPL_BATCH_IN_PLACE";
 /// Holds BatchScript::input.
 inline constexpr const char* input_variable = "GPL_BATCH_INPUT";
 
-/// Whether only the script or the steps of a job with BatchScript::is_in_place get the variable.
-bool is_set_only_in_place(std::string_view name);
+/// The conventions of gpl-sbatch(7), or those of gpl-slurm(1): BatchScript::is_in_place.
+enum class Dialect { gpl, slurm };
+
+/// Whether a script can read the variable without giving an option for it.
+bool is_provided(std::string_view name, Dialect dialect);
+/// Returns the variables that only shells see in Dialect::gpl.
+std::vector<std::string> unexported_variables(bool is_under_srun);
+/// Returns the variable that repeats the value of an option of sbatch, or "".
+std::string variable_for_option(std::string_view option);
 
 /// Returns the SLURM_* variables that describe the resources of a batch script or of an array of
 /// commands, and nothing for other jobs. No framework takes these for a sign of Slurm. `folder` is
