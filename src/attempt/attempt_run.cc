@@ -9,13 +9,13 @@
 
 #include <csignal>
 #include "attempt/attempt_launch.h"
+#include "attempt/attempt_mounts.h"
+#include "attempt/attempt_stop.h"
 #include "attempt/container_launch.h"
-#include "attempt/gpu_warnings.h"
 #include "attempt/guard.h"
 #include "attempt/in_place_directory.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/isolation/isolated_files.h"
-#include "attempt/mount_view.h"
 #include "attempt/requeue_policy.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
@@ -32,11 +32,11 @@
 namespace gpl::attempt {
 namespace {
 
+using Deadline = AttemptStop::Deadline;
+
 constexpr Duration place_again = milliseconds(100);
 // One that follows another can neither be ended nor go elsewhere meanwhile.
 constexpr Duration follows_for = milliseconds(50);
-// A guard that has not started its command this long after a request to end it is stuck in a mount.
-constexpr Duration stuck_start_timeout = seconds(3);
 constexpr std::int64_t min_lease_renewal_ms = 500;
 
 }  // namespace
@@ -63,6 +63,8 @@ AttemptRun::AttemptRun(AttemptSite& site, AttemptOrder order, AttemptFolder fold
       order_(std::move(order)),
       folder_(std::move(folder)),
       runner_(std::move(runner)),
+      mounts_(std::make_unique<AttemptMounts>(site, order_, folder_, notes_)),
+      stop_(std::make_unique<AttemptStop>(site, order_.description, limits_)),
       temp_folder_(std::move(temp_folder)) {
   if (std::string left = folder_.take_temp_folder(); !left.empty()) {
     temp_folder_ = std::move(left);
@@ -74,7 +76,8 @@ AttemptRun::AttemptRun(AttemptSite& site, AttemptOrder order, AttemptFolder fold
 AttemptRun::~AttemptRun() {
   if (port_ != 0) site_.ports.erase(site_.ports.find(port_));
   if (has_temp_folder_) site_.removal.remove_temp_folder(temp_folder_);
-  if (space_ && !temp_folder_.empty()) remove_temp_folder_in(*space_, temp_folder_);
+  if (mounts_->space() && !temp_folder_.empty())
+    remove_temp_folder_in(*mounts_->space(), temp_folder_);
 }
 
 std::string AttemptRun::take_temp_folder() {
@@ -84,123 +87,26 @@ std::string AttemptRun::take_temp_folder() {
   return std::move(temp_folder_);
 }
 
-bool AttemptRun::has_nvidia_card() const {
-  const std::vector<DeviceClaim>& claims = order_.allocation.devices;
-  return !claims.empty() && claims.front().device.kind == AcceleratorKind::cuda;
-}
-
-bool AttemptRun::should_hide_others() const {
-  return site_.options.hides_other_gpus && (site_.hiding.problem.empty() || !has_nvidia_card());
-}
-
-bool AttemptRun::awaits_hiding_check() const {
-  return site_.hiding.is_being_checked && has_nvidia_card();
-}
-
-std::optional<probe::DeviceNodes> AttemptRun::nodes_to_hide() const {
-  if (!should_hide_others()) return std::nullopt;
-  std::vector<Accelerator> given;
-  for (const DeviceClaim& claim : order_.allocation.devices) {
-    const Accelerator* card = find_device(site_.offer.accelerators, claim.device);
-    if (card == nullptr) return std::nullopt;
-    given.push_back(*card);
-  }
-  return probe::nodes_of_other_cards(given);
-}
-
 void AttemptRun::confine(const ResourceLimits& limits, Boxed<Isolation> isolation) {
   limits_ = limits;
-  isolation_ = std::move(isolation);
+  mounts_->set_isolation(std::move(isolation));
   // The directory that an earlier attempt has left belongs to the worker.
-  if (isolation_ && std::exchange(has_temp_folder_, false))
+  if (mounts_->isolation() != nullptr && std::exchange(has_temp_folder_, false))
     site_.removal.remove_temp_folder(std::exchange(temp_folder_, TempFolder::plan()));
 }
 
 void AttemptRun::use_cache_of(const Submitter& owner) {
-  const std::string key = cache_key(owner, isolation_.get());
+  const std::string key = cache_key(owner, mounts_->isolation());
   cache_ = JobCache::open(site_.options.state_folder, key, site_.caches).value_or(nullptr);
 }
 
 bool AttemptRun::lock_cache() { return !cache_ || cache_->try_lock(); }
 
-/// The mount lasts as long as the namespace, which spares later attempts a request to the helper.
-void AttemptRun::mount_cache() {
-  const Status mounted =
-      space_->mount({posix::JobMount::Kind::writable, cache_->path(), cache_->path()});
-  if (mounted.ok()) return;
-  note("the job runs without a cache directory: " + mounted.error().message);
-  cache_.reset();
-}
-
-void AttemptRun::enter(std::shared_ptr<JobNamespace> space) {
-  space_ = std::move(space);
-  const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
-  if (nodes && !nodes->empty()) other_cards_ = OtherCards::hidden;
-  if (!nodes) report_visible_gpus("the device node of the job's GPU is unknown");
-}
-
-void AttemptRun::report_visible_gpus(const char* reason) {
-  if (should_hide_others() && !std::exchange(site_.has_reported_visible_gpus, true))
-    note(std::string("hide_other_gpus has no effect: ") + reason);
-}
-
-std::string AttemptRun::copy_key() const {
-  return order_.description.tree + (isolation_ ? std::to_string(isolation_->account.uid) : "");
-}
-
-Status AttemptRun::isolate(const std::string& lower) {
-  const auto mounts = prepare_isolated_files(order_, site_, folder_, *isolation_, lower);
-  if (!mounts.ok()) return mounts.error();
-  auto mounted = MountSet::create(space_, mounts.value());
-  if (!mounted.ok()) {
-    (void)posix::remove_tree_at(folder_.descriptor(), AttemptFolder::overlay_name);
-    return Error{mounted.error().code, "cannot isolate the job on " + site_.offer.name + ": " +
-                                           mounted.error().message +
-                                           ". See ISOLATION in gpl-worker(1)"};
-  }
-  mounts_ = std::move(mounted).value();
-  // An interpreter's directory is exchanged for each call, which an overlay does not allow.
-  if (!lower.empty()) runner_ = std::make_unique<GuardRunner>(site_.family);
-  return success();
-}
-
-/// An environment that has travelled is all jobs'. Its modes keep others from writing, but not
-/// root.
 bool AttemptRun::mount(const std::string& lower) {
-  if (isolation_) return isolate(lower).ok();
-  const bool guards_python = groundwork_of(order_, site_).has_travelled && ::geteuid() == 0;
-  const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
-  const bool hides = nodes && !nodes->empty();
-  const bool needs_view = !lower.empty() || guards_python || hides;
-  // A warm interpreter stays in its first view, so a fork for each call would be wasted.
-  const bool is_shareable =
-      order_.description.spec.calls && guards_python && !hides && lower.empty();
-  auto& shared = site_.call_view;
-  if (is_shareable && shared.view && shared.environment == order_.allocation.environment &&
-      site_.family.has(shared.view->holder())) {
-    view_ = shared.view;
-    return true;
-  }
-  if (needs_view) {
-    view_ = MountView::make(site_.family, folder_,
-                            {lower, guards_python ? order_.allocation.environment : "",
-                             nodes.value_or(probe::DeviceNodes())});
-  }
-  if (is_shareable)
-    shared = {order_.allocation.environment, view_,
-              site_.loop.after(seconds(1), [&shared] { shared.view.reset(); })};
-  if (view_ && hides) other_cards_ = OtherCards::hidden;
-  // After a failed overlay, the job gets a plain copy and another attempt to mount.
-  const bool stay_visible = !nodes || (hides && !view_ && lower.empty());
-  if (stay_visible)
-    report_visible_gpus(nodes ? "the worker cannot create a mount namespace"
-                              : "the device node of the job's GPU is unknown");
-  if (!needs_view) return true;
-  std::erase_if(site_.views, [&](const auto& holder) { return !site_.family.has(holder); });
-  if (view_) site_.views.push_back(view_->holder());
-  // An interpreter that runs already cannot enter it.
-  if (view_ && !lower.empty()) runner_ = std::make_unique<GuardRunner>(site_.family);
-  return view_ != nullptr;
+  if (!mounts_->mount(lower)) return false;
+  // A running interpreter cannot enter an overlay, or exchange its directory in one.
+  if (!lower.empty()) runner_ = std::make_unique<GuardRunner>(site_.family);
+  return true;
 }
 
 void AttemptRun::begin(std::vector<wire::Secret> secrets) {
@@ -208,7 +114,7 @@ void AttemptRun::begin(std::vector<wire::Secret> secrets) {
   secrets_ = std::move(secrets);
   // Only a guard follows such links, and a warm interpreter's is not involved in a call.
   if (const JobSpec& spec = order_.description.spec;
-      spec.calls && has_outward_output_links(literal_outputs(spec), visible_work_path()))
+      spec.calls && has_outward_output_links(literal_outputs(spec), mounts_->visible_work_path()))
     runner_ = std::make_unique<GuardRunner>(site_.family);
   phase_ = Phase::placing;
 }
@@ -218,53 +124,35 @@ void AttemptRun::end(Duration grace) {
   grace_ = grace;
   if (phase_ == Phase::preparing || phase_ == Phase::placing)
     return finish(decided_.value_or(Cancelled{}));
-  terminate_at_.reset();
-  warn_at_.reset();
+  stop_->cancel(Deadline::terminate);
+  stop_->cancel(Deadline::warn);
   if (phase_ != Phase::running) return;
   runner_->end(grace.count_ms);
   if (ended()) return;
-  const Moment now = site_.loop.now();
-  if (pid_ == 0 && !abandon_at_) abandon_at_ = now + stuck_start_timeout;
-  stopping_since_ = stopping_since_.value_or(now);
-  kill_at_ = std::min(kill_at_.value_or(now + grace), now + grace);
+  if (pid_ == 0) stop_->limit_start();
+  stop_->note_terminated(grace);
 }
 
-Duration AttemptRun::grace_period() const {
-  const StopOptions* options = order_.description.spec.stop->get();
-  const Duration usual = site_.options.times.grace;
-  return std::min(options != nullptr ? options->grace.value_or(usual) : usual,
-                  limits_.max_grace->value_or(StopOptions::max_grace));
-}
+Duration AttemptRun::grace_period() const { return stop_->grace_period(); }
 
 void AttemptRun::stop(StopKind kind) {
   const Duration grace = grace_period();
   if (kind == StopKind::prompt) return end(std::min(grace, site_.options.times.grace));
-  const StopOptions* options = order_.description.spec.stop->get();
-  if (kind == StopKind::with_grace || options == nullptr || options->signal == 0 || pid_ == 0 ||
-      ending_ || ended())
+  if (kind == StopKind::with_grace || !stop_->has_warning() || pid_ == 0 || ending_ || ended())
     return end(grace);
-  if (!warned_at_) send_warning();
-  const Duration cap = limits_.max_grace->value_or(StopOptions::max_grace);
-  terminate_at_ = std::min(*warned_at_ + options->lead,
-                           site_.loop.now() + milliseconds(cap.count_ms - grace.count_ms));
+  stop_->warn_before_terminating(*runner_);
 }
 
-void AttemptRun::send_warning() {
-  warn_at_.reset();
-  warned_at_ = site_.loop.now();
-  stopping_since_ = stopping_since_.value_or(*warned_at_);
-  const StopOptions& options = **order_.description.spec.stop;
-  const int number = posix::to_local_signal(options.signal);
-  if (options.target != SignalTarget::usual) return runner_->signal_batch(number, options.target);
-  runner_->warn(number, is_gang(order_.description));
+const std::optional<Interruption>& AttemptRun::interruption() const {
+  return stop_->interruption();
 }
 
 bool AttemptRun::has_killed_ranks() const {
   if (!is_gang(order_.description)) return false;
   const std::string marker = temp_folder_ + wire::ranks_killed_marker;
   // In doubt, an open save is set aside, because it may be torn.
-  return space_ ? exists_in(*space_, marker).value_or(stopping_since_.has_value())
-                : ::access(marker.c_str(), F_OK) == 0;
+  return mounts_->space() ? exists_in(*mounts_->space(), marker).value_or(stop_->is_stopping())
+                          : ::access(marker.c_str(), F_OK) == 0;
 }
 
 void AttemptRun::end_as(Outcome outcome, Duration grace) {
@@ -277,27 +165,13 @@ void AttemptRun::signal(int number, SignalTarget target) {
   if (target != SignalTarget::usual && *order_.description.spec.batch && number < NSIG)
     return runner_->signal_batch(number, target);
   runner_->signal(number);
-  if (pid_ == 0 && !abandon_at_ &&
-      (number == SIGINT || number == SIGTERM || number == SIGHUP || number == SIGKILL))
-    abandon_at_ = site_.loop.now() + stuck_start_timeout;
+  if (pid_ == 0 && (number == SIGINT || number == SIGTERM || number == SIGHUP || number == SIGKILL))
+    stop_->limit_start();
 }
 
 void AttemptRun::limit_to(std::optional<Duration> limit) {
   order_.description.spec.time_limit = limit;
-  if (pid_ == 0 || !running() || timed_out()) return;
-  limit_at_ = limit ? std::optional(started_ + *limit) : std::nullopt;
-  warn_at_.reset();
-  const StopOptions* options = order_.description.spec.stop->get();
-  if (options == nullptr || options->signal == 0 || ending_ || terminate_at_) return;
-  if (limit_at_) warn_at_ = *limit_at_ + milliseconds(-options->lead.count_ms);
-  // Slurm sends an overdue signal at its next check of the limits, which it makes every 30 seconds.
-  // Programs rely on that time to install their handlers.
-  if (limit && options->target != SignalTarget::usual && options->lead >= *limit)
-    warn_at_ = started_ + std::min(seconds(30), milliseconds(limit->count_ms / 2));
-  // A limit that was raised after its warning gets another.
-  if (warned_at_ && warn_at_ && *warn_at_ <= site_.loop.now()) return warn_at_.reset();
-  warned_at_.reset();
-  stopping_since_.reset();
+  if (pid_ != 0 && running() && !timed_out()) stop_->apply_time_limit(started_, ending_);
 }
 
 void AttemptRun::step(Moment now) {
@@ -305,18 +179,17 @@ void AttemptRun::step(Moment now) {
   if (phase_ == Phase::placing && place_at_ <= now) place(now);
   if (phase_ == Phase::running && runner_->wait_ms() >= 0) take_events(now);
   if (phase_ == Phase::running) renew_lease();
-  if (abandon_at_ && *abandon_at_ <= now) {
-    abandon_at_.reset();
+  if (stop_->take_due(Deadline::abandon, now)) {
     take_events(now);
     if (phase_ == Phase::running && pid_ == 0) {
       decided_ = decided_.value_or(Cancelled{});
       runner_->abandon();
     }
   }
-  if (phase_ == Phase::running && warn_at_ && *warn_at_ <= now) send_warning();
-  if (phase_ == Phase::running && terminate_at_ && *terminate_at_ <= now) end(grace_period());
-  if (phase_ == Phase::running && limit_at_ && *limit_at_ <= now) {
-    limit_at_.reset();
+  if (phase_ == Phase::running && stop_->take_due(Deadline::warn, now))
+    stop_->send_warning(*runner_);
+  if (phase_ == Phase::running && stop_->take_due(Deadline::terminate, now)) end(grace_period());
+  if (phase_ == Phase::running && stop_->take_due(Deadline::limit, now)) {
     // If only leftover processes exceed the limit, the command's own outcome stands.
     if (!ended()) decided_ = decided_.value_or(TimedOut{});
     end(grace_period());
@@ -346,18 +219,16 @@ void AttemptRun::renew_lease() {
 
 std::optional<Moment> AttemptRun::wake_at(Moment now) const {
   if (phase_ == Phase::placing) return place_at_;
-  if (phase_ != Phase::running) return limit_at_;
-  std::optional<Moment> wake;
-  if (runner_->wait_ms() >= 0) wake = now + milliseconds(runner_->wait_ms());
-  for (const std::optional<Moment>& due : {limit_at_, warn_at_, terminate_at_, abandon_at_})
-    if (due) wake = std::min(wake.value_or(*due), *due);
-  return wake;
+  if (phase_ != Phase::running) return std::nullopt;
+  return stop_->next_deadline(runner_->wait_ms() >= 0
+                                  ? std::optional(now + milliseconds(runner_->wait_ms()))
+                                  : std::nullopt);
 }
 
 /// Whoever holds a device may hold it for long: the attempt waits, and holds nothing meanwhile.
 void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
-  if (awaits_hiding_check() || !lock_cache()) return;
+  if (mounts_->awaits_hiding_check() || !lock_cache()) return;
   if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
   const std::uint16_t fixed_port = fixed_port_of(order_.description);
   awaits_port_ = fixed_port != 0 && is_port_taken(fixed_port);
@@ -382,8 +253,8 @@ void AttemptRun::place(Moment now) {
 bool AttemptRun::make_ready() {
   const bool chooses_devices =
       order_.allocation.devices.empty() && order_.description.requirement.gpus > 0;
-  return phase_ == Phase::placing && !chooses_devices && !awaits_hiding_check() && lock_cache() &&
-         prepare().ok();
+  return phase_ == Phase::placing && !chooses_devices && !mounts_->awaits_hiding_check() &&
+         lock_cache() && prepare().ok();
 }
 
 void AttemptRun::line_up(AttemptRun& before) {
@@ -465,7 +336,7 @@ Status AttemptRun::prepare_command() {
   // Written down before it is made, so that it is found when this process is killed.
   if (Status noted = folder_.write_order(order_, {temp_folder_, std::nullopt}); !noted.ok())
     return noted;
-  if (uses_temp_folder && !has_temp_folder_ && !isolation_) {
+  if (uses_temp_folder && !has_temp_folder_ && mounts_->isolation() == nullptr) {
     Result<TempFolder> temp = TempFolder::make_at(temp_folder_);
     if (!temp.ok()) return temp.error();
     temp_folder_ = temp.value().release();
@@ -473,23 +344,18 @@ Status AttemptRun::prepare_command() {
   }
   if (has_temp_folder_) temp_folder_lock_ = protect_from_cleaning(temp_folder_);
   if (Status chosen = choose_port(); !chosen.ok()) return chosen;
-  if (isolation_ && !mounts_)
-    if (Status isolated = isolate(""); !isolated.ok()) return isolated;
-  if (!isolation_ && !view_) mount("");
-  if (isolation_ && cache_) mount_cache();
+  if (Status mounted = mounts_->complete(cache_); !mounted.ok()) return mounted;
   // The peer has found the environment, but does not protect it while it restarts.
   if (*order_.description.requirement.locked &&
       (!cache_ || (!is_build(order_.description) &&
                    !site_.can_access({order_.allocation.environment + travelled_mark, F_OK}))))
     return Error{Code::busy, "the cache with the job's environment is unavailable"};
-  // The source of the first mount is the private copy, or the lower layer of its overlay.
   Result<posix::Command> command =
       command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,
-                 mounts_ ? mounts_->mounts().front().source : visible_work_path(), other_cards_,
-                 port_, isolation_ ? std::optional(isolation_->account) : std::nullopt);
+                 mounts_->staged_files(), mounts_->other_cards(), port_, mounts_->account());
   if (!command.ok()) return command.error();
   if (cache_) cache_->add_variables(command.value().environment);
-  if (view_) command.value().view = view_->holder().pid;
+  command.value().view = mounts_->view_holder();
   const std::optional<TerminalSize>& terminal = order_.description.spec.terminal;
   if (*order_.description.requirement.image) {
     auto container = ContainerLaunch::prepare(order_, site_, limits_, command.value());
@@ -502,15 +368,12 @@ Status AttemptRun::prepare_command() {
   // With devices, `check_cards` may have the command built again, which needs the secrets.
   if (order_.allocation.devices.empty())
     secrets_.clear();
-  else if (auto variables = device_variables(order_, site_.offer, other_cards_); variables.ok())
+  else if (auto variables = device_variables(order_, site_.offer, mounts_->other_cards());
+           variables.ok())
     device_variables_ = std::move(variables).value();
   command_ = std::move(command).value();
   has_command_ = true;
   return success();
-}
-
-std::string AttemptRun::visible_work_path() const {
-  return posix::seen_in(view_ ? view_->holder().pid : 0, folder_.work_path());
 }
 
 Status AttemptRun::choose_port() {
@@ -530,10 +393,11 @@ Status AttemptRun::choose_port() {
 /// A queued task is prepared in advance, and the machine's cards may have changed since then.
 Status AttemptRun::check_cards() {
   if (order_.allocation.devices.empty()) return success();
-  if (other_cards_ == OtherCards::hidden && !should_hide_others())
+  if (mounts_->other_cards() == OtherCards::hidden && !mounts_->should_hide_others())
     return Error{Code::busy, site_.hiding.problem};
   if (!has_command_) return success();
-  const Result<DeviceEnvironment> current = device_variables(order_, site_.offer, other_cards_);
+  const Result<DeviceEnvironment> current =
+      device_variables(order_, site_.offer, mounts_->other_cards());
   if (!current.ok()) return current.error();
   if (current.value() != device_variables_) has_command_ = false;
   return success();
@@ -549,12 +413,7 @@ Status AttemptRun::launch(const std::vector<posix::Fd>& device_locks) {
     return begun;
   take_output(std::move(ready_->out), std::move(ready_->err));
   ready_.reset();
-  warnings_ = gpu_warnings(order_, site_.offer, other_cards_);
-  if (std::holds_alternative<Array>(order_.description.shape))
-    drop_repeated_warnings(order_.job, warnings_, site_.gpu_warnings);
-  HidingState& hiding = site_.hiding;
-  if (has_nvidia_card() && !hiding.problem.empty() && !std::exchange(hiding.has_warned_job, true))
-    warnings_.push_back("warning: " + hiding.problem);
+  warnings_ = mounts_->take_gpu_warnings();
   return success();
 }
 
@@ -567,7 +426,7 @@ Launch AttemptRun::common_launch() const {
   launch.limits = limits_;
   launch.is_container = container_ != nullptr;
   launch.cpus = order_.allocation.cpus;
-  launch.space = space_;
+  launch.space = mounts_->space();
   return launch;
 }
 
@@ -585,10 +444,8 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
     launch.shared_directory = *batch->shared_directory;
   launch.output_directory = new_output_directory(order_.description.spec);
   launch.outputs = literal_outputs(order_.description.spec);
-  if (mounts_) {
-    launch.mounts = mounts_->mounts();
-    launch.temp_folder = temp_folder_;
-  }
+  launch.mounts = mounts_->isolated_mounts();
+  if (mounts_->isolation() != nullptr) launch.temp_folder = temp_folder_;
   launch.stdio = {in.value().get(), ready_->out.write.get(), ready_->err.write.get()};
   for (const posix::Fd& lock : device_locks) launch.locks.push_back(lock.get());
   launch.mark = folder_.next_trace({temp_folder_, posix::wall_clock()});
@@ -615,61 +472,54 @@ void AttemptRun::leave_link() {
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
   std::visit(
-      Overloaded{
-          [&](const Started& started) {
-            pid_ = started.pid;
-            started_ = now;
-            limit_to(order_.description.spec.time_limit);
-          },
-          [&](const SpawnFailed& failed) {
-            outcome_ = start_failure(failed);
-            phase_ = Phase::closing;
-          },
-          [&](const FirstProcessEnded& ended) {
-            usage_ = ended;
-            // A shell reports the death of its child with such a code too.
-            if (const int code = exit_status(outcome_of(ended.wait_status)); code == 128 + SIGKILL)
-              interruption_ = {Interruption::Kind::killed, now, stopping_since_};
-            else if (code > 128 && stopping_since_)
-              interruption_ = {Interruption::Kind::terminated, now, stopping_since_};
-            outcome_ = settled(outcome_of(ended.wait_status));
-          },
-          [&](const LimitExceeded& exceeded) {
-            limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
-            if (limits_.is_enforced) exceeded_ = exceeded;
-          },
-          [&](RequeueRequest request) { requeue(now, request); },
-          [&](const LeaseExpired&) {
-            decided_ = decided_.value_or(
-                Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
-            stopping_since_ = stopping_since_.value_or(now);
-            ending_ = has_lease_expired_ = true;
-          },
-          [&](const AllGone& gone) {
-            kill_notice_ = gone.kill_notice;
-            none_is_left(gone.survivors, "its main process disappeared without an exit status");
-          },
-          [&](const GuardLost& lost) {
-            // It ended, or was ended, before it came to the next one.
-            if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
-            if (!ended() || stopping_since_)
-              interruption_ = {Interruption::Kind::killed, now, stopping_since_};
-            none_is_left(lost.survivors, "its guard process was killed");
-          }},
+      Overloaded{[&](const Started& started) {
+                   pid_ = started.pid;
+                   started_ = now;
+                   limit_to(order_.description.spec.time_limit);
+                 },
+                 [&](const SpawnFailed& failed) {
+                   outcome_ = start_failure(failed);
+                   phase_ = Phase::closing;
+                 },
+                 [&](const FirstProcessEnded& ended) {
+                   usage_ = ended;
+                   stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
+                   outcome_ = settled(outcome_of(ended.wait_status));
+                 },
+                 [&](const LimitExceeded& exceeded) {
+                   limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
+                   if (limits_.is_enforced) exceeded_ = exceeded;
+                 },
+                 [&](RequeueRequest request) { requeue(now, request); },
+                 [&](const LeaseExpired&) {
+                   decided_ = decided_.value_or(
+                       Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
+                   stop_->note_stopping(now);
+                   ending_ = has_lease_expired_ = true;
+                 },
+                 [&](const AllGone& gone) {
+                   kill_notice_ = gone.kill_notice;
+                   none_is_left(gone.survivors,
+                                "its main process disappeared without an exit status");
+                 },
+                 [&](const GuardLost& lost) {
+                   // It ended, or was ended, before it came to the next one.
+                   if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
+                     return begin_anew();
+                   if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
+                   none_is_left(lost.survivors, "its guard process was killed");
+                 }},
       event);
 }
 
 /// The request replaces the command's outcome and its time limit, but not a loss.
 void AttemptRun::requeue(Moment now, RequeueRequest request) {
-  // The script can log that scontrol has returned, or exit by itself.
-  constexpr Duration terminate_after = milliseconds(200);
   if (decided_ && std::holds_alternative<Lost>(*decided_)) return;
-  requeued_at_ = now;
   RequeueDecision decision = decide_requeue(order_, request);
   warnings_.push_back(std::move(decision.notice));
   decided_ = Cancelled{0, decision.request};
   if (outcome_) outcome_ = settled(*outcome_);
-  if (!ending_) terminate_at_ = now + terminate_after;
+  stop_->note_requeue(now, ending_);
 }
 
 Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
@@ -685,7 +535,7 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
     if ((failed.unreadable_paths & (1U << i)) != 0) paths.push_back(data[i].path);
   if (!paths.empty()) {
     std::string message = "--worker-data: cannot read " + paths.front() + " on " + site_.offer.name;
-    if (isolation_) message += " as " + isolation_->account.name;
+    if (mounts_->isolation() != nullptr) message += " as " + mounts_->isolation()->account.name;
     message += ": " + posix::errno_text(failure.errno_value);
     paths.erase(paths.begin());
     if (!paths.empty()) message += ". Also unreadable there: " + in_words(paths);
@@ -694,12 +544,13 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
     return FailedToStart{0, 125, std::move(message)};
   }
   if (failure.exit_status == unshared_directory || failure.exit_status == unwritable_output)
-    return directory_failure(order_.description, failure, site_.offer.name,
-                             isolation_ ? isolation_->account.name : "");
+    return directory_failure(
+        order_.description, failure, site_.offer.name,
+        mounts_->isolation() != nullptr ? mounts_->isolation()->account.name : "");
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =
-      isolation_ && failure.errno_value == EACCES
-          ? "The job runs under the account " + isolation_->account.name +
+      mounts_->isolation() != nullptr && failure.errno_value == EACCES
+          ? "The job runs under the account " + mounts_->isolation()->account.name +
                 ". Give that account access, or leave out --no-stage. An administrator can let "
                 "jobs "
                 "run as their submitters: see ISOLATION in gpl-worker(1)"
@@ -711,16 +562,8 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
 }
 
 void AttemptRun::none_is_left(int survivors, const char* why) {
-  limit_at_.reset();
   phase_ = Phase::closing;
-  constexpr Duration clock_slack = milliseconds(20);
-  const Moment now = site_.loop.now();
-  if (exceeded_ || has_killed_ranks())
-    interruption_ = {Interruption::Kind::killed, now, stopping_since_};
-  else if ((kill_at_ && now + clock_slack >= *kill_at_) ||
-           (stopping_since_ && !kill_notice_.empty()))
-    interruption_ = {Interruption::Kind::grace_expired, now, stopping_since_};
-  if (interruption_) interruption_->requeued_at = requeued_at_;
+  stop_->note_all_gone(exceeded_ || has_killed_ranks(), !kill_notice_.empty());
   if (!outcome_) outcome_ = decided_.value_or(Lost{why});
   if (survivors == 0) confirm_loss();
   if (survivors > 0)

@@ -27,9 +27,10 @@
 
 namespace gpl::attempt {
 
+class AttemptMounts;
+class AttemptStop;
 class ContainerLaunch;
 class JobCache;
-class MountSet;
 class MountView;
 class SaveEvents;
 class WriteSignals;
@@ -133,16 +134,8 @@ class AttemptRun {
   void confine(const ResourceLimits& limits, Boxed<Isolation> isolation);
   /// Gives it the cache directory of `owner`. Call it after `confine`, and before `begin`.
   void use_cache_of(const Submitter& owner);
-  /// Null unless it runs under an account of its own.
-  const Isolation* isolation() const { return isolation_.get(); }
-  /// Which device nodes it must not see depends on a test that is still running.
-  bool awaits_hiding_check() const;
-  /// Nothing if the worker does not hide them, or cannot.
-  std::optional<probe::DeviceNodes> nodes_to_hide() const;
-  /// With an `isolation`, this must precede `mount` and `begin`. `space` hides `nodes_to_hide`.
-  void enter(std::shared_ptr<JobNamespace> space);
-  /// Equal for attempts that may use the same private copy, one after the other.
-  std::string copy_key() const;
+  AttemptMounts& mounts() { return *mounts_; }
+  const AttemptMounts& mounts() const { return *mounts_; }
   /// Its files are those of the folder `lower`, under an overlay; "": they are in `work`. False
   /// where the system has no such thing for this process.
   bool mount(const std::string& lower);
@@ -214,11 +207,6 @@ class AttemptRun {
   AttemptSite& site() const { return site_; }
   /// The launch settings that the command shares with `gpl exec`.
   Launch common_launch() const;
-  /// Null unless it has an `isolation`.
-  const std::shared_ptr<JobNamespace>& space() const { return space_; }
-  /// The path by which this process reaches the job's directory, through its overlay if it has one.
-  /// The overlay of an isolated job is out of reach.
-  std::string visible_work_path() const;
   /// Null unless the job has an image.
   const ContainerLaunch* container() const { return container_.get(); }
   bool running() const { return phase_ == Phase::running; }
@@ -228,7 +216,7 @@ class AttemptRun {
   /// The time between SIGTERM and SIGKILL at the time limit.
   Duration grace_period() const;
   /// Once no process is left. Unset if they all could finish what they were writing.
-  const std::optional<Interruption>& interruption() const { return interruption_; }
+  const std::optional<Interruption>& interruption() const;
   /// Returns AllGone::kill_notice, once. The job's user should see it.
   std::string take_kill_notice() { return std::exchange(kill_notice_, {}); }
   const ResourceLimits& limits() const { return limits_; }
@@ -251,17 +239,12 @@ class AttemptRun {
   };
 
   void place(Moment now);
-  bool has_nvidia_card() const;
-  bool should_hide_others() const;
-  void report_visible_gpus(const char* reason);
-  Status isolate(const std::string& lower);
   LeaseEnd lease_end() const;
   void renew_lease();
   Outcome start_failure(const SpawnFailed& failed) const;
   Status prepare();
   Status prepare_command();
   bool lock_cache();
-  void mount_cache();
   Status check_cards();
   Status choose_port();
   Status launch(const std::vector<posix::Fd>& device_locks);
@@ -272,7 +255,6 @@ class AttemptRun {
   void take_turn(Moment now);
   void begin_anew();
   void requeue(Moment now, RequeueRequest request);
-  void send_warning();
   bool has_killed_ranks() const;
   void leave_link();
   void take_events(Moment now);
@@ -286,15 +268,15 @@ class AttemptRun {
   AttemptOrder order_;
   AttemptFolder folder_;
   std::unique_ptr<Runner> runner_;
-  std::shared_ptr<MountView> view_;
-  std::shared_ptr<JobNamespace> space_;
-  std::unique_ptr<MountSet> mounts_;  ///< in `space_`
+  std::vector<std::string> notes_;
+  ResourceLimits limits_;
+  std::unique_ptr<AttemptMounts> mounts_;
+  std::unique_ptr<AttemptStop> stop_;
   std::unique_ptr<ContainerLaunch> container_;
   std::shared_ptr<JobCache> cache_;
   std::string temp_folder_;
   bool has_temp_folder_ = false;
   posix::Fd temp_folder_lock_;
-  OtherCards other_cards_ = OtherCards::accessible;
   Phase phase_ = Phase::preparing;
   std::vector<wire::Secret> secrets_;
   posix::Command command_;
@@ -306,7 +288,6 @@ class AttemptRun {
   std::optional<Pipes> ready_;
   bool has_command_ = false;
   bool has_lease_expired_ = false;
-  std::optional<Moment> requeued_at_;
   bool was_followed_ = false;        ///< another one was to begin after it: once is all
   bool has_followed_ = false;        ///< it began without this process, if it has
   Duration grace_;                   ///< for one that is to be ended when it begins
@@ -318,23 +299,12 @@ class AttemptRun {
   Moment place_at_;
   std::string obstacle_;
   Moment started_;
-  std::optional<Moment> limit_at_;
-  std::optional<Moment> warn_at_;  ///< before `limit_at_`
-  std::optional<Moment> warned_at_;
-  std::optional<Moment> terminate_at_;  ///< after a warning that was not for the time limit
-  std::optional<Moment> stopping_since_;
-  std::optional<Moment> kill_at_;
-  std::optional<Moment> abandon_at_;  ///< unless the guard has reported the start by then
-  LeaseEnd lease_;                    ///< as the guard knows it
-  std::optional<Interruption> interruption_;
+  LeaseEnd lease_;  ///< as the guard knows it
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
   std::optional<Outcome> outcome_;
   FirstProcessEnded usage_;
-  std::vector<std::string> notes_;
   std::vector<std::string> warnings_;
   std::string kill_notice_;
-  ResourceLimits limits_;
-  Boxed<Isolation> isolation_;
   std::optional<LimitExceeded> exceeded_;  ///< only if it is enforced
   std::vector<std::string> limit_notices_;
 };

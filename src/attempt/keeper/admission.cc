@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "attempt/attempt_mounts.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/container_runtimes.h"
@@ -158,7 +159,7 @@ bool Admission::prepare(const Fence& fence, const wire::to_keeper::Start& start)
   KeptAttempt* run = find(fence);
   if (run == nullptr || !run->preparing()) return true;
   if (!paths_.are_known(run->order())) return false;
-  if (run->isolation() != nullptr) {
+  if (run->mounts().isolation() != nullptr) {
     posix::start_isolating_jobs();
     Result<std::shared_ptr<JobNamespace>> space = namespaces_.find(*run);
     if (!space.ok()) {
@@ -171,7 +172,7 @@ bool Admission::prepare(const Fence& fence, const wire::to_keeper::Start& start)
       return true;
     }
     if (!space.value()) return false;
-    run->enter(std::move(space).value());
+    run->mounts().enter(std::move(space).value());
   }
   if (!start.order.description.tree.empty()) {
     deps_.copies.await(fence, start.secrets);
@@ -188,7 +189,7 @@ void Admission::ask_for_files(const KeptAttempt& run) {
       run.order().fence, run.order().job,
       // SaveWatch could not reach the overlay of another account.
       deps_.site.loop.now() >= overlays_from_ &&
-          !(run.isolation() != nullptr && run.order().description.checkpoint) &&
+          !(run.mounts().isolation() != nullptr && run.order().description.checkpoint) &&
           !probe::needs_host_mounts(run.order().description.requirement, deps_.site.offer.host)});
 }
 

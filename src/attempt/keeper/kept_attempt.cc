@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "attempt/attempt_mounts.h"
 #include "attempt/container_launch.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/keeper/restarted_logs.h"
@@ -142,8 +143,8 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
   if (site().write_signals != nullptr && !job.spec.calls && !job.spec.terminal && !is_gang(job))
     write_order_.emplace(*site().write_signals, out, err);
   if (job.checkpoint && !save_watch_)
-    save_watch_ =
-        std::make_unique<SaveWatch>(site(), visible_work_path(), *job.checkpoint, space());
+    save_watch_ = std::make_unique<SaveWatch>(site(), mounts().visible_work_path(), *job.checkpoint,
+                                              mounts().space());
 }
 
 void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
@@ -217,7 +218,7 @@ void KeptAttempt::supervise_replica(const ServiceOptions& service) {
 wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wanted_port) {
   std::vector<pid_t> processes;
   const auto is_guard = [this](pid_t pid) {
-    return posix::parent_of(pid) == (space() ? space()->pid() : ::getpid());
+    return posix::parent_of(pid) == (mounts().space() ? mounts().space()->pid() : ::getpid());
   };
   const auto add_tree_of = [&](pid_t first) {
     // The orphans of a killed guard belong to its parent, which also has other jobs below it.
@@ -227,8 +228,8 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   };
   add_tree_of(ended() ? 0 : pid());
   for (const auto& [number, exec] : execs_) add_tree_of(exec->pid());
-  auto found = find_listener(space() ? sockets_in(*space(), processes)
-                                     : posix::sockets_of(with_docker_processes(processes)),
+  auto found = find_listener(mounts().space() ? sockets_in(*mounts().space(), processes)
+                                              : posix::sockets_of(with_docker_processes(processes)),
                              wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
   found.request = {order().fence, wanted_port};
   if (found.is_exposed && exposed_ports_.insert(found.port).second)
@@ -311,7 +312,7 @@ bool KeptAttempt::take_rest(Moment now) {
     if (const Status marked = is_given_up_ ? folder().write_stopped() : success(); !marked.ok())
       note(marked.error().message);
     if (const std::string warning =
-            restarted_logs_warning(visible_work_path(), *order().description.checkpoint);
+            restarted_logs_warning(mounts().visible_work_path(), *order().description.checkpoint);
         !warning.empty())
       tell_user(warning);
   }

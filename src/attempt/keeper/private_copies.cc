@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <limits>
 #include <utility>
+#include "attempt/attempt_mounts.h"
 
 namespace gpl::attempt {
 namespace {
@@ -77,8 +78,9 @@ bool PrivateCopies::step() {
 }
 
 bool PrivateCopies::give_idle(Awaiting& awaiting, const KeptAttempt& run) {
-  const auto idle = std::find_if(idle_.rbegin(), idle_.rend(),
-                                 [&](const Idle& each) { return each.tree == run.copy_key(); });
+  const auto idle = std::find_if(idle_.rbegin(), idle_.rend(), [&](const Idle& each) {
+    return each.tree == run.mounts().copy_key();
+  });
   if (idle == idle_.rend() || !idle->holder.give_work(run.folder())) return false;
   awaiting.watch = std::move(idle->watch);
   folders_.put_spare(std::move(idle->holder));
@@ -97,7 +99,8 @@ PrivateCopies::Waiting PrivateCopies::next_for(const KeptAttempt& run) {
   const auto fits = [&](const auto& each) {
     const auto other = attempts_.find(each.first);
     return !each.second.asked && !each.second.watch && other != attempts_.end() &&
-           other->second->preparing() && other->second->copy_key() == run.copy_key();
+           other->second->preparing() &&
+           other->second->mounts().copy_key() == run.mounts().copy_key();
   };
   const auto later = std::find_if(awaiting_.upper_bound(run.order().fence), awaiting_.end(), fits);
   return later != awaiting_.end() ? later : std::find_if(awaiting_.begin(), awaiting_.end(), fits);
@@ -111,7 +114,7 @@ bool PrivateCopies::pass_on(Moment now, const KeptAttempt& run) {
   if (watch.empty() || !watch.mapped()->is_untouched()) return false;
   const Waiting next = next_for(run);
   if (next == awaiting_.end())
-    return keep(now, run.folder(), run.copy_key(), std::move(watch.mapped()));
+    return keep(now, run.folder(), run.mounts().copy_key(), std::move(watch.mapped()));
   if (!run.folder().give_work(attempts_.at(next->first)->folder())) return false;
   begin(next, std::move(watch.mapped()));
   return true;

@@ -64,7 +64,7 @@ class PrivateCopies {
   };
   using Waiting = std::map<Fence, Awaiting>::iterator;
   struct Idle {
-    ContentId tree;  ///< AttemptRun::copy_key
+    ContentId tree;  ///< AttemptMounts::copy_key
     AttemptFolder holder;
     std::unique_ptr<CopyWatch> watch;
     Moment until;

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "attempt/attempt_mounts.h"
 #include "gpl/config/job_accounts.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -35,9 +36,9 @@ std::string namespace_key(const Isolation& isolation, const probe::DeviceNodes& 
 }  // namespace
 
 Result<std::shared_ptr<JobNamespace>> SharedNamespaces::find(const AttemptRun& run) {
-  if (run.awaits_hiding_check()) return std::shared_ptr<JobNamespace>();
-  const Isolation& isolation = *run.isolation();
-  const probe::DeviceNodes hidden = run.nodes_to_hide().value_or(probe::DeviceNodes());
+  if (run.mounts().awaits_hiding_check()) return std::shared_ptr<JobNamespace>();
+  const Isolation& isolation = *run.mounts().isolation();
+  const probe::DeviceNodes hidden = run.mounts().nodes_to_hide().value_or(probe::DeviceNodes());
   const std::string key = namespace_key(isolation, hidden);
   auto entry = entries_.find(key);
   if (entry != entries_.end() && entry->second.space->pid() != 0 &&

@@ -1,0 +1,65 @@
+#pragma once
+
+#include "attempt/isolation/job_namespace.h"
+#include "gpl/attempt/attempt_run.h"
+
+namespace gpl::attempt {
+
+/// The file system as one attempt sees it: its overlay, hidden GPUs and isolation.
+class AttemptMounts {
+ public:
+  /// The arguments must outlive this object. Problems that the job survives go to `notes`.
+  AttemptMounts(AttemptSite& site, const AttemptOrder& order, const AttemptFolder& folder,
+                std::vector<std::string>& notes)
+      : site_(site), order_(order), folder_(folder), notes_(notes) {}
+
+  void set_isolation(Boxed<Isolation> isolation) { isolation_ = std::move(isolation); }
+  /// Null unless it runs under an account of its own.
+  const Isolation* isolation() const { return isolation_.get(); }
+  /// Null unless it has an `isolation`.
+  const std::shared_ptr<JobNamespace>& space() const { return space_; }
+  /// With an `isolation`, this must precede `mount` and `complete`. `space` hides `nodes_to_hide`.
+  void enter(std::shared_ptr<JobNamespace> space);
+  std::optional<JobAccount> account() const;
+  /// See AttemptRun::mount.
+  bool mount(const std::string& lower);
+  /// Makes the remaining mounts. Resets `cache` if the job cannot reach it.
+  Status complete(std::shared_ptr<JobCache>& cache);
+  /// The process whose mount namespace a job without isolation enters, or 0.
+  pid_t view_holder() const;
+  std::vector<posix::JobMount> isolated_mounts() const;
+
+  /// Equal for attempts that may use the same private copy, one after the other.
+  std::string copy_key() const;
+  /// The path by which this process reaches the job's directory, through its overlay if it has one.
+  /// The overlay of an isolated job is out of reach.
+  std::string visible_work_path() const;
+  /// A directory in which this process can read the job's input files.
+  std::string staged_files() const;
+
+  bool should_hide_others() const;
+  /// Which device nodes it must not see depends on a test that is still running.
+  bool awaits_hiding_check() const;
+  /// Nothing if the worker does not hide them, or cannot.
+  std::optional<probe::DeviceNodes> nodes_to_hide() const;
+  OtherCards other_cards() const { return other_cards_; }
+  /// Leaves out the warnings that an earlier attempt has printed.
+  std::vector<std::string> take_gpu_warnings();
+
+ private:
+  bool has_nvidia_card() const;
+  void report_visible_gpus(const char* reason);
+  Status isolate(const std::string& lower);
+
+  AttemptSite& site_;
+  const AttemptOrder& order_;
+  const AttemptFolder& folder_;
+  std::vector<std::string>& notes_;
+  Boxed<Isolation> isolation_;
+  std::shared_ptr<MountView> view_;
+  std::shared_ptr<JobNamespace> space_;
+  std::unique_ptr<MountSet> mounts_;  ///< in `space_`
+  OtherCards other_cards_ = OtherCards::accessible;
+};
+
+}  // namespace gpl::attempt
