@@ -59,7 +59,8 @@ whole cluster needs gpl 0.3.0.
 	Print the options.
 
 A new session also takes the options of *gpl-run*(1) for resources, variables, limits and
-files, which *gpl dev --help* lists. It cannot use *--image*.
+files, which *gpl dev --help* lists. With *--image*, logins and *gpl exec* share one
+container. The image needs _/bin/sh_ and *cat*, but no sshd.
 
 # LOGINS
 

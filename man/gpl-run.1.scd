@@ -425,7 +425,7 @@ These options need a cluster. See *gpl-launcher*(5).
 	Run the command in a container, on a machine that has a runtime for it. _IMAGE_ is a
 	name such as ubuntu:24.04, a docker://, oras:// or library:// URI, or a path, of at most
 	4096 bytes. A local file is uploaded once, as with *--data*. It cannot be combined with
-	*--nodes*, a batch script, *--environment*, *--framework* or *--integration*.
+	a batch script, *--environment*, *--framework* or *--integration*.
 	See CONTAINERS.
 
 *--platform* _OS_/_ARCH_
@@ -869,8 +869,11 @@ is *.gpl/image.sif* in the job's directory.
   *{port}*, signals, limits and measurements work as usual. An image adds no isolation.
 - podman and Docker get only the job's GPUs, except under WSL2. apptainer has the same
   device nodes as a job without an image.
-- *gpl exec* starts another container of the same image, with the same mounts. A
-  *--notify* command runs outside the image.
+- With *--nodes*, each node has one container for its launcher, its ranks and *gpl rsh*.
+  Such a job, like a session, needs gpl 0.4.0 on every machine. The *gpl* binary is mounted
+  into the container, so it must be the static build.
+- *gpl exec* starts another container of the same image, with the same mounts, except in a
+  session. A *--notify* command runs outside the image.
 - Under podman the command runs as the container's root, which is the worker's account. A
   command that a signal kills is reported as exit code 128+N, and its resource use is
   known only from samples.

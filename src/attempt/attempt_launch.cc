@@ -19,6 +19,7 @@
 #include "gpl/artifact/git_copy.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/device_ledger.h"
+#include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/job_environment.h"
@@ -474,13 +475,14 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     source.asked.push_back({"GPL_CALLS", hex_of_bytes(*spec.calls)});
   }
   if (spec.calls || *spec.batch) add_worker_directories(account.has_value(), source.asked);
+  const std::string own_program = *job.requirement.image ? program_in_image : posix::own_program();
   if (*spec.is_session) {
-    words = {posix::own_program(), "__dev", "host", spec.name};
+    words = {own_program, "__dev", *job.requirement.image ? "image" : "host", spec.name};
     source.asked.push_back({"GPL_SESSION", temp_folder + "/session"});
   }
   if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
   if (is_build(job)) words.front() = posix::own_program();
-  if (is_gang(job)) words.insert(words.begin(), {posix::own_program(), "__node"});
+  if (is_gang(job)) words.insert(words.begin(), {own_program, "__node"});
   if (job.has_lines) {
     const Result<posix::Fd> copy = posix::open_folder(staged_files);
     if (!copy.ok()) return copy.error();

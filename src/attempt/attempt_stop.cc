@@ -21,7 +21,7 @@ void AttemptStop::send_warning(Runner& runner) {
   const StopOptions& options = **job_.spec.stop;
   const int number = posix::to_local_signal(options.signal);
   if (options.target != SignalTarget::usual) return runner.signal_batch(number, options.target);
-  runner.warn(number, is_gang(job_));
+  runner.warn(number, is_gang(job_) || (*job_.spec.is_session && *job_.requirement.image));
 }
 
 void AttemptStop::warn_before_terminating(Runner& runner) {

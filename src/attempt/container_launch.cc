@@ -72,12 +72,12 @@ std::pair<std::string, std::string> split_variable(const std::string& entry) {
   return {entry.substr(0, equals), entry.substr(equals + 1)};
 }
 
-}  // namespace
-
 std::string bind_mount_option(const std::string& source, const std::string& destination) {
   return "--mount=type=bind," + csv_field("source=" + source) + "," +
          csv_field("destination=" + destination);
 }
+
+}  // namespace
 
 Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, const AttemptSite& site,
                                                  const ResourceLimits& limits,
@@ -128,6 +128,10 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
     directories.insert(inside["TMPDIR"]);
   else
     add_if_present(inside["TMPDIR"]);
+  if (*order.description.spec.is_session) {
+    const std::string& session = launch.session_directory_ = inside["GPL_SESSION"];
+    directories.insert(session.substr(0, session.rfind('/')));
+  }
   launch.lifeline_directory_ =
       directories.contains(inside["TMPDIR"]) ? inside["TMPDIR"] : command.working_folder;
   if (is_apptainer_like(*runtime)) {
@@ -147,6 +151,9 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   for (const std::string& option : gpu_options.value()) launch.add_arguments({option});
   for (const std::string& directory : directories)
     launch.add_arguments({bind_mount_option(directory, directory)});
+  if (*runtime == ContainerRuntime::docker || command.argv.front() == program_in_image)
+    launch.add_arguments(
+        {bind_mount_option(posix::installed_program(), program_in_image) + ",readonly"});
   return launch;
 }
 
@@ -218,10 +225,18 @@ void ContainerLaunch::wrap(posix::Command& command, bool has_terminal) const {
   if (runtime_ == ContainerRuntime::docker)
     prefix.insert(prefix.begin(), {posix::own_program(), "__docker", lifeline_directory_,
                                    std::to_string(prefix.size())});
+  if (!session_directory_.empty())
+    prefix.insert(prefix.begin(), {posix::own_program(), "__dev", "image-host"});
   command.argv.insert(command.argv.begin(), prefix.begin(), prefix.end());
   command.environment.clear();
   for (const auto& [name, value] : environment_)
     command.environment.push_back(joined({name, value}, "="));
+}
+
+void ContainerLaunch::wrap_exec(posix::Command& command, bool has_terminal) const {
+  if (session_directory_.empty()) return wrap(command, has_terminal);
+  command.argv.insert(command.argv.begin(),
+                      {posix::own_program(), "__dev", "enter", session_directory_});
 }
 
 std::optional<FailedToStart> ContainerLaunch::find_start_failure(int exit_code,

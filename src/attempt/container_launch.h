@@ -13,9 +13,6 @@
 
 namespace gpl::attempt {
 
-/// The option of all runtimes for a bind mount.
-std::string bind_mount_option(const std::string& source, const std::string& destination);
-
 /// Turns the commands of an attempt into commands of a container runtime. The container shares the
 /// host's network. Except under Docker (docker_lifeline.h), its processes stay below the guard, so
 /// supervision and measurements need nothing special.
@@ -30,6 +27,8 @@ class ContainerLaunch {
   void share_directory(const std::string& path);
   /// Replaces the arguments and the environment.
   void wrap(posix::Command& command, bool has_terminal) const;
+  /// The same for `gpl exec`. It gets another container, except in a session.
+  void wrap_exec(posix::Command& command, bool has_terminal) const;
 
   /// Recognizes the runtime's own failure in a run that wrote nothing but `errors`.
   std::optional<FailedToStart> find_start_failure(int exit_code, std::string_view errors) const;
@@ -49,6 +48,7 @@ class ContainerLaunch {
   ContainerImage image_;
   std::vector<std::string> arguments_;  ///< those before the image
   std::string lifeline_directory_;      ///< under Docker
+  std::string session_directory_;       ///< empty unless the job is a session
   Variables environment_;               ///< of the runtime
 };
 

@@ -11,7 +11,6 @@
 #include <optional>
 #include <utility>
 
-#include "attempt/container_launch.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
@@ -25,7 +24,6 @@
 namespace gpl::attempt {
 namespace {
 
-constexpr const char* init_path = "/.gpl-init";
 /// The proxy's title, before the init's process ID.
 constexpr std::string_view proxy_title = "gpl-docker ";
 constexpr int init_poll_ms = 50;
@@ -151,8 +149,7 @@ Error be_docker_client(const std::string& directory, std::vector<std::string> do
   const mode_t umask = ::umask(0);
   ::umask(umask);
   docker_run.insert(docker_run.end() - 1,
-                    {"--name=" + proxy.container, std::string("--entrypoint=") + init_path,
-                     bind_mount_option(posix::installed_program(), init_path) + ",readonly"});
+                    {"--name=" + proxy.container, std::string("--entrypoint=") + program_in_image});
   docker_run.insert(docker_run.end(), {"__init", proxy.path, std::to_string(umask)});
   docker_run.insert(docker_run.end(), command.begin(), command.end());
   const pid_t child = ::fork();

@@ -328,8 +328,9 @@ class GuardProcess {
 
   /// Returns false if no process handles the order's signal.
   bool signal_handlers() const {
-    if (launch_.is_container) return false;
-    std::vector<pid_t> handlers = posix::descendants(false);
+    if (launch_.is_container && order_.kind != GuardOrder::Kind::warn_below_first) return false;
+    std::vector<pid_t> handlers =
+        launch_.is_container ? commands_in_container() : posix::descendants(false);
     std::erase_if(handlers, [&](pid_t pid) {
       return (pid == first_ && order_.kind == GuardOrder::Kind::warn_below_first) ||
              !posix::handles_signal(pid, order_.signal_number);

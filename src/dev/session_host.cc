@@ -10,8 +10,11 @@
 #include <filesystem>
 #include <vector>
 
+#include <poll.h>
+#include "dev/image_commands.h"
 #include "dev/session_notices.h"
 #include "dev/session_shell.h"
+#include "dev/sftp_server.h"
 #include "dev/small_files.h"
 #include "dev/sync_receiver.h"
 #include "gpl/attempt/temp_folder.h"
@@ -43,29 +46,16 @@ ClientAliveCountMax 10
 AcceptEnv COLORTERM
 )";
 
-/// Returns an absolute path, or "".
-std::string find_executable(const std::string& name, const std::string& directories) {
-  for (const std::string_view directory : split(directories, ':'))
-    if (std::string path = std::string(directory) + "/" + name;
-        path.starts_with('/') && ::access(path.c_str(), X_OK) == 0)
-      return path;
-  return "";
-}
-
-std::string format_sshd_config(const std::string& directory, const std::string& sshd) {
-  const std::string prefix = sshd.substr(0, sshd.rfind('/')) + "/../";
-  std::string places;
-  for (const char* place :
-       {"lib/openssh:", "libexec/openssh:", "libexec/ssh:", "lib/ssh:", "libexec:"})
-    places += prefix + place;
+std::string format_sshd_config(const std::string& directory, const std::string& sshd,
+                               const char* role) {
   // A forced command cannot start internal-sftp.
-  const std::string sftp = find_executable("sftp-server", places);
+  const std::string sftp = find_sftp_server(sshd);
   return joined(
       {sshd_settings, "ListenAddress 127.0.0.1:" + variable("GPL_PORT"),
        "HostKey " + quote_for_ssh(directory + "/host_key"),
        "AuthorizedKeysFile " + quote_for_ssh(escape_ssh_tokens(directory) + "/authorized_keys"),
        "ForceCommand exec " +
-           shell_words({posix::own_program_for_others(), "__dev", "login", directory}),
+           shell_words({posix::own_program_for_others(), "__dev", role, directory}),
        sftp.empty() ? "" : "Subsystem sftp " + sftp, ""},
       "\n");
 }
@@ -105,21 +95,9 @@ Status activate_python_layer(const std::string& directory) {
   return success();
 }
 
-/// The file `ready` comes last. `gpl dev` reads its fields.
-Status prepare_session(const std::string& name, const std::string& directory,
-                       const std::string& sshd) {
-  if (Status put = put_file(directory + "/sshd_config", format_sshd_config(directory, sshd));
-      !put.ok())
-    return put;
-  const Result<std::string> host_key = ensure_ssh_key(directory + "/host_key");
-  if (!host_key.ok()) return host_key.error();
-  posix::ToolRun id(posix::command_here({"/usr/bin/id", "-un"}));  // it also knows directory users
-  const std::string user = id.failure() == 0 && id.wait_for_status() == 0
-                               ? std::string(trimmed(id.out()))
-                               : variable("USER");
-  std::vector<std::string> warnings;
-  if (const Status adapted = adapt_terminal_group(directory); !adapted.ok())
-    warnings.push_back("logins with a terminal may fail: " + adapted.error().message);
+/// Prepares the variables, the shell and Python. Returns `warnings` and its own as one text.
+Result<std::string> prepare_logins(const std::string& name, const std::string& directory,
+                                   std::vector<std::string> warnings = {}) {
   if (const Status layer = activate_python_layer(directory); !layer.ok())
     warnings.push_back("pip has no private layer in this session: " + layer.error().message);
 
@@ -133,11 +111,37 @@ Status prepare_session(const std::string& name, const std::string& directory,
   const Result<std::string> shell = install_shell(directory);
   if (!shell.ok()) return shell.error();
   ::setenv("SHELL", shell.value().c_str(), 1);
-  if (Status put = put_file(directory + "/pid", std::to_string(::getpid())); !put.ok()) return put;
+  if (Status put = put_file(directory + "/pid", std::to_string(::getpid())); !put.ok())
+    return put.error();
   const std::string nul(1, '\0');
   if (Status put = put_file(directory + "/variables", joined(probe::own_environment(), nul));
       !put.ok())
+    return put.error();
+  return joined(warnings, ". ");
+}
+
+/// The file `ready` comes last. `gpl dev` reads its fields.
+Status prepare_session(const std::string& name, const std::string& directory,
+                       const std::string& sshd, bool has_image) {
+  if (Status put = put_file(directory + "/sshd_config",
+                            format_sshd_config(directory, sshd, has_image ? "enter" : "login"));
+      !put.ok())
     return put;
+  const Result<std::string> host_key = ensure_ssh_key(directory + "/host_key");
+  if (!host_key.ok()) return host_key.error();
+  posix::ToolRun id(posix::command_here({"/usr/bin/id", "-un"}));  // it also knows directory users
+  const std::string user = id.failure() == 0 && id.wait_for_status() == 0
+                               ? std::string(trimmed(id.out()))
+                               : variable("USER");
+  std::vector<std::string> warnings;
+  if (const Status adapted = adapt_terminal_group(directory); !adapted.ok())
+    warnings.push_back("logins with a terminal may fail: " + adapted.error().message);
+  const Result<std::string> more =
+      has_image ? read_file(directory + "/image_ready") : prepare_logins(name, directory);
+  if (!more.ok()) return more.error();
+  if (!more.value().empty()) warnings.push_back(more.value());
+  const std::string work = posix::command_here({}).working_folder;
+  const std::string nul(1, '\0');
   return put_file(directory + "/ready",
                   joined({user, host_key.value(), work, joined(warnings, ". ")}, nul));
 }
@@ -164,9 +168,37 @@ Status restore_job_variables(const std::string& directory) {
   return success();
 }
 
+/// Returns the runtime's process once the container accepts commands.
+Result<pid_t> start_container(const std::vector<std::string>& runtime, const std::string& directory,
+                              const std::string& sshd) {
+  constexpr int poll_ms = 30;
+  if (Status made = posix::make_folders(directory, 0700); !made.ok()) return made.error();
+  lend_sftp_server(find_sftp_server(sshd), directory);
+  posix::SpawnFailure failure;
+  const pid_t pid = posix::spawn(runtime.front(), posix::command_here(runtime), {0, 1, 2}, failure,
+                                 posix::signals_not_by_default());
+  if (pid < 0) return posix::io_error("cannot run " + runtime.front(), failure.errno_value);
+  for (; ::access((directory + "/image_ready").c_str(), F_OK) != 0; ::poll(nullptr, 0, poll_ms))
+    if (::waitpid(pid, nullptr, WNOHANG) == pid)
+      return Error{Code::io, "the session's container did not start"};
+  return pid;
+}
+
+/// The runtime dies with this process, which must therefore outlast a SIGTERM.
+Error await_container(pid_t runtime) {
+  Result<posix::Signals> signals = posix::Signals::create({SIGTERM});
+  if (!signals.ok()) return signals.error();
+  const bool has_ended = ::wait(nullptr) == runtime;
+  if (signals.value().take().empty())
+    return {Code::io,
+            has_ended ? "the session's container has ended" : "the session's sshd has exited"};
+  if (!has_ended) ::waitpid(runtime, nullptr, 0);
+  ::_exit(128 + SIGTERM);
+}
+
 }  // namespace
 
-Error host_session(const std::string& name) {
+Error host_session(const std::string& name, const std::vector<std::string>& runtime) {
   const std::string directory = variable("GPL_SESSION");
   if (directory.empty()) return {Code::invalid, "this is not a job of 'gpl dev'"};
   const std::string sshd = find_executable("sshd", "/usr/sbin:/usr/local/sbin:" + variable("PATH"));
@@ -174,7 +206,10 @@ Error host_session(const std::string& name) {
     return {Code::not_found, "sshd is not installed on " + variable("GPL_PEER") +
                                  ". Install openssh-server there, whose service need not run, or "
                                  "choose another machine with --on"};
-  if (Status prepared = prepare_session(name, directory, sshd); !prepared.ok())
+  const bool has_image = !runtime.empty();
+  const Result<pid_t> container = has_image ? start_container(runtime, directory, sshd) : 0;
+  if (!container.ok()) return container.error();
+  if (Status prepared = prepare_session(name, directory, sshd, has_image); !prepared.ok())
     return prepared.error();
   const posix::Fd protection = attempt::protect_from_cleaning(directory);
   if (::geteuid() == 0) ::mkdir("/run/sshd", 0755);  // root's sshd confines its children there
@@ -183,11 +218,61 @@ Error host_session(const std::string& name) {
       posix::spawn(sshd, posix::command_here({sshd, "-D", "-e", "-f", directory + "/sshd_config"}),
                    {0, 1, 2}, failure, posix::signals_not_by_default());
   if (pid < 0) return posix::io_error("cannot run " + sshd, failure.errno_value);
+  if (has_image) return await_container(container.value());
   start_relaying_notices(directory);
   // Logins run this process's binary, so they keep working when gpl is upgraded.
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }
   return {Code::io, "the session's sshd has exited"};
+}
+
+Result<int> serve_image(const std::string& name) {
+  const std::string directory = variable("GPL_SESSION");
+  if (directory.empty()) return Error{Code::invalid, "this is not a job of 'gpl dev'"};
+  if (!run_program({"/bin/sh", "-c", "PATH=/usr/bin:/bin:$PATH; cat"}).ok())
+    return Error{Code::not_found, "a session needs an image with /bin/sh and cat"};
+  const std::string sftp = choose_sftp_server(directory);
+  if (Status put = put_file(directory + "/sftp_command", sftp); !put.ok()) return put.error();
+  std::vector<std::string> warnings;
+  if (sftp.empty())
+    warnings.emplace_back(
+        "sftp cannot run in this image, so sftp and scp use the worker's files. Copy only to the "
+        "job's directory or the home directory");
+  const Result<std::string> warning = prepare_logins(name, directory, warnings);
+  if (!warning.ok()) return warning.error();
+  const Result<posix::Fd> listener = listen_for_commands(directory);
+  if (!listener.ok()) return listener.error();
+  Result<posix::Signals> signals = posix::Signals::create({SIGCHLD, SIGTERM});
+  if (!signals.ok()) return signals.error();
+  start_relaying_notices(directory);
+  if (Status put = put_file(directory + "/image_ready", warning.value()); !put.ok())
+    return put.error();
+  serve_commands(listener.value().get(), signals.value());
+  return 0;
+}
+
+Result<int> enter_image(const std::string& directory, const std::vector<std::string>& arguments) {
+  ImageCommand command{arguments, {}, arguments.empty()};
+  if (command.is_login) command.arguments = {posix::own_program(), "__dev", "login", directory};
+  if (const std::string server(trimmed(variable("SSH_ORIGINAL_COMMAND")));
+      command.is_login && server.ends_with("/sftp-server") && ::access(server.c_str(), X_OK) == 0) {
+    const std::string inside = read_file(directory + "/sftp_command").value_or("");
+    if (inside.empty()) {
+      if (restore_job_variables(directory).ok() &&
+          ::chdir(variable("GPL_SESSION_WORK").c_str()) == 0) {
+        char* no_variables[] = {nullptr};  // the image's would select its libraries
+        ::execle(server.c_str(), server.c_str(), nullptr, no_variables);
+      }
+      return posix::io_error("cannot run " + server);
+    }
+    ::setenv("SSH_ORIGINAL_COMMAND", inside.c_str(), 1);
+  }
+  for (const std::string& entry : probe::own_environment())
+    if (has_word(
+            "TERM COLORTERM LOGNAME SSH_AUTH_SOCK SSH_CLIENT SSH_CONNECTION SSH_ORIGINAL_COMMAND",
+            entry.substr(0, entry.find('='))))
+      command.variables.push_back(entry);
+  return run_in_image(directory, std::move(command));
 }
 
 Result<int> log_in(const std::string& directory) {

@@ -34,6 +34,14 @@ Result<std::string> read_file(const std::string& path) {
   return posix::read_file_at(AT_FDCWD, path, std::size_t{16} << 20U);
 }
 
+std::string find_executable(const std::string& name, const std::string& directories) {
+  for (const std::string_view directory : split(directories, ':'))
+    if (std::string path = std::string(directory) + "/" + name;
+        path.starts_with('/') && ::access(path.c_str(), X_OK) == 0)
+      return path;
+  return "";
+}
+
 Status run_program(const std::vector<std::string>& arguments) {
   posix::ToolRun run(posix::command_here(arguments));
   if (run.failure() != 0) return posix::io_error("cannot run " + arguments.front(), run.failure());

@@ -19,6 +19,8 @@ Status put_file(const std::string& path, std::string_view text, mode_t mode = 06
 /// Reads a file of up to 16 MiB.
 Result<std::string> read_file(const std::string& path);
 
+/// Returns an absolute path, or "".
+std::string find_executable(const std::string& name, const std::string& directories);
 /// Runs a program to its end. An error contains what it wrote to standard error.
 Status run_program(const std::vector<std::string>& arguments);
 

@@ -34,6 +34,7 @@ def make_root(root):
     shutil.copy("/bin/busybox", root / "bin")
     for name in set(subprocess.check_output(["busybox", "--list"], text=True).split()) - {"busybox"}:
         (root / "bin" / name).symlink_to("busybox")
+    (root / "etc/passwd").write_text("root:x:0:0::/:/bin/sh\n")
     (root / "marker").write_text("inside\n")
     (root / "padding").write_bytes(os.urandom(PADDING_BYTES))
 
@@ -46,24 +47,30 @@ def mount_cgroups(machine):
             machine.command("mount", "--mkdir", "-t", kind, "-o", f"{options},rw", source, target, check=True)
 
 
+def install_runtime(host, runtime, directory):
+    """Returns the name of the image. An image file goes into `directory`."""
+    make_root(host.base / "root")
+    if runtime == "apptainer":
+        image = "tools.sif"
+        host.env.update(PATH=f"{host.env['PATH']}:{APPTAINER_PATH}", APPTAINER_USERNS="1")
+        host.command("apptainer", "build", "--force", directory / image, host.base / "root", check=True)
+    else:
+        image = "localhost/tools"
+        mount_cgroups(host)
+        (host.base / "containers.conf").write_text(PODMAN_SETTINGS.format(base=host.base))
+        (host.base / "storage.conf").write_text(
+            f'[storage]\ndriver = "vfs"\ngraphroot = "{host.base}/images"\nrunroot = "{host.base}/run"\n')
+        host.env.update(CONTAINERS_CONF=f"{host.base}/containers.conf",
+                        CONTAINERS_STORAGE_CONF=f"{host.base}/storage.conf")
+        host.bash(f"tar -C ../root -c . | podman import -c 'ENV TEXT=image' -c 'USER 1234' - {image}", check=True)
+    return image
+
+
 @pytest.fixture(scope="module", params=["apptainer", "podman"])
 def lab(gpl, request):
     """Yields lab1, with the attributes `runtime`, `remote` (lab2) and `options`."""
     with machines(gpl, 2) as (one, two):
-        make_root(two.base / "root")
-        if request.param == "apptainer":
-            image = "tools.sif"
-            two.env.update(PATH=f"{two.env['PATH']}:{APPTAINER_PATH}", APPTAINER_USERNS="1")
-            two.command("apptainer", "build", one.work / image, two.base / "root", check=True)
-        else:
-            image = "localhost/tools"
-            mount_cgroups(two)
-            (two.base / "containers.conf").write_text(PODMAN_SETTINGS.format(base=two.base))
-            (two.base / "storage.conf").write_text(
-                f'[storage]\ndriver = "vfs"\ngraphroot = "{two.base}/images"\nrunroot = "{two.base}/run"\n')
-            two.env.update(CONTAINERS_CONF=f"{two.base}/containers.conf",
-                           CONTAINERS_STORAGE_CONF=f"{two.base}/storage.conf")
-            two.bash(f"tar -C ../root -c . | podman import -c 'ENV TEXT=image' -c 'USER 1234' - {image}", check=True)
+        image = install_runtime(two, request.param, one.work)
         two.gpus = FakeGpus(two, 2)
         two.hide(one)
         cluster(one, two)

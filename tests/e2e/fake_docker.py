@@ -5,6 +5,8 @@ import socket
 import subprocess
 import threading
 
+from fake_images import in_new_root
+
 CLIENT = """#!/usr/bin/python3
 import json, os, signal, socket, sys, time
 if sys.argv[1] == "info":
@@ -23,9 +25,13 @@ sys.exit(int(daemon.recv(16)))
 
 
 class FakeDocker:
-    """`calls` has the arguments of each `docker run` and `docker rm`, and `containers` the processes."""
+    """`calls` has the arguments of each `docker run` and `docker rm`, and `containers` the processes.
 
-    def __init__(self, place):
+    `has_own_root` requires a Machine, whose network the containers then share.
+    """
+
+    def __init__(self, place, has_own_root=False):
+        self.place, self.has_own_root = place, has_own_root
         self.calls, self.containers = [], []
         (place.bin / "docker").write_text(CLIENT)
         (place.bin / "docker").chmod(0o755)
@@ -62,8 +68,12 @@ class FakeDocker:
         [init] = [each.split(",")[1].removeprefix("source=") for each in arguments if "destination=/.gpl-init" in each]
         names = [each.removeprefix("--env=") for each in arguments if each.startswith("--env=")]
         environment = {name: variables[name] for name in names if name in variables} | {"PATH": "/usr/bin:/bin"}
+        command = [init, *arguments[arguments.index("__init"):]]
+        if self.has_own_root:
+            command = ["nsenter", f"--net=/proc/{self.place.holder.pid}/ns/net", "unshare", "--mount-proc",
+                       *in_new_root(arguments, ["/.gpl-init", *command[1:]])]
         self.containers.append(subprocess.Popen(
-            ["/usr/bin/unshare", "--pid", "--fork", "--kill-child", init, *arguments[arguments.index("__init"):]],
+            ["/usr/bin/unshare", "--pid", "--fork", "--kill-child", *command],
             cwd=arguments[arguments.index("--workdir") + 1], env=environment, start_new_session=True,
             stdin=streams[0], stdout=streams[1], stderr=streams[2]))
         return self.containers[-1]

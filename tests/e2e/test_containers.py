@@ -138,8 +138,7 @@ def test_podman_gets_only_the_card_of_the_job(run):
     (["--image", "ubuntu"], 125, "needs apptainer or podman, but the machine has no container runtime"),
     (["--image=--privileged"], 2, "expected a .sif file"),
     (["--image", "a" * 5000], 2, "4096 bytes"),
-    (["--image", "ubuntu", "--framework", "torch"], 2, "the image's own software"),
-    (["--image", "ubuntu", "--nodes", "2"], 2, "cannot be combined with --nodes")])
+    (["--image", "ubuntu", "--framework", "torch"], 2, "the image's own software")])
 def test_a_job_that_cannot_use_its_image_is_refused(run, options, code, message):
     install(run)
     done = run("run", *options, "--", "true")

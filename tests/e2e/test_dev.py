@@ -181,7 +181,7 @@ def test_tmux_and_sync_continue_after_a_restart_of_the_worker(site, laptop):
 
 @pytest.mark.parametrize("words, message", [
     (["--name", "a\nProxyCommand x"], "cannot name a session"), (["--name", "last"], "cannot name a session"),
-    (["--sync", "--no-stage"], "cannot be combined"), (["--image", "debian"], "gpl run -t --image"),
+    (["--sync", "--no-stage"], "cannot be combined"),
     (["--", "bash"], "unexpected argument")])
 def test_bad_options_are_refused(laptop, words, message):
     assert message in refused(laptop, "dev", *words, code=2)

@@ -219,11 +219,16 @@ int develop(Call& call) {
 int run_session_process(Call& call) {
   const std::vector<std::string>& words = call.options.rest;
   const std::string role = words.size() >= 2 ? words[0] : "";
-  if (role == "host") return complain_of(dev::host_session(words[1]), exit_failed);
-  if (role == "login") {
-    const Result<int> code = dev::log_in(words[1]);
+  const auto exit_code = [](const Result<int>& code) {
     return code.ok() ? code.value() : complain_of(code.error(), exit_failed);
-  }
+  };
+  if (role == "host") return exit_code(dev::host_session(words[1], {}));
+  if (role == "login") return exit_code(dev::log_in(words[1]));
+  if (role == "image-host")
+    return exit_code(dev::host_session("", {words.begin() + 1, words.end()}));
+  if (role == "image") return exit_code(dev::serve_image(words[1]));
+  if (role == "enter")
+    return exit_code(dev::enter_image(words[1], {words.begin() + 2, words.end()}));
   const auto job = role == "proxy" ? number_in<std::uint64_t>(words[1]) : std::nullopt;
   if (!job) return usage_error("__dev", "this command is for gpl's own use");
   ::signal(SIGPIPE, SIG_IGN);

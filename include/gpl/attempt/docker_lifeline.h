@@ -18,6 +18,9 @@
 ///   when the FIFO has no writer. The kernel then kills the rest of the container.
 namespace gpl::attempt {
 
+/// Where a container has this program: always under Docker, and for gangs and sessions.
+inline constexpr const char* program_in_image = "/.gpl-init";
+
 /// Starts the init's error messages.
 inline constexpr std::string_view container_init_prefix = "gpl-init: ";
 

@@ -114,7 +114,7 @@ inline constexpr KindRule kind_rules[] = {
     {no_option, service, {forward}, "Use 'gpl forward NAME'"},
     {no_option, service, {assign_ahead}, "Use 'gpl submit' for short jobs"},
 
-    {refused, session, {image}, "Use 'gpl run -t --image IMAGE -- bash'"},
+    {added, session, {image}, "", 5},
     {refused, session, {tty, input}, "Use 'ssh NAME.gpl' once the session runs"},
     {refused, session, {array, nodes, script, sbatch, call}, "Use 'gpl dev --from JOB.N' to open one task of a job"},
     {no_option, session, {forward}, "Use 'ssh -L', or 'gpl forward' with --remote-port"},
@@ -140,7 +140,7 @@ inline constexpr KindRule kind_rules[] = {
     {refused, nodes, {grid, each_line, array}, "Submit one job for each task"},
     {refused, nodes, {max_failures}, "Use --retries: the first node that fails ends the attempt"},
     {refused, nodes, {tty, input}, "Upload the input with --data, or use 'gpl exec' in the running job"},
-    {refused, nodes, {image}, "Call apptainer or podman in the command instead"},
+    {added, nodes, {image}, "", 5},
 
     {refused, image, {environment}, "Install the packages in the image: the job uses the image's own software"},
     {refused, preemptible, {tty, input}, "Upload the input with --data, so that a restarted job can read it again"},

@@ -68,7 +68,7 @@ void KeptAttempt::exec(const wire::to_keeper::Exec& asked) {
   Launch beside = common_launch();
   beside.command.argv = asked.command;
   if (container() != nullptr)
-    container()->wrap(beside.command, asked.reading && asked.reading->terminal);
+    container()->wrap_exec(beside.command, asked.reading && asked.reading->terminal);
   made->start(std::move(beside), asked.reading);
   execs_.insert_or_assign(asked.exec, std::move(made));
 }
