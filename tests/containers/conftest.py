@@ -1,8 +1,10 @@
 """Makes the fixtures and helper modules of the end-to-end tests available here."""
+import os
 import pathlib
 import runpy
 import sys
 
+os.environ["GPL_TEST_REAL_RUNTIMES"] = "1"
 E2E = pathlib.Path(__file__).resolve().parents[1] / "e2e"
 sys.path.append(str(E2E))
 # Both files are the module `conftest`, which the helpers import from, so this one takes on the other's names.

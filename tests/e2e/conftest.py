@@ -20,12 +20,15 @@ import time
 import crashes
 import pytest
 from capabilities import missing, needs, require
+from installed_runtimes import without_runtimes
 from processes import alive, children, zombies
 
 IS_PORTABLE = os.environ.get("GPL_BACK_END") == "portable"
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CASES = ROOT / "tests" / "cases"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+if "GPL_TEST_REAL_RUNTIMES" not in os.environ:
+    PATH = without_runtimes(PATH)
 NOBODY = 65534
 PR_SET_CHILD_SUBREAPER = 36
 
