@@ -50,7 +50,9 @@ import os, sys
 start = max((i for i, word in enumerate(sys.argv) if word.endswith(".sif")), default=None)
 if start:
     given = {name[13:]: value for name, value in os.environ.items() if name.startswith("APPTAINERENV_")}
-    os.execvpe(sys.argv[start + 1], sys.argv[start + 1:], {**os.environ, **given, "IN_IMAGE": "1"})
+    mounts = {word.split(",")[2][12:]: word.split(",")[1][7:] for word in sys.argv if word.startswith("--mount=")}
+    os.execvpe(mounts.get(sys.argv[start + 1], sys.argv[start + 1]), sys.argv[start + 1:],
+               {**os.environ, **given, "IN_IMAGE": "1"})
 """
 
 
