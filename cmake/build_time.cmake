@@ -32,7 +32,7 @@ endfunction()
 function(gpl_precompile name)
   file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL "${CMAKE_CURRENT_BINARY_DIR}/${name}.cc")
-  target_include_directories(${name} PRIVATE "${CMAKE_SOURCE_DIR}/include")
+  target_include_directories(${name} PRIVATE "${CMAKE_SOURCE_DIR}/include" "${CMAKE_SOURCE_DIR}/src")
   target_precompile_headers(${name} PRIVATE <filesystem> <functional> <thread> <gpl/wire/codec.h> ${ARGN})
 endfunction()
 

@@ -20,7 +20,7 @@ using Json = nlohmann::json;
 
 constexpr std::string_view answer_mark = "gpl-framework-probe ";
 
-std::string printable(const Json& json, const char* key) {
+std::string printable_field(const Json& json, const char* key) {
   const auto found = json.find(key);
   if (found == json.end() || !found->is_string()) return "";
   std::string text = found->get<std::string>();
@@ -32,11 +32,11 @@ std::string printable(const Json& json, const char* key) {
 
 std::optional<SeenDevice> seen_device(const Json& json) {
   if (!json.is_object()) return std::nullopt;
-  const std::optional<AcceleratorKind> kind = accelerator_kind(printable(json, "kind"));
+  const std::optional<AcceleratorKind> kind = accelerator_kind(printable_field(json, "kind"));
   if (!kind) return std::nullopt;
-  SeenDevice device{*kind, printable(json, "name"), std::nullopt};
-  device.uuid = printable(json, "uuid");
-  device.pci = printable(json, "pci");
+  SeenDevice device{*kind, printable_field(json, "name"), std::nullopt};
+  device.uuid = printable_field(json, "uuid");
+  device.pci = printable_field(json, "pci");
   const auto memory = json.find("memory_bytes");
   if (memory != json.end() && memory->is_number_unsigned()) {
     device.memory_bytes = memory->get<std::uint64_t>();
@@ -173,8 +173,8 @@ Result<FrameworkProbeAnswer> parse_framework_probe(std::string_view output) {
   const Json json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) return none;
   FrameworkProbeAnswer answer;
-  answer.version = printable(json, "version");
-  answer.error = printable(json, "error");
+  answer.version = printable_field(json, "version");
+  answer.error = printable_field(json, "error");
   answer.has_computed = json.value("computed", Json()) == true;
   const auto devices = json.find("devices");
   if (devices != json.end() && devices->is_array()) {
