@@ -437,8 +437,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (!whole.ok()) return std::move(whole).error();
   std::vector<std::string> words = std::move(whole).value();
   if (const Grid* grid = grid_of(order.description))
-    if (Status applied =
-            apply_grid_values(*grid, order.fence.task, staged_files, words, source.asked);
+    if (Status applied = apply_grid_values(*grid, array_task_of(order.fence.task), staged_files,
+                                           words, source.asked);
         !applied.ok())
       return applied.error();
   for (const wire::Secret& secret : secrets)
@@ -450,7 +450,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.devices = std::move(devices).value();
   source.cpus = order.description.requirement.cpus;
   source.job = order.job;
-  source.task = order.fence.task;
+  source.task = array_task_of(order.fence.task);
   source.try_number = order.try_number;
   source.peer = offer.name;
   const JobDescription& job = order.description;

@@ -185,7 +185,8 @@ std::string Conductor::last_word() const {
                                     ::strsignal(WTERMSIG(status)) + ")"
                               : "exit " + std::to_string(WEXITSTATUS(status))) +
          telling_line(last_words) + ". The other ranks were stopped. For details, run: gpl logs " +
-         std::to_string(plan_.job.value) + (rank ? " --rank " + std::to_string(*rank) : "") +
+         std::to_string(plan_.job.value) + (*plan_.task ? "." + format_task_id(**plan_.task) : "") +
+         (rank ? " --rank " + std::to_string(*rank) : "") +
          (lacks_jax ? "\nJAX did not find the other nodes. Pass --framework jax" : "");
 }
 

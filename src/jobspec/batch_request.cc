@@ -43,7 +43,8 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
   Result<slurm::BatchOptions> translated =
       slurm::translate_batch_script(text, file, flags, here.value());
   if (!translated.ok()) return translated.error();
-  auto& [options, batch, notes, hosts, is_exclusive, stop, min_nodes] = translated.value();
+  auto& [options, batch, notes, hosts, requeues, is_exclusive, stop, min_nodes] =
+      translated.value();
   options.rest = flags.rest;
   // The translation depends on these, so only the script and the flags can set them.
   options.values["no-default"].emplace_back("array,each-line,grid,grid-file,nodes,no-stage,tty");

@@ -100,7 +100,7 @@ Status read_gang(const cli::ParsedOptions& options, JobDescription& job, std::st
   if (Status found = find_launcher(options.rest.empty() ? "" : options.rest.front(), gang);
       !found.ok())
     return refused("launcher", found.error().message);
-  job.shape = std::move(gang);
+  set_gang(job.shape, std::move(gang));
   return success();
 }
 

@@ -80,7 +80,7 @@ Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobsAndR
     // A whole job absorbs its tasks in the selection, but a distributed one means only node 0.
     std::vector<client::ChosenJob> jobs = selected.jobs;
     if (std::ranges::any_of(jobs, [](const client::ChosenJob& each) {
-          return !each.tasks && each.job.description && is_gang(*each.job.description);
+          return !each.tasks && each.job.description && is_single_gang(*each.job.description);
         }))
       for (const std::string& word : call.options.rest)
         for (const std::string_view part : split(word, ',')) {

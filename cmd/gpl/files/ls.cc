@@ -87,7 +87,7 @@ std::string why_unavailable(const wire::ResultFile& file) {
 std::string file_listing_json(const FileListing& listing) {
   const auto row = [](const wire::ResultFile& file) -> Json {
     const std::string reason = why_unavailable(file);
-    return {{"task", file.task.value},
+    return {{"task", array_task_of(file.task)},
             {"path", file.path},
             {"local_path", file.local_path()},
             {"bytes", file.is_link ? Json(nullptr) : Json(file.size_bytes)},
@@ -112,7 +112,7 @@ std::string file_listing_table(const FileListing& listing) {
         printable(file.path)};
     if (listing.has_tasks)
       cells.insert(cells.begin(),
-                   std::to_string(listing.job.value) + "." + std::to_string(file.task.value));
+                   std::to_string(listing.job.value) + "." + format_task_id(file.task));
     table.rows.push_back({std::move(cells), printable(why_unavailable(file))});
   }
   return client::to_text(table, std::nullopt);

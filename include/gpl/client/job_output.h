@@ -91,7 +91,7 @@ class JobOutput {
   void leave_out_repetition(wire::Position& at, std::string& data);
   void add_lines(const wire::Position& at, const std::string& data);
   void show_lines(const wire::Position& at, std::string_view lines);
-  std::string sort_ranks(std::string_view lines);
+  std::string sort_ranks(TaskId task, std::string_view lines);
   std::string path_of(const std::string& tag) const { return task_folder_ + "/" + tag + ".out"; }
   void add_to_file(const std::string& tag, std::string_view data);
   void handed_on(const wire::Position& end, std::uint64_t bytes);

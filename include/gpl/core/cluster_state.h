@@ -63,7 +63,8 @@ struct GangTry {
   std::uint32_t number = 0;        ///< from 1
   std::uint32_t failures = 0;      ///< of those before
   std::optional<Outcome> failure = {};
-  bool was_refused = false;  ///< by a peer: it does not count
+  bool was_refused = false;         ///< by a peer: it does not count
+  Hint<5, bool> is_cancelled = {};  ///< only for a task of a gang array
   friend bool operator==(const GangTry&, const GangTry&) = default;
 };
 
@@ -127,8 +128,8 @@ struct JobRecord {
   std::optional<Instant> started_at;
   /// Of an array: so many tasks are placed at once, since they are about two seconds of work.
   std::uint32_t batch = 1;
-  std::vector<RefusedBy> refused_by;  ///< by peer
-  Boxed<GangTry> gang;
+  std::vector<RefusedBy> refused_by;             ///< by peer
+  Boxed<GangTry> gang;                           ///< of a single gang
   std::vector<command::Checkpoint> checkpoints;  ///< the latest of each task that has one
   /// Its place in the order in which jobs have ended, which dates do not tell: clocks differ.
   std::uint64_t end_number = 0;
@@ -161,6 +162,9 @@ struct JobRecord {
   /// A nested call for which its caller is waiting without a timeout.
   Hint<4, bool> is_awaited = {};
   Hint<4, bool> is_deferred = {};  ///< it waits for BatchScript::begin: see command::BeginJobs
+  /// The tasks of a gang array of which any node is assigned. Their earlier attempts are counted
+  /// in RetriedTasks, not in GangTry.
+  Hint<5, std::map<TaskId, GangTry>> task_gangs = {};
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.
@@ -174,6 +178,8 @@ struct JobRecord {
   /// Requires a service.
   const ServiceState& service_state() const { return **service; }
   bool has_ended() const { return ended_at.has_value(); }
+  /// Returns the attempt of the gang to which this task or node belongs, or null.
+  const GangTry* gang_at(TaskId task) const;
   /// What its next try begins with, or null. A node without one of its own has that of node 0.
   const command::Checkpoint* checkpoint_of(TaskId task) const;
   /// The row that the task's next checkpoint replaces, or else `checkpoint_of`. It differs from
@@ -488,7 +494,9 @@ class ClusterState {
   /// Those that may be placed now, what is tried again first: so many ranges at most.
   std::vector<TaskRange> ready(JobId id, Instant now, std::size_t at_most) const;
   std::vector<AttemptId> placed_of(JobId id) const;
-  /// `among`: only the runs that have one of these, whole.
+  /// The remaining assignments of its gang, or only itself if it is not a node.
+  std::vector<AttemptId> placed_with(const PlacedTasks& placed) const;
+  /// `among`: only the runs that have one of these, whole. A node has the outcome of its task.
   std::vector<EndedTasks> ended(JobId id, std::optional<TaskRange> among = {}) const;
   /// The rows of the tasks that have ended, clipped to `among`. A task that never started has none.
   std::vector<StoredTasks> stored(JobId id, std::optional<TaskRange> among = {}) const;

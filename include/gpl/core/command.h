@@ -73,6 +73,7 @@ struct PlaceGang {
   JobId job;
   std::vector<Node> nodes;
   Instant at;
+  Since<5, TaskId> task = {};  ///< of a gang array
   friend bool operator==(const PlaceGang&, const PlaceGang&) = default;
 };
 /// The attempt runs. Of most that are short only their end is told.

@@ -131,7 +131,18 @@ struct JobDescription {
 
 inline bool is_notification(const JobDescription& job) { return !job.notifies.is_default(); }
 inline bool is_build(const JobDescription& job) { return !job.builds_for.is_default(); }
-inline bool is_gang(const JobDescription& job) { return std::holds_alternative<Gang>(job.shape); }
+/// Whether it has --nodes. It is then either a single gang or a gang array.
+inline bool is_gang(const JobDescription& job) { return gang_of(job.shape) != nullptr; }
+inline bool is_single_gang(const JobDescription& job) {
+  return std::holds_alternative<Gang>(job.shape);
+}
+inline bool is_gang_array(const JobDescription& job) {
+  return is_gang(job) && !is_single_gang(job);
+}
+/// Returns node 0 of the gang to which `id` belongs, or `id` itself in any other job.
+inline TaskId first_node_of(const JobDescription& job, TaskId id) {
+  return is_single_gang(job) ? TaskId{} : array_task_of(id);
+}
 inline bool is_service(const JobDescription& job) {
   return std::holds_alternative<Service>(job.shape);
 }

@@ -91,8 +91,11 @@ struct KindRule {
   JobKind others;
   std::string_view instead = {};  ///< what to use instead of a refused job or a missing option
   FeatureLevel level = first_feature_level;
+  JobKind unless = {};  ///< exempts the jobs that have any of these
 
-  constexpr bool applies_to(JobKind kind) const { return kind.has(trait) && kind.has_any(others); }
+  constexpr bool applies_to(JobKind kind) const {
+    return kind.has(trait) && kind.has_any(others) && !kind.has_any(unless);
+  }
 };
 
 namespace kind_table {
@@ -137,8 +140,8 @@ inline constexpr KindRule kind_rules[] = {
     {refused, array, {tty, input}, "Use --each-line, or upload the input with --data"},
     {refused, array, {forward}, "Use 'gpl forward JOB.N' with --remote-port"},
 
-    {refused, nodes, {grid, each_line, array}, "Submit one job for each task"},
-    {refused, nodes, {max_failures}, "Use --retries: the first node that fails ends the attempt"},
+    {added, nodes, {grid, each_line, array}, "", 5},
+    {refused, nodes, {max_failures}, "Use --retries: the first node that fails ends the attempt", first_feature_level, {array}},
     {refused, nodes, {tty, input}, "Upload the input with --data, or use 'gpl exec' in the running job"},
     {added, nodes, {image}, "", 5},
 

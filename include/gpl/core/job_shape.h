@@ -12,6 +12,7 @@
 #include "gpl/core/environment_variable.h"
 #include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
+#include "gpl/core/node_id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/submitter.h"
 #include "gpl/core/time.h"
@@ -52,15 +53,6 @@ struct Grid {
   std::vector<GridAxis> axes;
   friend bool operator==(const Grid&, const Grid&) = default;
 };
-/// A task for every number of a range but for its gaps; at most `limit` of them at a time.
-struct Array {
-  static constexpr std::size_t most_gaps = 1000;  ///< they have to fit an entry of the log
-  TaskRange tasks;
-  std::optional<std::uint64_t> limit;
-  std::vector<TaskRange> gaps = {};  ///< ascending, with a task before and behind each
-  Since<4, Boxed<Grid>> grid = {};
-  friend bool operator==(const Array&, const Array&) = default;
-};
 /// How a program that starts ranks is told of its gang: gpl-launcher(5).
 struct Launcher {
   enum class Runs : std::uint8_t { each_rank = 0, each_node = 1, first_node = 2 };
@@ -84,6 +76,17 @@ struct Gang {
   /// The nodes also detect those launchers in the command. They must all agree on that.
   Hint<3, bool> detects_newer_launchers = {};
   friend bool operator==(const Gang&, const Gang&) = default;
+};
+static_assert(Gang::most_of_any == node_ids_per_task);
+/// A task for every number of a range but for its gaps; at most `limit` of them at a time.
+struct Array {
+  static constexpr std::size_t most_gaps = 1000;  ///< they have to fit an entry of the log
+  TaskRange tasks;
+  std::optional<std::uint64_t> limit;
+  std::vector<TaskRange> gaps = {};  ///< ascending, with a task before and behind each
+  Since<4, Boxed<Grid>> grid = {};
+  Since<5, Boxed<Gang>> gang = {};  ///< each task is such a gang; see node_id.h
+  friend bool operator==(const Array&, const Array&) = default;
 };
 struct ServiceOptions {
   static constexpr std::size_t max_ready_path_bytes = 1024;
@@ -115,8 +118,15 @@ struct Service {
   friend bool operator==(const Service&, const Service&) = default;
 };
 using JobShape = std::variant<Single, Array, Gang, Service>;
+/// Returns the gang of a job with --nodes, which may also be an array. Otherwise returns null.
+inline const Gang* gang_of(const JobShape& shape) {
+  const auto* array = std::get_if<Array>(&shape);
+  return array != nullptr ? array->gang->get() : std::get_if<Gang>(&shape);
+}
+/// An array stays an array, with a gang for each task.
+void set_gang(JobShape& shape, Gang gang);
 inline std::uint32_t least_peers(const JobShape& shape) {
-  const auto* gang = std::get_if<Gang>(&shape);
+  const Gang* gang = gang_of(shape);
   return gang != nullptr ? gang->nodes : 1;
 }
 
@@ -133,7 +143,7 @@ Result<Array> parse_array(std::string_view text, std::optional<TaskRange> unless
 /// From the number of its first task to that of its last. Requires a shape that `validate` takes,
 /// as the next two.
 TaskRange tasks_of(const JobShape& shape);
-/// Those that there are of these numbers, ascending and apart.
+/// Returns those of the numbers that exist, as ascending ranges. `numbers` may be one node ID.
 std::vector<TaskRange> tasks_among(const JobShape& shape, TaskRange numbers);
 std::uint64_t count_tasks(const JobShape& shape);
 

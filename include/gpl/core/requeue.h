@@ -6,8 +6,10 @@ namespace gpl {
 
 /// Whether tasks of this assignment are stopping in order to be queued again.
 inline bool is_being_requeued(const JobRecord& job, const PlacedTasks& placed) {
-  if (!job.gang) return !placed.requeued->empty();
-  return !job.cancelled && job.gang->failure && requests_requeue(*job.gang->failure);
+  const GangTry* gang = job.gang_at(placed.tasks.front().first);
+  if (gang == nullptr) return !placed.requeued->empty();
+  return !job.cancelled && !*gang->is_cancelled && gang->failure &&
+         requests_requeue(*gang->failure);
 }
 
 }  // namespace gpl

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "core/state/give_back.h"
+#include "core/state/replica_watch.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
@@ -201,25 +203,13 @@ class Worker {
     bool fails_everywhere = false;
     bool has_last_save = false;
     TaskResults results;
-    // Only for a replica:
-    bool is_ready = false;
-    std::optional<Moment> ready_since;
-    bool is_unused = false;
-    std::optional<Moment> used_at;  ///< its last connection closed, or it became ready
-    std::optional<Moment> draining_since;
+    ReplicaWatch replica;
   };
   /// Of a placing here.
   struct Row {
     Moment seen_at;
     std::optional<Moment> since = {};  ///< what its next report counts from
-    /// Tasks behind this one are ordered only to be asked back: the keeper has to know, since this
-    /// process may be gone before the cluster does.
-    std::optional<TaskId> last_kept = {};
-    std::optional<Moment> holds_slot_since = {};
-    bool is_revoked = false;   ///< it was assigned ahead, and goes back unless it has started
-    bool had_room = false;     ///< outside programs left room on its cards when it was first seen
-    bool is_paused = false;    ///< a card is no longer fit for it, so no further task starts
-    bool is_returned = false;  ///< the cluster knows that too, so those tasks are given back
+    GiveBack give_back = {};
   };
 
   void ask(Moment now);
@@ -227,16 +217,12 @@ class Worker {
   Outcome outcome_to_report(const ClusterState& state, const JobRecord& job,
                             const EndedAttempt& ended) const;
   void ask_back(Moment now, const PlacedTasks& placed, const Fence& fence, Known& known);
-  void consider_revoking(const WorkerView& view, const PlacedTasks& placed, Row& row);
-  void consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row);
-  void check_cards(const WorkerView& view, const PlacedTasks& placed, Row& row, bool is_new);
   void take_answers(const WorkerView& view);
   void compare(const WorkerView& view);
   void compare(const WorkerView& view, const PlacedTasks& placed);
   void look_after(const WorkerView& view, const PlacedTasks& placed, const Fence& fence,
                   Known& known, bool is_last);
   void look_after_replica(const WorkerView& view, const PlacedTasks& placed, Known& known);
-  bool is_on_trial(const WorkerView& view, const PlacedTasks& placed, Known& known);
   Duration delay_of(const WorkerView& view, const Fence& fence) const;
   /// Of tasks that the keeper does not know; adds those that may begin to `next`.
   void settle_unknown(const WorkerView& view, const PlacedTasks& placed, TaskRange tasks,

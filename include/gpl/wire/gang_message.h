@@ -25,6 +25,7 @@ struct GangPlan {
   bool needs_jax = false;
   bool is_restarted = false;
   Hint<4, std::optional<Duration>> grace = {};  ///< of the ranks, if the job has its own
+  Since<5, std::optional<TaskId>> task = {};    ///< of a gang array
 };
 /// A node creates this file in its TMPDIR if it kills processes at the end of their grace period.
 inline constexpr const char* ranks_killed_marker = "/.gpl-killed";

@@ -98,7 +98,7 @@ std::vector<wire::KeeperToPeer> KeptAttempt::take_news() {
   const AttemptOrder& about = order();
   for (const std::string& text : take_notes()) {
     news_.push_back(wire::from_keeper::KeeperNote{
-        name_of_job(about.job) + ", task " + std::to_string(about.fence.task.value) + ", attempt " +
+        name_of_job(about.job) + ", task " + format_task_id(about.fence.task) + ", attempt " +
         std::to_string(about.fence.attempt.value) + ": " + text});
   }
   return std::exchange(news_, {});

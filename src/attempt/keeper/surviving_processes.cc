@@ -21,7 +21,7 @@ bool may_have_survivors(const AttemptFolder& attempt, JobId job, TaskId task) {
     };
     return (!temp_folder.empty() && has("TMPDIR=" + temp_folder)) ||
            (has("GPL_JOB_ID=" + std::to_string(job.value)) &&
-            has("GPL_TASK_ID=" + std::to_string(task.value))) ||
+            has("GPL_TASK_ID=" + std::to_string(array_task_of(task).value))) ||
            posix::process_directory(pid).starts_with(below);
   });
 }

@@ -119,7 +119,7 @@ Status RunCollector::plan(const std::vector<ChosenJob>& jobs) {
     if (!summaries.contains(job.id)) summaries[job.id] = std::make_shared<wire::JobSummary>(job);
     // Node 0 stands for a distributed job, because rank 0 usually writes the metrics.
     const JobShape& shape = job.description->shape;
-    const TaskRange all = is_gang(*job.description) ? TaskRange{} : tasks_of(shape);
+    const TaskRange all = is_single_gang(*job.description) ? TaskRange{} : tasks_of(shape);
     for (const TaskRange& range : tasks_among(shape, tasks.value_or(all)))
       for (TaskId task = range.first; task <= range.last && selected.size() <= limit; ++task.value)
         selected.emplace(job.id, task);

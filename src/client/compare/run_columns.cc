@@ -83,8 +83,8 @@ RunDetails details_of_job(const wire::JobSummary& job, HiddenValues& hidden) {
 
 std::string format_run_seconds(const ComparedRun& run) {
   std::optional<Duration> time = run.row.run_time;
-  if (!time && (run.job->tasks == 1 || is_gang(*run.job->description)) && run.job->started_at &&
-      (run.row.outcome || run.row.is_running))
+  if (!time && (run.job->tasks == 1 || is_single_gang(*run.job->description)) &&
+      run.job->started_at && (run.row.outcome || run.row.is_running))
     time = elapsed_time(*run.job, posix::wall_clock());
   if (!time || time->count_ms < 0) return "";
   return std::to_string(time->count_ms / 1000) + "." +

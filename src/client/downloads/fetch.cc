@@ -24,6 +24,7 @@
 #include "gpl/artifact/write_gate.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
+#include "gpl/core/node_id.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signals.h"
 #include "gpl/transfer/download.h"
@@ -107,7 +108,7 @@ Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
     if (file.is_folder && *request.source) directories.push_back(file.path);
   // Directories are created with the files in them.
   std::erase_if(files, [&](const wire::ResultFile& file) {
-    return file.is_folder || (tasks && !tasks->contains(file.task));
+    return file.is_folder || (tasks && !selects_id(*tasks, file.task));
   });
   results->files = std::move(files);
   JobFiles listing(session, request.job, std::move(*results));
@@ -127,7 +128,7 @@ void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_
 void JobFiles::separate_tasks() {
   for (wire::ResultFile& file : results_.files)
     if (file.directory->empty())
-      file.directory = std::to_string(job_.value) + "." + std::to_string(file.task.value);
+      file.directory = std::to_string(job_.value) + "." + format_task_id(file.task);
 }
 
 std::vector<artifact::Entry> JobFiles::entries() const {
@@ -185,7 +186,7 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
     selection.conflicts.push_back(
         {entry_of(file, file.local_path()),
          reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) + "." +
-             std::to_string(file.task.value) + pattern + " --into DIR'" +
+             format_task_id(file.task) + pattern + " --into DIR'" +
              (file.directory->empty() ? ", or all with --per-task" : "")});
   };
   for (const wire::ResultFile& file : results_.files) {
@@ -199,7 +200,7 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
     const auto [first, is_new] = by_path.try_emplace(file.local_path(), &file);
     if (is_new) continue;
     if (!have_same_content(*first->second, file)) {
-      conflict(file, "was also written by task " + std::to_string(first->second->task.value));
+      conflict(file, "was also written by task " + format_task_id(first->second->task));
       continue;
     }
     const bool replaces = first->second->stored->value().holders.empty();

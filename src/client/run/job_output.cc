@@ -112,10 +112,13 @@ void JobOutput::add_lines(const wire::Position& at, const std::string& data) {
 }
 
 void JobOutput::show_lines(const wire::Position& at, std::string_view lines) {
-  if (of_gang_) return queue_of(at.stream).add_words(at, sort_ranks(lines), lines.size());
+  const std::size_t bytes = lines.size();
+  std::string of_ranks = of_gang_ ? sort_ranks(array_task_of(at.task), lines) : "";
+  if (of_gang_ && (!tags_tasks_ || of_ranks.empty()))
+    return queue_of(at.stream).add_words(at, std::move(of_ranks), bytes);
+  if (of_gang_) lines = of_ranks;
   const std::string tag = "[" + task_label(grid_.get(), at.task) + "] ";
   std::string words;
-  const std::size_t bytes = lines.size();
   while (!lines.empty()) {
     const std::size_t end = std::min(lines.find('\n'), lines.size() - 1) + 1;
     const std::string_view line = lines.substr(0, end);
@@ -147,7 +150,7 @@ static std::string with_repeated_tags(std::string_view lines) {
 }
 
 /// Gives what is to be shown. Lines without a tag are gpl's own.
-std::string JobOutput::sort_ranks(std::string_view lines) {
+std::string JobOutput::sort_ranks(TaskId task, std::string_view lines) {
   if (task_folder_.empty() && only_rank_.empty()) return with_repeated_tags(lines);
   std::map<std::string, std::string> by_tag;
   while (!lines.empty()) {
@@ -160,8 +163,9 @@ std::string JobOutput::sort_ranks(std::string_view lines) {
     else
       by_tag[""] += line;
   }
+  const std::string prefix = tags_tasks_ ? format_task_id(task) + "." : "";
   for (const auto& [tag, text] : by_tag)
-    if (!task_folder_.empty() && !tag.empty()) add_to_file(tag, text);
+    if (!task_folder_.empty() && !tag.empty()) add_to_file(prefix + tag, text);
   return by_tag[only_rank_];
 }
 
@@ -179,6 +183,7 @@ void JobOutput::add_to_file(const std::string& tag, std::string_view data) {
 }
 
 void JobOutput::add_empty_files(TaskRange tasks) {
+  if (of_gang_) return;  // its files belong to ranks
   for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
     const std::string tag = std::to_string(task.value);
     if (in_files_.contains(tag)) continue;

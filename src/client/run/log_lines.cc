@@ -68,7 +68,11 @@ std::optional<std::string> LogLines::shown(const Stream& stream) const {
   if (const std::string& rank = wish_.targets.only_rank; !rank.empty()) {
     if (!line.take("[" + rank + "] ")) return std::nullopt;
   } else if (wish_.targets.of_gang && line.take('[')) {
-    tag.emplace_back(line.take_while(is_alphanumeric));
+    const std::string_view own = line.take_while(is_alphanumeric);
+    if (wish_.targets.tags_tasks)
+      tag.back().append("] [").append(own);
+    else
+      tag.emplace_back(own);
     line.take("] ");
   }
   return (wish_.timestamps ? time_stamp(stream.written_at) + " " : "") +
@@ -76,7 +80,7 @@ std::optional<std::string> LogLines::shown(const Stream& stream) const {
 }
 
 void LogLines::end_line(Stream& stream) {
-  HeldLines& lines = lines_[wish_.is_per_task ? stream.at.task : TaskId{}];
+  HeldLines& lines = lines_[wish_.is_per_task ? array_task_of(stream.at.task) : TaskId{}];
   if (const std::optional<std::string> line = shown(stream)) {
     lines.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
     ++stream.lines;

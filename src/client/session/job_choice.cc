@@ -159,7 +159,8 @@ std::string selector_of(const std::vector<ChosenJob>& jobs) {
       ++i;
     text += (text.empty() ? "" : ",") + range(first, jobs[i].job.id.value);
     if (const auto& tasks = jobs[i].tasks)
-      text += "." + range(tasks->first.value, tasks->last.value);
+      text += "." + (is_node_id(tasks->first) ? format_task_id(tasks->first)
+                                              : range(tasks->first.value, tasks->last.value));
   }
   return text;
 }

@@ -60,6 +60,7 @@ const Grid* grid_for_display(Session& session, wire::JobSummary& job) {
 }
 
 std::string task_label(const Grid* grid, TaskId task) {
+  task = array_task_of(task);
   const std::string values = grid != nullptr ? format_values(task_values(*grid, task)) : "";
   return std::to_string(task.value) + (values.empty() ? "" : " ") + values;
 }

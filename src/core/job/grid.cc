@@ -186,6 +186,7 @@ Result<GridValues> task_values(const Grid& grid, TaskId task, std::string_view a
 }
 
 std::string task_directory(const Grid& grid, TaskId task) {
+  task = array_task_of(task);
   constexpr std::size_t max_directory_bytes = 120;
   const std::size_t width = std::to_string(count_points(grid) - 1).size();
   std::string directory = std::to_string(task.value);

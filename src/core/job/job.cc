@@ -28,9 +28,10 @@ Status validate_checkpoint(const JobDescription& job) {
   if (job.checkpoint->every < seconds(1) || job.checkpoint->every > longest_duration)
     return invalid_job("checkpoint-every: must be between 1s and " +
                        format_duration(longest_duration));
-  if (count_tasks(job.shape) > CheckpointWish::most_tasks)
+  const std::uint64_t nodes = is_gang_array(job) ? count_tasks(*gang_of(job.shape)) : 1;
+  if (count_tasks(job.shape) * nodes > CheckpointWish::most_tasks)
     return invalid_job("checkpoint: a job with checkpoints can have at most " +
-                       counted(CheckpointWish::most_tasks, "task"));
+                       counted(CheckpointWish::most_tasks, nodes > 1 ? "node" : "task"));
   return success();
 }
 
@@ -136,6 +137,7 @@ Status narrow_to(JobDescription& job, const std::vector<TaskRange>& tasks) {
       job.spec.env.push_back(whole);
   Array narrowed = array_with(std::move(own), array->limit);
   narrowed.grid = std::move(array->grid);
+  narrowed.gang = std::move(array->gang);
   *array = std::move(narrowed);
   return success();
 }
@@ -154,6 +156,7 @@ JobDescription abridged(const JobDescription& job) {
     row.spec.batch->emplace().labels =
         BatchLabels{batch->labels->partition, batch->labels->account};
   if (auto* gang = std::get_if<Gang>(&row.shape)) gang->own = {};
+  if (is_gang_array(row)) (*std::get<Array>(row.shape).gang)->own = {};
   return row;
 }
 

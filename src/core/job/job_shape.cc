@@ -34,7 +34,11 @@ struct Shapes {
                          ". Give each task more of the work");
     if (array.limit == std::uint64_t{0})
       return invalid_job("array: the limit on concurrent tasks must be at least 1");
-    return success();
+    if (!*array.gang) return success();
+    if (last > last_gang_task)
+      return Error{Code::invalid, "array: with --nodes, task numbers must be at most " +
+                                      std::to_string(last_gang_task.value)};
+    return (*this)(**array.gang);
   }
   Status operator()(const Gang& gang) const {
     if (gang.nodes == 0) return invalid_job("nodes: must be at least 1");
@@ -128,7 +132,23 @@ Result<Array> parse_array(std::string_view text, std::optional<TaskRange> unless
   return array_with(std::move(ranges), limit);
 }
 
+void set_gang(JobShape& shape, Gang gang) {
+  if (auto* array = std::get_if<Array>(&shape))
+    *array->gang = std::move(gang);
+  else
+    shape = std::move(gang);
+}
+
 std::vector<TaskRange> tasks_among(const JobShape& shape, TaskRange numbers) {
+  if (is_node_id(numbers.first)) {
+    const Gang* gang = std::holds_alternative<Array>(shape) ? gang_of(shape) : nullptr;
+    const std::uint32_t node = node_number_of(numbers.first);
+    if (gang == nullptr || numbers.first != numbers.last || node == 0 ||
+        node >= gang->nodes + gang->more_nodes ||
+        tasks_among(shape, array_tasks_of(numbers)).empty())
+      return {};
+    return {numbers};
+  }
   const TaskRange all = tasks_of(shape);
   TaskRange rest{std::max(all.first, numbers.first), std::min(all.last, numbers.last)};
   std::vector<TaskRange> found;

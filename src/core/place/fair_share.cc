@@ -81,8 +81,9 @@ std::vector<JobId> queue_order(const ClusterState& state, Instant now, std::size
     order.push_back(place.job);
     const JobRecord& job = *state.find_job(place.job);
     const ResourceAmounts each = demand_of(*job.description);
-    const std::uint64_t tasks =
-        is_gang(*job.description) ? 1 : std::min(job.waiting_count, state.placings_left(job.id));
+    const std::uint64_t tasks = is_single_gang(*job.description)
+                                    ? 1
+                                    : std::min(job.waiting_count, state.placings_left(job.id));
     if (const auto next = queue->second.upper_bound(place); next != queue->second.end())
       add(*queue, *next,
           planned +

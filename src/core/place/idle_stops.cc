@@ -75,7 +75,7 @@ class IdleStopPlanner {
     for (const TaskRange& range : state_.ready(job.id, now_, max_idle_waiting_tasks))
       ready += range.count();
     return std::min<std::uint64_t>({ready, state_.placings_left(job.id),
-                                    is_gang(*job.description) ? 1 : max_idle_waiting_tasks});
+                                    is_single_gang(*job.description) ? 1 : max_idle_waiting_tasks});
   }
 
   /// Takes the room for one task or one gang. Returns false if no stop could help it.
@@ -150,10 +150,7 @@ class IdleStopPlanner {
   }
 
   void stop(const PlacedTasks& victim, JobId waiter) {
-    const std::vector<AttemptId> nodes = state_.find_job(victim.job)->gang
-                                             ? state_.placed_of(victim.job)
-                                             : std::vector{victim.name.attempt};
-    for (const AttemptId id : nodes) {
+    for (const AttemptId id : state_.placed_with(victim)) {
       if (!stops_.emplace(id, waiter).second) continue;
       const PlacedTasks* node = state_.find_placed(id);
       for (Machine& machine : machines_)

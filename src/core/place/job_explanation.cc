@@ -55,7 +55,7 @@ std::string doubt_about(const PeerRecord& peer, Instant now) {
 
 std::string running_headline(const ClusterState& state, const JobRecord& job, Instant now) {
   const std::vector<AttemptId> all = state.placed_of(job.id);
-  if (job.under_way_count == 1) {
+  if (job.under_way_count == 1 && all.size() == 1) {
     const PlacedTasks& placed = *state.find_placed(all.front());
     const PeerRecord& peer = *state.find_peer(placed.peer);
     std::string text = !placed.begun ? "starting on " + peer.offer.name
@@ -74,7 +74,7 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
   std::vector<std::string> names;
   names.reserve(peers.size());
   for (const PeerId peer : peers) names.push_back(state.find_peer(peer)->offer.name);
-  return counted(all.size(), job.gang ? "node" : "task") + " running on " +
+  return counted(all.size(), is_gang(*job.description) ? "node" : "task") + " running on " +
          some_of(std::move(names));
 }
 

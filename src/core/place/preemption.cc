@@ -103,8 +103,7 @@ bool PreemptionPlanner::is_stopping(const PlacedTasks* placed) const {
 void PreemptionPlanner::stop(const PlacedTasks& placed) {
   if (!stopped_.insert(placed.name.attempt).second) return;
   commands_.push_back({placed.name, now_});
-  if (state_.find_job(placed.job)->gang)
-    for (const AttemptId node : state_.placed_of(placed.job)) stopped_.insert(node);
+  for (const AttemptId node : state_.placed_with(placed)) stopped_.insert(node);
 }
 
 }  // namespace gpl

@@ -75,7 +75,8 @@ bool Reservation::lets_beside(JobId job, const Allocation& allocation, Instant n
 void Reservation::note(JobId job, const Allocation& allocation) { hold(beside_, job, allocation); }
 
 bool is_placed_by_task(const JobShape& shape) {
-  return std::holds_alternative<Single>(shape) || std::holds_alternative<Array>(shape);
+  return std::holds_alternative<Single>(shape) ||
+         (std::holds_alternative<Array>(shape) && gang_of(shape) == nullptr);
 }
 
 // What a look costs is not known before: up to three checks on every peer when one is to be kept.
@@ -112,7 +113,7 @@ void PassAtWork::skip_next(const JobRecord& job) {
 
 PassAtWork::Remaining PassAtWork::remaining_of(const JobRecord& job) {
   Remaining remaining{state_->ready(job.id, now_, most_ranges_a_look),
-                      is_gang(*job.description) ? 1 : state_->placings_left(job.id)};
+                      is_single_gang(*job.description) ? 1 : state_->placings_left(job.id)};
   if (remaining.ready.empty()) come_back(state_->ready_at(job.id));
   return remaining;
 }
@@ -137,9 +138,12 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
   const Steering steering(*state_, job, now_);
   come_back(steering.changes_at());
   Wish& wish = wish_of(job, steering.places_for(Steering::Task::regular));
-  if (const auto* gang = std::get_if<Gang>(&job.description->shape)) {
+  if (const Gang* gang = gang_of(job.description->shape)) {
+    if (counts_checks && remaining.batch > 0 && !may_look()) return Look::out_of_checks;
     const Look look = look_at_gang(job, *gang, wish);
-    if (look == Look::placed) remaining.assignments = 0;
+    remaining.batch = 1;
+    if (look == Look::placed)
+      gangs_.back().task = first_node_of(*job.description, remaining.take_batch().first);
     return look;
   }
   if (wish.fits_nowhere)
@@ -229,6 +233,10 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
     if (gangs_.back().nodes.size() >= gang.nodes && !ledger_.allows(job, amounts_of(allocation)))
       break;
     gangs_.back().nodes.push_back({take(job.id, room, allocation), allocation});
+    command::PlaceGang::Node& node = gangs_.back().nodes.back();
+    node.allocation.is_last_resort =
+        is_gang_array(*job.description) &&
+        std::ranges::count(job.refused_by, RefusedBy{node.peer, {}}) > 0;
   }
   return Look::placed;
 }

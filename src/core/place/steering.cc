@@ -43,7 +43,9 @@ Steering::Steering(const ClusterState& state, const JobRecord& job, Instant now)
   const FailureHistory* history = job.failure_history->get();
   if (history == nullptr || history->places.size() >= FailureHistory::max_places) return;
   for (const FailingPlace& place : history->places) verdicts_.push_back({&place});
-  if (verdicts_.empty() || !std::holds_alternative<Array>(job.description->shape)) return;
+  if (verdicts_.empty() || !std::holds_alternative<Array>(job.description->shape) ||
+      is_gang(*job.description))
+    return;
 
   // The job works on these machines, as far as is known.
   std::set<PeerId> working;

@@ -29,7 +29,8 @@ bool pauses_after_preemption(const JobRecord& job) {
 
 /// Whether an ephemeral worker handed the job back.
 bool pauses_after_interruption(const JobRecord& job) {
-  return job.description->retries == 0 && !is_service(*job.description) && !job.gang;
+  return job.description->retries == 0 && !is_service(*job.description) &&
+         !is_gang(*job.description);
 }
 
 std::string with_more(const std::string& first, std::size_t more) {

@@ -105,8 +105,14 @@ class PoolPlanner {
     if (fitting_.empty()) return;
     if (is_gang(description)) {
       const std::uint32_t nodes = least_peers(description.shape);
-      if (count_possible_nodes() < nodes || !ledger_.allows(job, demand_of(description))) return;
-      for (std::uint32_t node = 0; node < nodes; ++node) plan_task();
+      if (count_possible_nodes() < nodes) return;
+      for (std::uint64_t left = is_single_gang(description) ? 1 : demand(job); left > 0; --left) {
+        if (!ledger_.allows(job, demand_of(description))) return;
+        cursor_ = {};  // the nodes of different gangs may share a worker
+        bool fits = true;
+        for (std::uint32_t node = 0; node < nodes; ++node) fits = plan_task() && fits;
+        if (!fits || !has_budget()) return;
+      }
       return;
     }
     for (std::uint64_t left = demand(job); left > 0 && has_budget(); --left)

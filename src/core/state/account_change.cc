@@ -1,5 +1,6 @@
 #include "core/state/account_change.h"
 
+#include "core/state/gang_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -37,14 +38,14 @@ Status apply(State& state, const command::Preempt& preempt, Effect& effect) {
   const bool is_ephemeral = state.roster->is_ephemeral(placed->peer);
   if (!*job.description->preemptible && (!is_ephemeral || is_service(*job.description)))
     return Error{Code::invalid, name_of_job(job.id) + " is not preemptible"};
-  const auto stop = [&](AttemptId id) { state.placed.write(id).is_preempted = true; };
-  job.gang ? for_each_of(state.index.by_job, job.id, stop) : stop(preempt.placing.attempt);
   // An ephemeral worker stops its node first, so another node may already have failed for that
   // reason.
-  if (job.gang && job.gang->failure && is_ephemeral &&
-      (std::holds_alternative<Exited>(*job.gang->failure) ||
-       std::holds_alternative<Signalled>(*job.gang->failure)))
-    state.jobs.write(JobId{job.id}).gang->was_refused = true;
+  if (const GangTry* gang = job.gang_at(placed->tasks.front().first);
+      gang != nullptr && gang->failure && is_ephemeral &&
+      (std::holds_alternative<Exited>(*gang->failure) ||
+       std::holds_alternative<Signalled>(*gang->failure)))
+    write_gang(state, *placed).was_refused = true;
+  for (const AttemptId id : placed_with(state, *placed)) state.placed.write(id).is_preempted = true;
   return success();
 }
 

@@ -12,6 +12,7 @@
 #include "core/pool/pool_change.h"
 #include "core/roster/roster_change.h"
 #include "core/state/account_change.h"
+#include "core/state/gang_change.h"
 #include "core/state/outcome_text.h"
 #include "core/state/run_records.h"
 #include "core/state/service_change.h"
@@ -150,11 +151,10 @@ using Part = StateChange::Part;
 /// All that is placed there, of jobs that are wanted.
 template <class Wanted>
 std::vector<Part> parts_on(const State& state, PeerId peer, Wanted&& wanted) {
-  constexpr TaskRange all{TaskId{0}, TaskId{last_task}};
   std::vector<Part> parts;
   for_each_of(state.index.by_peer, peer, [&](AttemptId id) {
     if (wanted(*state.jobs.find(state.placed.find(id)->job)->description))
-      parts.push_back({id, all});
+      parts.push_back({id, all_task_ids});
   });
   return parts;
 }
@@ -177,7 +177,7 @@ Result<std::vector<Part>> parts_of_list(const State& state, PeerId peer,
     if (state.jobs.find(placed->job)->description->on_loss != OnLoss::retry)
       return Error{Code::invalid,
                    words + " has no lease because its job does not use --on-loss retry"};
-    parts.push_back({name.attempt, {TaskId{0}, TaskId{last_task}}});
+    parts.push_back({name.attempt, all_task_ids});
   }
   if (parts.empty())
     return Error{Code::not_found,
@@ -211,28 +211,6 @@ Status apply(State& state, const command::Place& place, Effect& effect) {
   Status fits = check_placing(state, *job, place.placing);
   if (!fits.ok()) return fits;
   StateChange(state, effect.applied, place.at).place(place.job, place.placing);
-  return success();
-}
-
-Status apply(State& state, const command::PlaceGang& place, Effect& effect) {
-  const JobRecord* job = state.jobs.find(place.job);
-  if (job == nullptr) return no_such_job(place.job);
-  const auto* gang = std::get_if<Gang>(&job->description->shape);
-  if (gang == nullptr || job->under_way_count > 0 || place.nodes.size() < gang->nodes)
-    return Error{Code::invalid, name_of_job(place.job) + " is not waiting for " +
-                                    counted(place.nodes.size(), "node")};
-  std::set<PeerId> peers;
-  ResourceAmounts demand;
-  for (const auto& [peer, allocation] : place.nodes) {
-    const TaskId task{peers.size()};
-    if (!peers.insert(peer).second)
-      return Error{Code::invalid, "the nodes of a gang must be on different peers"};
-    if (Status fits = check_placing(state, *job, {{task, task}, peer, allocation}); !fits.ok())
-      return fits;
-    demand = demand + amounts_of(allocation);
-  }
-  if (Status allowed = check_caps(state, *job, demand); !allowed.ok()) return allowed;
-  StateChange(state, effect.applied, place.at).place(place);
   return success();
 }
 
@@ -342,9 +320,11 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
   if (!known.ok()) return known;
   const JobRecord& job = *state.jobs.find(cancel.job);
   const TaskRange all = tasks_of(job.description->shape);
-  const bool is_whole = !cancel.tasks || is_gang(*job.description);
+  const bool is_whole = !cancel.tasks || is_single_gang(*job.description);
   const bool has_nodes = job.gang && job.under_way_count > 0;
-  const TaskRange range = is_whole ? all : *cancel.tasks;
+  const TaskRange range = is_whole                    ? all
+                          : is_gang(*job.description) ? array_tasks_of(*cancel.tasks)
+                                                      : *cancel.tasks;
   if (range.first > range.last || !all.contains(range.first) || !all.contains(range.last))
     return Error{Code::not_found, name_of_job(job.id) + " has only tasks " +
                                       std::to_string(all.first.value) + " to " +
@@ -357,6 +337,7 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
     change.write_job(cancel.job).cancelled = true;
     effect.changed = true;
   }
+  if (GangChange(change).cancel_tasks(cancel.job, range)) effect.changed = true;
   std::vector<AttemptId> placed;
   for_each_of(state.index.by_job, cancel.job, [&](AttemptId id) { placed.push_back(id); });
   for (const AttemptId id : placed) {

@@ -1,4 +1,5 @@
 #include "gpl/core/cluster_state.h"
+#include "core/state/gang_change.h"
 
 #include <algorithm>
 #include <array>
@@ -348,6 +349,10 @@ std::vector<AttemptId> ClusterState::placed_of(JobId id) const {
   return placed;
 }
 
+std::vector<AttemptId> ClusterState::placed_with(const PlacedTasks& placed) const {
+  return gpl::placed_with(*state_, placed);
+}
+
 bool ClusterState::is_news_that_ran(const Fence& fence) const {
   const FencedAttempt* found = state_->fenced.find({fence.attempt, fence.task});
   return found != nullptr && found->fence == fence && gpl::is_news_that_ran(*state_, *found);
@@ -360,6 +365,11 @@ bool ClusterState::is_news_that_outlived(const Fence& fence) const {
 
 std::vector<EndedTasks> ClusterState::ended(JobId id, std::optional<TaskRange> among) const {
   std::vector<EndedTasks> ranges;
+  if (among && is_node_id(among->first)) {
+    if (const EndedTasks* run = run_of(state_->ended, id, array_task_of(among->first)))
+      ranges.emplace_back(*run).tasks = *among;
+    return ranges;
+  }
   for (const EndedTasks* run = run_from(state_->ended, id, among ? among->first : TaskId{});
        run != nullptr && run->job == id && (!among || run->tasks.first <= among->last);
        run = state_->ended.after(key_of(*run)))
@@ -369,22 +379,22 @@ std::vector<EndedTasks> ClusterState::ended(JobId id, std::optional<TaskRange> a
 
 std::vector<StoredTasks> ClusterState::stored_files(JobId id,
                                                     std::optional<TaskRange> among) const {
-  return stored_tasks::with_files(*state_, id, among.value_or(TaskRange{{0}, {last_task}}));
+  return stored_tasks::with_files(*state_, id, among.value_or(all_task_ids));
 }
 
 std::vector<StoredTasks> ClusterState::stored(JobId id, std::optional<TaskRange> among) const {
-  return stored_tasks::of_ended(*state_, id, among.value_or(TaskRange{{0}, {last_task}}));
+  return stored_tasks::of_ended(*state_, id, among.value_or(all_task_ids));
 }
 
 std::optional<Outcome> ClusterState::outcome_of(JobId id, TaskId task) const {
-  const EndedTasks* run = run_of(state_->ended, id, task);
+  const EndedTasks* run = run_of(state_->ended, id, array_task_of(task));
   if (run == nullptr) return std::nullopt;
   return run->outcome;
 }
 
 std::uint32_t ClusterState::try_of(JobId id, TaskId task) const {
   if (const JobRecord* job = find_job(id); job != nullptr && job->gang) return job->gang->number;
-  const RetriedTasks* run = run_of(state_->retried, id, task);
+  const RetriedTasks* run = run_of(state_->retried, id, array_task_of(task));
   return run == nullptr ? 1 : 1 + run->count + run->lost;
 }
 
@@ -585,9 +595,15 @@ Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts) {
   return ClusterState(std::move(state));
 }
 
+const GangTry* JobRecord::gang_at(TaskId task) const {
+  const auto found = task_gangs->find(array_task_of(task));
+  return found != task_gangs->end() ? &found->second : gang.get();
+}
+
 const command::Checkpoint* JobRecord::checkpoint_of(TaskId task) const {
   for (const command::Checkpoint& each : checkpoints)
     if (each.attempt.task == task && !*each.has_only_outputs) return &each;
+  if (is_node_id(task)) return checkpoint_of(array_task_of(task));
   return gang && task != TaskId{} ? checkpoint_of({}) : nullptr;
 }
 
@@ -611,7 +627,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
                     job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
-                    job.is_awaited, job.is_deferred);
+                    job.is_awaited, job.is_deferred, job.task_gangs);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -28,10 +28,8 @@ bool is_past_idle_limit(const ClusterState& state, const PlacedTasks& placed) {
     return node.idleness->stage != IdleStage::active && !*node.is_preempted &&
            node.cancelled.empty() && !state.find_peer(node.peer)->down_at;
   };
-  return is_past(placed) && (!state.find_job(placed.job)->gang ||
-                             std::ranges::all_of(state.placed_of(placed.job), [&](AttemptId id) {
-                               return is_past(*state.find_placed(id));
-                             }));
+  return std::ranges::all_of(state.placed_with(placed),
+                             [&](AttemptId id) { return is_past(*state.find_placed(id)); });
 }
 
 std::string format_idleness(const ClusterState& state, const PlacedTasks& placed) {
@@ -83,7 +81,7 @@ GpuIdleWatch::Actions GpuIdleWatch::step(const ClusterState& state, const Clocks
         if (!stops) stops = plan_idle_stops(state, clocks.at);
         if (stops->contains(id)) wanted = {IdleStage::warned, *limit, stops->at(id)};
         // The first node acts for a whole gang.
-        if (!state.find_job(placed.job)->gang || state.placed_of(placed.job).front() == id)
+        if (state.placed_with(placed).front() == id)
           warn_or_stop(placed, clocks.now, period, wanted, actions);
       }
       if (wanted.stage == IdleStage::idle) period.stop_at.reset();

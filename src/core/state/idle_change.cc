@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "core/state/state_change.h"
+#include "core/state/gang_change.h"
 
 namespace gpl {
 namespace {
@@ -12,11 +12,7 @@ Status stop_for_idleness(State& state, const PlacedTasks& placed, const GpuIdlen
   const JobRecord* waiter = state.jobs.find(idleness.waiter);
   if (waiter == nullptr || waiter->waiting_count == 0 || waiter->held)
     return Error{Code::busy, name_of_job(idleness.waiter) + " no longer waits"};
-  std::vector<AttemptId> nodes;
-  if (state.jobs.find(placed.job)->gang)
-    for_each_of(state.index.by_job, placed.job, [&](AttemptId id) { nodes.push_back(id); });
-  else
-    nodes = {placed.name.attempt};
+  const std::vector<AttemptId> nodes = placed_with(state, placed);
   if (std::ranges::any_of(nodes, [&](AttemptId id) {
         return state.placed.find(id)->idleness->stage != GpuIdleness::Stage::warned;
       }))

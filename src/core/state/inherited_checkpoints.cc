@@ -1,7 +1,7 @@
 #include "core/state/inherited_checkpoints.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
@@ -12,7 +12,8 @@ Status inherit_checkpoints(const State& state, JobRecord& job) {
   const CheckpointWish* wish = job.description->checkpoint.get();
   if (wish == nullptr || !*wish->resumes) return success();
   const auto is_member = [&](PeerId peer) { return state.peers.find(peer) != nullptr; };
-  std::set<TaskId> found;
+  // The nodes of a gang must all resume from the same run.
+  std::map<TaskId, JobId> found;
   for (JobId later = job.id, id = *wish->rerun_of; id < later;) {
     const JobRecord* earlier = state.jobs.find(id);
     if (earlier == nullptr && id != JobId{} && found.empty())
@@ -25,15 +26,15 @@ Status inherit_checkpoints(const State& state, JobRecord& job) {
     for (const command::Checkpoint& saved : earlier->checkpoints) {
       if (has_only_edits(*earlier, saved)) continue;
       const TaskId task = saved.attempt.task;
-      if (tasks_among(job.description->shape, {task, task}).empty() || !found.insert(task).second)
+      if (tasks_among(job.description->shape, {task, task}).empty() ||
+          found.try_emplace(array_task_of(task), id).first->second != id)
         continue;
       if (*saved.is_deleted || std::ranges::none_of(saved.holders, is_member))
         return Error{Code::not_found, "the checkpoint of " + name_of_job(id) +
                                           " was deleted or lost. To start over, omit --resume"};
       job.checkpoints.emplace_back(saved).is_inherited = true;
     }
-    // The nodes of a gang must all resume from the same run.
-    if (is_gang(*job.description) && !found.empty()) break;
+    if (is_single_gang(*job.description) && !found.empty()) break;
     later = id;
     id = *its->rerun_of;
   }

@@ -1,10 +1,14 @@
 // The state machine's rule for command::Requeue.
 #include <vector>
 
-#include "core/state/state_change.h"
+#include "core/state/gang_change.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
+
+static bool has_lost_node(const GangTry& gang) {
+  return gang.failure && std::holds_alternative<Lost>(*gang.failure);
+}
 
 static Status check_requeue(const JobRecord& job) {
   const auto refusal = [&](const std::string& reason) {
@@ -18,8 +22,7 @@ static Status check_requeue(const JobRecord& job) {
   if (*batch->requeue == RequeuePolicy::refused) return refusal("it has --no-requeue");
   if (*batch->requeue == RequeuePolicy::unsupported)
     return refusal("it was submitted by or to a gpl older than 0.3.0");
-  if (job.gang && job.under_way_count > 0 && job.gang->failure &&
-      std::holds_alternative<Lost>(*job.gang->failure))
+  if (job.gang && job.under_way_count > 0 && has_lost_node(*job.gang))
     return refusal("one of its nodes was lost, and may still be running");
   return success();
 }
@@ -31,7 +34,12 @@ static std::vector<StateChange::Part> parts_to_requeue(const State& state, const
   for_each_of(state.index.by_job, job.id, [&](AttemptId id) {
     const PlacedTasks& placed = *state.placed.find(id);
     std::vector<TaskRange> tasks = placed.tasks;
-    if (!job.gang) {
+    if (is_gang_array(*job.description)) {
+      const GangTry& gang = *job.gang_at(tasks.front().first);
+      if (!among.contains(array_task_of(tasks.front().first)) || *gang.is_cancelled ||
+          has_lost_node(gang))
+        return;
+    } else if (!job.gang) {
       for (const TaskRange& range : placed.cancelled) take_tasks(tasks, range);
       for (const TaskRange& range : *placed.requeued) put_tasks(tasks, range);
       tasks = common_tasks(tasks, among);
@@ -54,15 +62,15 @@ Status apply(State& state, const command::Requeue& requeue, Effect& effect) {
                  name_of_job(job->id) + " cannot be requeued: " +
                      (requeue.tasks ? "none of these tasks is running" : "it is not running")};
   StateChange change(state, effect.applied, requeue.at);
-  if (job->gang) {
-    GangTry& gang = *change.write_job(requeue.job).gang;
-    gang.failure = Cancelled{0, RequeueRequest::requeue};
-    gang.was_refused = true;
-  }
+  const bool has_nodes = is_gang(*job->description);
   for (const auto& [id, tasks] : parts) {
     PlacedTasks& placed = state.placed.write(id);
     put_tasks(placed.cancelled, tasks);
     put_tasks(*placed.requeued, tasks);
+    if (!has_nodes) continue;
+    GangTry& gang = write_gang(state, placed);
+    gang.failure = Cancelled{0, RequeueRequest::requeue};
+    gang.was_refused = true;
   }
   if (requeue.holds) change.hold(requeue.job, true);
   return success();

@@ -47,7 +47,7 @@ class SetupCollector {
   }
 
   void add(TaskRange tasks, std::uint32_t setup, PeerId worker) {
-    if (setup > job_.setups->size()) return;
+    if (is_node_id(tasks.first) || setup > job_.setups->size()) return;
     std::vector<TaskRange>& ranges = record_.setups[setup > 0 ? setup - 1 : plain(worker)].tasks;
     if (!ranges.empty() && ranges.back().last.value + 1 == tasks.first.value)
       ranges.back().last = tasks.last;

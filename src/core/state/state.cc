@@ -175,6 +175,7 @@ const PeerLoad& StateIndex::load_of(PeerId peer) const {
 QueuePlace place_of(const JobRecord& job) { return {job.description->priority, job.id}; }
 
 std::uint64_t count_placings(const State& state, JobId job) {
+  if (const std::size_t gangs = state.jobs.find(job)->task_gangs->size(); gangs > 0) return gangs;
   std::uint64_t count = 0;
   for_each_of(state.index.by_job, job, [&](AttemptId) { ++count; });
   return count;

@@ -204,7 +204,7 @@ QueuePlace place_of(const JobRecord& job);
 /// Returns the task that submitted the job, if the job is a nested function call.
 std::optional<CallingTask> caller_of(const JobRecord& job);
 
-/// How many placings of the job there are.
+/// Counts the assignments of a known job. The nodes of an array's task count as one.
 std::uint64_t count_placings(const State& state, JobId job);
 /// The limit of an array, or nothing.
 std::optional<std::uint64_t> limit_of(const JobDescription& description);

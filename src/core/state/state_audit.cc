@@ -26,6 +26,11 @@ Error wrong(std::string what) { return Error{Code::invalid, std::move(what)}; }
 
 std::string name_of_placing(AttemptId id) { return "assignment " + std::to_string(id.value); }
 
+bool is_id_of(const JobRecord& job, TaskId id) {
+  const JobShape& shape = job.description->shape;
+  return is_node_id(id) ? !tasks_among(shape, {id, id}).empty() : tasks_of(shape).contains(id);
+}
+
 /// The first error, or success.
 template <class Record, class F>
 Status for_all(const PartedTable<Record>& table, F&& check) {
@@ -119,9 +124,12 @@ Status audit_job(const State& state, const JobRecord& job) {
   if (!valid.ok()) return wrong(name_of_job(job.id) + ": " + valid.error().message);
   if (std::max(levels::of(job), job.feature_level()) > state.counters.feature_level)
     return wrong(name_of_job(job.id) + " is above the feature level");
-  const TaskRange tasks = tasks_of(job.description->shape);
+  if (is_gang_array(*job.description)
+          ? job.gang || job.batch != 1 || job.task_gangs->size() != job.under_way_count
+          : !job.task_gangs->empty())
+    return wrong("the gangs of " + name_of_job(job.id) + " do not match its tasks");
   for (std::size_t i = 0; i < job.overlaps.size(); ++i) {
-    if (!tasks.contains(job.overlaps[i]) || (i > 0 && job.overlaps[i - 1] >= job.overlaps[i]))
+    if (!is_id_of(job, job.overlaps[i]) || (i > 0 && job.overlaps[i - 1] >= job.overlaps[i]))
       return wrong("the overlaps of " + name_of_job(job.id) +
                    " are not valid tasks in ascending order");
   }
@@ -146,7 +154,8 @@ Status audit_runs(const State& state, const PartedTable<Run>& table, F&& count) 
   return for_all(table, [&](const Run& run) -> Status {
     const JobRecord* job = state.jobs.find(run.job);
     if (job == nullptr) return wrong(name_of_job(run.job) + " is missing, but has task records");
-    if (tasks_among(job->description->shape, run.tasks) != std::vector{run.tasks})
+    if (tasks_among(job->description->shape, run.tasks) != std::vector{run.tasks} ||
+        (is_node_id(run.tasks.first) && !std::is_same_v<Run, StoredTasks>))
       return wrong(name_of_job(run.job) + " has no such tasks");
     if (before != nullptr && before->job == run.job && key_of(*before).from == key_of(run).from &&
         (before->tasks.last >= run.tasks.first || are_one(*before, run)))
@@ -216,8 +225,7 @@ Status audit_stored(const State& state) {
   if (!last.ok()) return last;
   return for_all(state.jobs, [&](const JobRecord& job) -> Status {
     for (const StoredTasks& row : *job.earlier_attempts) {
-      if (row.job != job.id || row.tasks.first != row.tasks.last ||
-          !tasks_of(job.description->shape).contains(row.tasks.first))
+      if (row.job != job.id || row.tasks.first != row.tasks.last || !is_id_of(job, row.tasks.first))
         return wrong(name_of_job(job.id) + " has an invalid earlier attempt");
       if (Status valid = audit_stored_row(state, row); !valid.ok()) return valid;
     }
@@ -239,7 +247,8 @@ bool are_ranges_in(const std::vector<TaskRange>& ranges, TaskRange all) {
 
 /// The tasks are nowhere else.
 bool are_alone(const State& state, const PlacedTasks& placed, std::vector<TaskRange>& of_job) {
-  for (const TaskRange& range : placed.tasks) {
+  for (const TaskRange& ids : placed.tasks) {
+    const TaskRange range = array_tasks_of(ids);
     if (!common_tasks(of_job, range).empty()) return false;
     put_tasks(of_job, range);
     const auto is_in = [&](const auto* run) {
@@ -250,6 +259,14 @@ bool are_alone(const State& state, const PlacedTasks& placed, std::vector<TaskRa
       if (is_in(run_from(state.waiting, placed.job, range.first, from))) return false;
   }
   return true;
+}
+
+bool is_valid_node(const JobRecord& job, const PlacedTasks& placed) {
+  const TaskId id = placed.tasks.front().first;
+  const GangTry* gang = job.gang_at(id);
+  const std::uint64_t node = job.gang ? id.value : node_number_of(id);
+  return gang != nullptr && id == placed.tasks.back().last && is_id_of(job, id) &&
+         node < gang->peers.size() && placed.name.attempt.value == gang->name.attempt.value + node;
 }
 
 /// What the placings so far hold.
@@ -280,15 +297,23 @@ Status audit_allocation(const PlacedTasks& placed, const JobRecord& job, Held& h
 
 Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
   Held held;
+  std::set<std::pair<JobId, TaskId>> seen_gangs;
   std::map<PlacingName, const PlacedTasks*> slot_holders;
   return for_all(state.placed, [&](const PlacedTasks& placed) -> Status {
     const std::string name = name_of_placing(placed.name.attempt);
     const JobRecord* job = state.jobs.find(placed.job);
     if (job == nullptr) return wrong(name + " belongs to a missing job");
-    const TaskRange all = tasks_of(job->description->shape);
+    const bool is_array_node = is_gang_array(*job->description);
+    const TaskRange all = is_array_node ? all_task_ids : tasks_of(job->description->shape);
     if (placed.tasks.empty() || !are_ranges_in(placed.tasks, all) ||
         !are_ranges_in(placed.cancelled, all) || !are_ranges_in(*placed.requeued, all))
       return wrong(name + " has invalid task ranges");
+    if (is_gang(*job->description) && !is_valid_node(*job, placed))
+      return wrong(name + " is not a node of its gang");
+    // The first remaining node stands for its task.
+    const bool is_counted =
+        !is_array_node ||
+        seen_gangs.emplace(job->id, array_task_of(placed.tasks.front().first)).second;
     if (is_service(*job->description) ? placed.tasks.front().first != placed.tasks.back().last
                                       : !placed.replica.is_default())
       return wrong(name + " is not a valid replica");
@@ -308,7 +333,8 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (placed.name.attempt == AttemptId{} || placed.name.attempt >= state.counters.next_attempt ||
         placed.name.epoch > state.counters.epoch)
       return wrong(name + " has an ID or epoch that was never issued");
-    if (!*placed.replica->is_outgoing && !are_alone(state, placed, held.tasks[placed.job]))
+    if (is_counted && !*placed.replica->is_outgoing &&
+        !are_alone(state, placed, held.tasks[placed.job]))
       return wrong(name + " contains tasks that are also recorded elsewhere");
     const auto [holder, is_holder] = slot_holders.try_emplace(placed.slot_name(), &placed);
     if (!placed.slot.is_default() &&
@@ -316,7 +342,8 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
          (is_holder && find_placing(state, placed.slot_name()) != nullptr) ||
          (!is_holder && (holder->second->peer != placed.peer || !waits_in_slot(placed)))))
       return wrong(name + " does not fit its slot");
-    for (const TaskRange& range : placed.tasks) counts[placed.job].under_way += range.count();
+    if (is_counted)
+      for (const TaskRange& range : placed.tasks) counts[placed.job].under_way += range.count();
     return audit_allocation(placed, *job, held);
   });
 }
@@ -328,7 +355,7 @@ Status audit_fenced(const State& state) {
     const AttemptId id = attempt.fence.attempt;
     const JobRecord* job = state.jobs.find(attempt.job);
     const PlacedTasks* placed = state.placed.find(id);
-    if (job == nullptr || !tasks_of(job->description->shape).contains(attempt.fence.task) ||
+    if (job == nullptr || !is_id_of(*job, attempt.fence.task) ||
         id >= state.counters.next_attempt ||
         (placed != nullptr && has_task(placed->tasks, attempt.fence.task)) ||
         attempt.ended_before > state.counters.next_attempt ||

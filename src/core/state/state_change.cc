@@ -15,6 +15,7 @@
 #include "core/state/build_jobs.h"
 #include "core/state/dependencies.h"
 #include "core/state/failure_change.h"
+#include "core/state/gang_change.h"
 #include "core/state/outcome_text.h"
 #include "core/state/run_records.h"
 #include "core/state/service_change.h"
@@ -25,11 +26,6 @@
 
 namespace gpl {
 namespace {
-
-bool is_success(const Outcome& outcome) {
-  const auto* exited = std::get_if<Exited>(&outcome);
-  return exited != nullptr && exited->code == 0;
-}
 
 /// Attempts at tasks of the range that were given up, and placed before this one.
 std::vector<FencedAttempt> given_up_before(const State& state, JobId job, TaskRange tasks,
@@ -113,9 +109,11 @@ void StateChange::describe_anew(JobId job, JobDescription description) {
 void StateChange::place(JobId job, const command::Placing& placing, AttemptId slot) {
   for (const Instant from : waiting_from(state_.waiting, job))
     take_runs(state_.waiting, job, placing.tasks, from);
-  JobRecord& record = write_job(job);
-  record.waiting_count -= placing.tasks.count();
-  record.under_way_count += placing.tasks.count();
+  if (!is_node_id(placing.tasks.first)) {
+    JobRecord& record = write_job(job);
+    record.waiting_count -= placing.tasks.count();
+    record.under_way_count += placing.tasks.count();
+  }
   const AttemptId id = state_.counters.next_attempt;
   ++state_.counters.next_attempt.value;
   PlacedTasks placed;
@@ -131,21 +129,6 @@ void StateChange::place(JobId job, const command::Placing& placing, AttemptId sl
   state_.placed.insert(std::move(placed));
   applied_.placed.push_back(id);
   review(job);
-}
-
-void StateChange::place(const command::PlaceGang& gang) {
-  const GangTry before = write_job(gang.job).gang ? *write_job(gang.job).gang : GangTry();
-  GangTry next{{state_.counters.epoch, state_.counters.next_attempt},
-               gang.nodes.front().peer,
-               {},
-               before.number + 1,
-               before.failures};
-  for (const auto& node : gang.nodes)
-    next.peers.push_back(state_.peers.find(node.peer)->offer.name);
-  write_job(gang.job).gang = std::move(next);
-  write_job(gang.job).started_at.reset();
-  for (TaskId task; task.value < gang.nodes.size(); ++task.value)
-    place(gang.job, {{task, task}, gang.nodes[task.value].peer, gang.nodes[task.value].allocation});
 }
 
 void StateChange::start(const PlacedTasks& placed, TaskId task, Instant at) {
@@ -188,7 +171,10 @@ void StateChange::leave(const Part& part) {
   take_tasks(placed.cancelled, part.tasks);
   take_tasks(*placed.requeued, part.tasks);
   if (placed.begun && part.tasks.contains(placed.begun->task)) placed.begun.reset();
-  write_job(placed.job).under_way_count -= part.tasks.count();
+  // A task of a gang array is in progress until its last node leaves.
+  if (JobRecord& job = write_job(placed.job);
+      !job.task_gangs->contains(array_task_of(part.tasks.first)))
+    job.under_way_count -= part.tasks.count();
   if (!placed.tasks.empty()) return;
   state_.index.remove(placed);
   // Unless its end is known, an attempt is charged until its peer became unreachable.
@@ -210,10 +196,8 @@ void StateChange::add_ended(JobId job, TaskRange tasks, const Outcome& outcome) 
   unsettled_.push_back(job);
 }
 
-void StateChange::end(const Part& part, const Outcome& outcome) {
-  const PlacedTasks& placed = *state_.placed.find(part.placing);
-  const JobId id = placed.job;
-  JobRecord& job = write_job(id);
+void StateChange::record_worker(const PlacedTasks& placed, const Outcome& outcome) {
+  JobRecord& job = write_job(placed.job);
   if (const PeerRecord* peer = state_.peers.find(placed.peer)) job.ran_on = peer->offer.name;
   const std::optional<Instant> began =
       placed.begun ? std::optional(placed.begun->at) : std::nullopt;
@@ -226,8 +210,13 @@ void StateChange::end(const Part& part, const Outcome& outcome) {
     const auto place = std::lower_bound(job.workers.begin(), job.workers.end(), placed.peer);
     if (place == job.workers.end() || *place != placed.peer) job.workers.insert(place, placed.peer);
   }
+}
+
+void StateChange::end(const Part& part, const Outcome& outcome) {
+  const JobId id = state_.placed.find(part.placing)->job;
+  record_worker(*state_.placed.find(part.placing), outcome);
   leave(part);
-  add_ended(id, part.tasks, outcome);
+  add_ended(id, array_tasks_of(part.tasks), outcome);
   if (is_success(outcome) || !has_failed_too_often(id)) return;
   JobRecord& failed = write_job(id);
   if (failed.waiting_count + failed.under_way_count > 0) failed.failed_too_often = true;
@@ -250,24 +239,11 @@ void StateChange::queue_again(const Part& part, Instant from) {
   const JobId job = state_.placed.find(part.placing)->job;
   leave(part);
   write_job(job).waiting_count += part.tasks.count();
-  add_run(state_.waiting, WaitingTasks{job, part.tasks, from});
+  add_run(state_.waiting, WaitingTasks{job, array_tasks_of(part.tasks), from});
   review(job);
 }
 
 namespace {
-
-constexpr Duration first_pause = milliseconds(100);
-
-/// After so many tries that failed, as docker's restart policy has it. In steps, so that tasks that
-/// failed together wait together.
-Instant try_again_from(Instant now, std::uint32_t tries) {
-  std::int64_t pause = first_pause.count_ms;
-  for (std::uint32_t i = 1; i < tries && pause < longest_pause.count_ms; ++i) pause *= 2;
-  pause = std::min(pause, longest_pause.count_ms);
-  const std::int64_t step = std::max(first_pause.count_ms, pause / 8);
-  const std::int64_t at = now.since_epoch_ms + pause;
-  return Instant{at - at % step};
-}
 
 /// All of these tasks: neighbours that were tried as often go together.
 std::vector<RetriedTasks> tried_alike(const State& state, JobId job, TaskRange tasks) {
@@ -285,126 +261,33 @@ std::vector<RetriedTasks> tried_alike(const State& state, JobId job, TaskRange t
   return runs;
 }
 
-void note_tries(State& state, const RetriedTasks& run) {
-  take_runs(state.retried, run.job, run.tasks);
-  add_run(state.retried, run);
-}
-
-/// Delays a retry by about a minute, so that it does not take idle GPUs back from their waiter.
-std::uint32_t extra_doublings(const Outcome& outcome) {
-  const auto* timed_out = std::get_if<TimedOut>(&outcome);
-  return timed_out != nullptr && !timed_out->gpu_idle_limit.is_default() ? 9 : 0;
-}
-
-bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
-  if (is_success(outcome) || std::holds_alternative<Cancelled>(outcome)) return false;
-  return job.retry_on.empty() || std::find(job.retry_on.begin(), job.retry_on.end(),
-                                           exit_status(outcome)) != job.retry_on.end();
-}
-
 }  // namespace
 
-/// From level 4 on, an actor's `restarts`, which are its retries, decide whether it is rebuilt.
-static bool follows_restarts(const JobRecord& job) {
-  return is_actor(job.description->spec) && job.feature_level() >= 4;
-}
-
-static bool runs_only_once(const JobRecord& job) {
-  return follows_restarts(job) && job.description->retries == 0;
-}
-
-/// Under `gpl run`, --preemptible and pools take precedence over --no-requeue, as in gpl 0.2.0.
-static bool ends_if_preempted(const JobRecord& job) {
-  const BatchScript* batch = job.description->spec.batch->get();
-  return batch != nullptr && *batch->is_in_place && *batch->requeue == RequeuePolicy::refused;
-}
-
-static bool runs_again(OnLoss on_loss, const Lost& lost) {
-  return on_loss == OnLoss::retry || (on_loss == OnLoss::restart && *lost.is_gone);
-}
-
-void StateChange::end_or_try_again(const Part& part, const Outcome& outcome) {
+void StateChange::take_next_step(const Part& part, AttemptEnd attempt) {
   const JobId job = state_.placed.find(part.placing)->job;
-  const std::uint32_t retries = state_.jobs.find(job)->description->retries;
-  if (retries == 0 || !is_to_be_retried(*state_.jobs.find(job)->description, outcome) ||
-      has_failed_too_often(job))
-    return end(part, outcome);
-  for (RetriedTasks run : tried_alike(state_, job, part.tasks)) {
-    const Part alike{part.placing, run.tasks};
-    // The limit on failures may have taken the rest of the placing meanwhile: never what is here.
-    if (run.count >= retries) {
-      end(alike, outcome);
+  attempt.has_failed_too_often = state_.jobs.find(job)->description->retries > 0 &&
+                                 !is_success(attempt.outcome) && has_failed_too_often(job);
+  const auto step_after = [&](const RetriedTasks& earlier) {
+    return next_step(*state_.jobs.find(job), attempt, earlier, at_);
+  };
+  // If even a first attempt would be the last, the tasks end together.
+  if (const std::optional<Outcome> outcome = step_after({}).outcome) return end(part, *outcome);
+  for (const RetriedTasks& run : tried_alike(state_, job, array_tasks_of(part.tasks))) {
+    const Part alike = is_node_id(part.tasks.first) ? part : Part{part.placing, run.tasks};
+    const NextStep step = step_after(run);
+    if (step.outcome) {
+      end(alike, *step.outcome);
       continue;
     }
-    ++run.count;
-    note_tries(state_, run);
-    queue_again(alike, try_again_from(at_, run.count + extra_doublings(outcome)));
+    take_runs(state_.retried, job, run.tasks);
+    add_run(state_.retried, step.attempts);
+    queue_again(alike, step.from);
   }
 }
 
-/// The attempt counts like a lost one, which uses no retry. The growing pause keeps the task from
-/// taking its room back if the other job cannot start at once.
 void StateChange::queue_preempted(const Part& part, bool has_started) {
-  constexpr std::uint32_t skipped_doublings = 3;
   if (!has_started) return queue_again(part, {});
-  if (runs_only_once(*state_.jobs.find(state_.placed.find(part.placing)->job)))
-    return end(part, Lost{outcome_text::actor_preempted()});
-  if (ends_if_preempted(*state_.jobs.find(state_.placed.find(part.placing)->job)))
-    return end(part, Cancelled{});
-  for (RetriedTasks run : tried_alike(state_, state_.placed.find(part.placing)->job, part.tasks)) {
-    ++run.lost;
-    note_tries(state_, run);
-    queue_again({part.placing, run.tasks}, try_again_from(at_, run.lost + skipped_doublings));
-  }
-}
-
-/// The first failure counts; but others fail when one is lost or out of time, and may say so
-/// sooner.
-void StateChange::end_node(const Part& part, const Outcome& outcome, bool is_refused) {
-  const PlacedTasks placed = *state_.placed.find(part.placing);
-  JobRecord& job = write_job(placed.job);
-  if (!job.started_at && placed.begun) job.started_at = placed.begun->at;
-  const bool is_cause =
-      std::holds_alternative<Lost>(outcome) || std::holds_alternative<TimedOut>(outcome);
-  // A node that may still be running rules out a restart, whatever the others report.
-  const bool is_final = job.description->on_loss == OnLoss::restart && job.gang->failure &&
-                        std::holds_alternative<Lost>(*job.gang->failure) &&
-                        !*std::get<Lost>(*job.gang->failure).is_gone;
-  const std::optional<Outcome>& failure = job.gang->failure;
-  // Only a loss outranks a requeue.
-  const bool counts =
-      !failure || (requests_requeue(outcome)    ? !std::holds_alternative<Lost>(*failure)
-                   : requests_requeue(*failure) ? std::holds_alternative<Lost>(outcome)
-                                                : is_cause);
-  if (!is_success(outcome) && !is_final && counts) {
-    job.gang->failure = outcome;
-    job.gang->was_refused = is_refused || requests_requeue(outcome);
-  }
-  queue_again(part, {});
-  if (!is_success(outcome)) tell_all_to_end(placed.job);
-  if (state_.jobs.find(placed.job)->under_way_count == 0) end_try(placed.job);
-}
-
-void StateChange::end_try(JobId id) {
-  JobRecord& job = write_job(id);
-  const JobDescription& asked = *job.description;
-  const TaskRange all = tasks_of(asked.shape);
-  const Outcome outcome = job.gang->failure.value_or(Exited{0});
-  const bool is_lost = std::holds_alternative<Lost>(outcome);
-  const bool again =
-      job.gang->was_refused ||
-      (is_lost ? runs_again(asked.on_loss, std::get<Lost>(outcome))
-               : job.gang->failures < asked.retries && is_to_be_retried(asked, outcome));
-  if (job.cancelled && !is_success(outcome)) return end_waiting(id, all, cancelled_by(outcome));
-  if (!again) return end_waiting(id, all, outcome);
-  if (!is_lost && !job.gang->was_refused) ++job.gang->failures;
-  const bool is_searching = needs_shared_directory(asked.spec) && job.gang->was_refused &&
-                            std::holds_alternative<FailedToStart>(outcome);
-  if (asks_for_build(outcome) || is_searching) --job.gang->number;  // no rank has started
-  for (const Instant from : waiting_from(state_.waiting, id))
-    take_runs(state_.waiting, id, all, from);
-  add_run(state_.waiting,
-          WaitingTasks{id, all, try_again_from(at_, job.gang->number + extra_doublings(outcome))});
+  take_next_step(part, {.outcome = Cancelled{}, .was_interrupted = true});
 }
 
 namespace {
@@ -439,7 +322,8 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   const PeerId refuses = placed.peer;
   const JobId id = placed.job;
   std::vector<RefusedBy> refused_by = state_.jobs.find(id)->refused_by;
-  // A gang comes back to such a peer only for want of others.
+  // A gang comes back to such a peer only for want of others. In an array, another task may have
+  // been refused just now, so `is_last_resort` decides.
   if (state_.jobs.find(id)->gang &&
       std::count(refused_by.begin(), refused_by.end(), RefusedBy{refuses, {}}) > 0)
     return false;
@@ -516,21 +400,23 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const bool awaits_build = update_builds(state_, *this, placed, end, at_);
   record_result(state_, placed, part.tasks, end, at_);
   const std::optional<Outcome> idle_outcome = idle_outcome_of(placed, end.outcome);
+  const bool is_node = is_gang(*state_.jobs.find(placed.job)->description);
   if (requeue_request_of(end.outcome) == RequeueRequest::requeue_and_hold &&
-      (state_.jobs.find(placed.job)->gang || !has_task(placed.cancelled, part.tasks.first)))
+      (is_node || !has_task(placed.cancelled, part.tasks.first)))
     hold(placed.job, true);
-  if (state_.jobs.find(placed.job)->gang) {
+  if (is_node) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
     if (placed.idleness->stage == GpuIdleness::Stage::stopping)
-      return end_node(part, idle_outcome.value_or(end.outcome), false);
+      return GangChange(*this).end_node(part, idle_outcome.value_or(end.outcome), false);
     // A node may fail because another one was preempted a moment earlier.
     const bool is_preempted = *placed.is_preempted &&
                               !std::holds_alternative<TimedOut>(end.outcome) &&
                               !ends_if_preempted(*state_.jobs.find(placed.job));
     const bool is_returned = end.refusal == TasksEnd::Refusal::given_back &&
                              may_return_nodes(*state_.jobs.find(placed.job));
-    return end_node(part, end.outcome,
-                    is_preempted || is_returned || awaits_build || may_begin_elsewhere(part, end));
+    return GangChange(*this).end_node(
+        part, end.outcome,
+        is_preempted || is_returned || awaits_build || may_begin_elsewhere(part, end));
   }
   if (is_service(*state_.jobs.find(placed.job)->description)) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
@@ -560,7 +446,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome))
       lose_recorded({other}, *lost);
     else if (idle_outcome)
-      end_or_try_again(other, *idle_outcome);
+      take_next_step(other, {*idle_outcome});
     else if (requests_requeue(end.outcome))
       queue_preempted(other, true);
     else if (*placed.is_preempted && std::holds_alternative<Cancelled>(end.outcome))
@@ -571,7 +457,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     else if (lacks_data)
       this->end(other, end.outcome);
     else
-      end_or_try_again(other, end.outcome);
+      take_next_step(other, {end.outcome});
   }
   if (lacks_data && state_.jobs.find(placed.job)->waiting_count > 0)
     end_waiting(placed.job, {TaskId{0}, TaskId{last_task}}, end.outcome);
@@ -623,19 +509,12 @@ void StateChange::lose_part(const Part& part, const Lost& lost) {
     for (std::uint64_t i = 0; i < count; ++i)
       fence_off({placed.attempt_at({part.tasks.first.value + i}), placed.job, false, {}});
   }
-  if (state_.jobs.find(placed.job)->gang) return end_node(part, lost, false);
+  if (is_gang(*state_.jobs.find(placed.job)->description))
+    return GangChange(*this).end_node(part, lost, false);
   if (is_service(*state_.jobs.find(placed.job)->description))
     return ServiceChange(*this).end_replica(placed, {part.tasks, lost});
   if (has_task(placed.cancelled, part.tasks.first)) return end(part, Cancelled{});
-  const JobRecord& job = *state_.jobs.find(placed.job);
-  if (!runs_again(on_loss, lost))
-    return follows_restarts(job) ? end_or_try_again(part, lost) : end(part, lost);
-  if (runs_only_once(job) && placed.begun) return end(part, lost);
-  for (RetriedTasks run : tried_alike(state_, placed.job, part.tasks)) {
-    ++run.lost;
-    note_tries(state_, run);
-  }
-  queue_again(part, {});
+  take_next_step(part, {.outcome = lost, .has_started = placed.begun.has_value()});
 }
 
 void StateChange::lose(const std::vector<Part>& parts, const std::string& why, bool is_gone) {
@@ -677,14 +556,10 @@ void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost
 /// what runs is ended.
 void StateChange::end_rest(JobId job, const Outcome& of_waiting) {
   end_waiting(job, {TaskId{0}, TaskId{last_task}}, of_waiting);
-  tell_all_to_end(job);
-}
-
-void StateChange::tell_all_to_end(JobId job) {
-  constexpr TaskRange all{TaskId{0}, TaskId{last_task}};
-  std::vector<AttemptId> placed;
-  for_each_of(state_.index.by_job, job, [&](AttemptId id) { placed.push_back(id); });
-  for (const AttemptId id : placed) tell_to_end(PlacedTasks(*state_.placed.find(id)), all);
+  GangChange(*this).cancel_tasks(job, all_task_ids);
+  for_each_of(state_.index.by_job, job, [&](AttemptId id) {
+    tell_to_end(PlacedTasks(*state_.placed.find(id)), all_task_ids);
+  });
 }
 
 void StateChange::end_waiting(JobId job, TaskRange tasks, const Outcome& outcome) {
@@ -702,7 +577,9 @@ void StateChange::adapt_batch(JobId job, std::uint64_t count, Duration took) {
   constexpr std::uint64_t aim_ms = 2000;
   constexpr std::uint64_t most_faster = 8;
   const JobRecord& record = *state_.jobs.find(job);
-  if (!std::holds_alternative<Array>(record.description->shape) || took < Duration{}) return;
+  if (!std::holds_alternative<Array>(record.description->shape) || is_gang(*record.description) ||
+      took < Duration{})
+    return;
   const std::uint64_t ms = std::max<std::uint64_t>(static_cast<std::uint64_t>(took.count_ms), 1);
   const std::uint64_t most =
       std::min(command::most_tasks_of_placing, std::uint64_t{record.batch} * most_faster);

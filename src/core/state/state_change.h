@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/state/next_step.h"
 #include "core/state/state.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
@@ -35,7 +36,6 @@ class StateChange {
 
   /// Tasks that are waiting.
   void place(JobId job, const command::Placing& placing, AttemptId slot = {});
-  void place(const command::PlaceGang& gang);
   void start(const PlacedTasks& placed, TaskId task, Instant at);
   /// The peer is to end them. They are under way until that has been told.
   void tell_to_end(const PlacedTasks& placed, TaskRange tasks);
@@ -71,23 +71,23 @@ class StateChange {
   void settle();
 
  private:
+  friend class GangChange;
   friend class ServiceChange;
 
   Instant end_time_of(JobId job) const;
   void leave(const Part& part);
+  void record_worker(const PlacedTasks& placed, const Outcome& outcome);
   void end(const Part& part, const Outcome& outcome);
   void queue_again(const Part& part, Instant from);
   void queue_preempted(const Part& part, bool has_started);
-  void end_node(const Part& part, const Outcome& outcome, bool is_refused);
-  void end_try(JobId job);
-  void end_or_try_again(const Part& part, const Outcome& outcome);
+  /// Applies `next_step` to tasks that nobody has cancelled.
+  void take_next_step(const Part& part, AttemptEnd attempt);
   bool has_failed_too_often(JobId job) const;
   bool may_begin_elsewhere(const Part& part, const TasksEnd& end);
   /// As `lose`, for attempts that are already recorded in the table of stored tasks.
   void lose_recorded(const std::vector<Part>& parts, const Lost& lost);
   void lose_part(const Part& part, const Lost& lost);
   void end_rest(JobId job, const Outcome& of_waiting);
-  void tell_all_to_end(JobId job);
   void add_ended(JobId job, TaskRange tasks, const Outcome& outcome);
   void fence_off(const FencedAttempt& attempt);
   void record_overlap(const FencedAttempt& attempt);

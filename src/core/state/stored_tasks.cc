@@ -122,11 +122,16 @@ void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
         row != nullptr && row->tasks.contains(tasks.first) && placed.name < row->placing)
       return;  // its replacement has ended first
   // An earlier attempt of a gang may have had nodes that this one lacks.
-  const StoredTasks* first = job->gang ? run_from(state.stored, job->id, TaskId{}) : nullptr;
-  const bool replaces_gang = first != nullptr && first->placing < job->gang->name;
-  keep_earlier_attempts(state, placed.job,
-                        replaces_gang ? tasks_of(job->description->shape) : tasks, placed.name);
-  if (replaces_gang) erase(state, *state.jobs.find(placed.job));
+  if (const GangTry* gang = job->gang_at(tasks.first)) {
+    const PlacingName current = gang->name;
+    for (const TaskRange& nodes : selected_ids(job->gang ? all_task_ids : array_tasks_of(tasks))) {
+      const StoredTasks* first = run_from(state.stored, placed.job, nodes.first);
+      if (first == nullptr || first->placing >= current) continue;
+      keep_earlier_attempts(state, placed.job, nodes, placed.name);
+      take_runs(state.stored, placed.job, nodes);
+    }
+  }
+  keep_earlier_attempts(state, placed.job, tasks, placed.name);
   StoredTasks row{placed.job, tasks, placed.name, holder, results};
   row.setup = run_records::record_setup(state, placed);
   replace_rows(state, row);
@@ -134,7 +139,7 @@ void record_attempts(State& state, const PlacedTasks& placed, TaskRange tasks,
 }
 
 void erase(State& state, const JobRecord& job) {
-  take_runs(state.stored, job.id, tasks_of(job.description->shape));
+  take_runs(state.stored, job.id, all_task_ids);
   auto& spans = state.index.stored_spans;
   spans.erase(spans.lower_bound({job.id, AttemptId{}}),
               spans.lower_bound({JobId{job.id.value + 1}, AttemptId{}}));
@@ -159,7 +164,9 @@ std::vector<StoredTasks> of_ended(const State& state, JobId id, TaskRange among)
       else
         rows.push_back(row);
     };
-    if (job->has_ended()) return add(tasks);
+    if (job->has_ended() ||
+        (is_node_id(tasks.first) && run_of(state.ended, id, array_task_of(tasks.first)) != nullptr))
+      return add(tasks);
     for_each_clipped(state.ended, id, tasks,
                      [&](const EndedTasks&, TaskRange ended) { add(ended); });
   });

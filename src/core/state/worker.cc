@@ -4,8 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "core/place/assign_ahead.h"
-#include "core/place/card_fitness.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
 #include "gpl/core/session_edits.h"
@@ -48,8 +46,9 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
 
 /// The cluster itself cancels the other nodes of a gang, and replicas that are no longer wanted.
 StopKind stop_kind_of(const JobRecord& job, const PlacedTasks& placed, TaskId task) {
+  const GangTry* gang = job.gang_at(task);
   if (has_task(placed.cancelled, task) && !has_task(*placed.requeued, task) &&
-      (job.cancelled || (!job.gang && !is_service(*job.description))))
+      (job.cancelled || (gang != nullptr ? *gang->is_cancelled : !is_service(*job.description))))
     return StopKind::prompt;
   return *placed.is_preempted ? StopKind::with_warning : StopKind::with_grace;
 }
@@ -145,9 +144,7 @@ void Worker::saved(const Fence& fence, TaskResults results) {
 
 void Worker::probed(const Fence& fence, bool is_ready) {
   const auto known = known_.find(fence);
-  if (known == known_.end()) return;
-  known->second.is_ready = is_ready;
-  if (!is_ready) known->second.ready_since.reset();
+  if (known != known_.end()) known->second.replica.probed(is_ready);
 }
 
 bool Worker::set_in_use(Moment now, const Fence& fence, bool is_in_use) {
@@ -156,9 +153,7 @@ bool Worker::set_in_use(Moment now, const Fence& fence, bool is_in_use) {
   else
     in_use_.erase(fence);
   const auto known = known_.find(fence);
-  if (known == known_.end()) return false;
-  known->second.used_at = now;
-  return known->second.is_unused || known->second.draining_since.has_value();
+  return known != known_.end() && known->second.replica.used(now);
 }
 
 void Worker::offers(PeerOffer offer) {
@@ -277,17 +272,15 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
   std::vector<TaskRange> next;
   std::size_t under_way = 0;
   const TaskId last = placed.tasks.back().last;
-  const auto [entry, is_new] = rows_.try_emplace(placed.name, Row{view.clocks.now});
-  Row& row = entry->second;
-  check_cards(view, placed, row, is_new);
-  consider_giving_back(view, placed, row);
-  consider_revoking(view, placed, row);
+  GiveBack& give_back =
+      rows_.try_emplace(placed.name, Row{view.clocks.now}).first->second.give_back;
+  give_back.update(
+      {view, options_, offer_, *first_own_, is_shutting_down_, slot_has_rival_, wake_at_}, placed,
+      rows_.at(view.state.holder_of(placed).name).give_back, [&](TaskId task) {
+        const auto known = known_.find(placed.attempt_at(task));
+        return known != known_.end() && known->second.ended;
+      });
   const JobRecord& job = *view.state.find_job(placed.job);
-  if (is_shutting_down_ && (!job.gang || may_return_nodes(job))) {
-    row.is_paused = true;
-    // Until the offer is recorded as closed, the scheduler would send the tasks here again.
-    row.is_returned = row.is_returned || !view.state.find_peer(self_)->offer.closed.empty();
-  }
   const bool has_checkpoint = takes_checkpoints(job);
   const bool reports_results = job.feature_level() >= decltype(TasksEnd::results)::added_in;
   if (hand_back_ && !*placed.is_preempted && !is_service(*job.description)) {
@@ -323,7 +316,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
                      task == last &&
                          (!known->second.started_at || view.state.count_behind(placed, 1) == 0));
         if (!ended) ++under_way;
-        if (!ended && (row.is_paused || row.is_revoked || (row.last_kept && task > *row.last_kept)))
+        if (!ended && give_back.wants_back(task))
           ask_back(view.clocks.now, placed, known->first, known->second);
         ++task.value;
         continue;
@@ -335,14 +328,14 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
       task = TaskId{unknown.last.value + 1};
     }
   }
-  if (row.is_revoked && !next.empty()) {
+  if (give_back.is_revoked() && !next.empty()) {
     Known& known = known_[placed.attempt_at(last)];
     known.placed_at_look = looks_;
     ask_back(view.clocks.now, placed, placed.attempt_at(last), known);
-  } else if (!row.is_paused) {
+  } else if (!give_back.is_paused()) {
     start(view, placed, next, under_way);
   }
-  if (row.last_kept && !next.empty()) wake(view.clocks.now + options_.ask_again);
+  if (give_back.is_cut_short() && !next.empty()) wake(view.clocks.now + options_.ask_again);
   if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
 }
 
@@ -381,64 +374,6 @@ void Worker::ask_back(Moment now, const PlacedTasks& placed, const Fence& fence,
       output_.revoke.emplace_back(fence, placed.job);
   }
   wake(known.ask_back_at);
-}
-
-void Worker::consider_revoking(const WorkerView& view, const PlacedTasks& placed, Row& row) {
-  const Moment now = view.clocks.now;
-  const PlacedTasks& holder = view.state.holder_of(placed);
-  if (&holder == &placed && !row.holds_slot_since) row.holds_slot_since = now;
-  if (placed.slot.is_default() || row.is_revoked) return;
-  const JobRecord& job = *view.state.find_job(placed.job);
-  const auto [rival, is_new] = slot_has_rival_.try_emplace(*placed.slot);
-  if (is_new)
-    rival->second =
-        has_rival(view.state, job, {job.description->priority, JobId{}}, self_, view.clocks.at);
-  // A revocation cannot be taken back, so a pause that ends does not start the job after all.
-  row.is_revoked = rival->second || job.held || row.is_paused || is_shutting_down_ ||
-                   (offer_ && !offer_->closed.empty());
-  if (row.is_revoked || &holder == &placed) return;
-  const Moment due = std::min(row.seen_at + options_.give_back_after,
-                              *rows_.at(holder.name).holds_slot_since + options_.revoke_after);
-  row.is_revoked = now >= due;
-  if (!row.is_revoked) wake(due);
-}
-
-/// Tasks that the keeper does not have are given back only once the recorded offer shows the
-/// reason. A successor of this process then gives them back too, and the scheduler does not return
-/// them.
-void Worker::check_cards(const WorkerView& view, const PlacedTasks& placed, Row& row, bool is_new) {
-  const Allocation& allocation = view.state.holder_of(placed).allocation;
-  const JobRecord& job = *view.state.find_job(placed.job);
-  if (allocation.devices.empty() || (job.gang && !may_return_nodes(job))) return;
-  const Requirement& asked = job.description->requirement;
-  const PeerOffer& recorded = view.state.find_peer(self_)->offer;
-  // The scheduler may have chosen a busy card for want of others.
-  if (is_new)
-    row.had_room =
-        placed.name.attempt < *first_own_ || !lacks_gpu_room(recorded, allocation, asked, true);
-  const bool records_use =
-      view.state.feature_level() >= decltype(Accelerator::outside_bytes)::added_in;
-  const auto is_unfit = [&](const PeerOffer& offer) {
-    return lacks_a_card(offer, allocation) ||
-           (records_use && lacks_gpu_room(offer, allocation, asked, row.had_room));
-  };
-  row.is_returned = row.is_returned || is_unfit(recorded);
-  row.is_paused = row.is_returned || (offer_ && is_unfit(*offer_));
-}
-
-/// All but the one whose turn it is.
-void Worker::consider_giving_back(const WorkerView& view, const PlacedTasks& placed, Row& row) {
-  if (row.last_kept || placed.tasks.front().first == placed.tasks.back().last) return;
-  const Moment due = row.seen_at + options_.give_back_after;
-  const bool is_closed = offer_ && !offer_->closed.empty();
-  if (view.clocks.now < due && !is_closed && !view.state.find_job(placed.job)->held)
-    return wake(due);
-  for (const TaskRange& range : placed.tasks)
-    for (TaskId task = range.first; task <= range.last; ++task.value) {
-      row.last_kept = task;
-      const auto known = known_.find(placed.attempt_at(task));
-      if (known == known_.end() || !known->second.ended) return;
-    }
 }
 
 namespace {
@@ -494,51 +429,15 @@ void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const
 }
 
 void Worker::look_after_replica(const WorkerView& view, const PlacedTasks& placed, Known& known) {
-  const Moment now = view.clocks.now;
   const Fence fence = attempt_of(placed);
-  const JobRecord& job = *view.state.find_job(placed.job);
-  const bool is_in_use = in_use_.contains(fence);
-  // Becoming idle never closes a connection.
-  const bool has_deadline = !job.service_state().is_idle || !is_active_service(&job);
-  if (placed.replica->is_draining) {
-    if (!known.draining_since || !has_deadline) known.draining_since = now;
-    const Moment deadline = *known.draining_since + options_.drain_timeout;
-    is_in_use&& now < deadline ? wake(deadline) : end(now, fence, known, StopKind::with_grace);
-  } else {
-    known.draining_since.reset();
-  }
+  const ReplicaWatch::Context context{view, placed, in_use_.contains(fence), wake_at_};
+  if (known.replica.has_drained(context, options_.drain_timeout))
+    end(view.clocks.now, fence, known, StopKind::with_grace);
   if (known.told_to_end) return;
-
-  if (!known.used_at || placed.replica->readiness == Readiness::unready) known.used_at = now;
-  known.is_unused = false;
-  if (const std::optional<Duration> idle = service_of(*job.description)->idle; idle && !is_in_use) {
-    known.is_unused = *known.used_at + *idle <= now;
-    if (!known.is_unused) wake(*known.used_at + *idle);
+  if (const std::optional<command::SetReadiness> change = known.replica.readiness_change(context)) {
+    report(*change);
+    is_urgent_ = true;
   }
-  const Readiness readiness = !known.is_ready   ? Readiness::unready
-                              : known.is_unused ? Readiness::unused
-                                                : Readiness::ready;
-  const bool on_trial = is_on_trial(view, placed, known);
-  if (readiness == placed.replica->readiness && on_trial == *placed.replica->is_on_trial) return;
-  report(command::SetReadiness{fence, readiness, view.clocks.at, on_trial});
-  is_urgent_ = true;
-}
-
-/// A replica of an update is on trial from its first readiness until it has stayed ready for
-/// --min-ready.
-bool Worker::is_on_trial(const WorkerView& view, const PlacedTasks& placed, Known& known) {
-  const JobRecord& job = *view.state.find_job(placed.job);
-  const ReplicaState& replica = *placed.replica;
-  if (view.state.feature_level() < decltype(replica.is_on_trial)::added_in ||
-      job.service_state().replaces == JobId{} || (replica.first_ready_at && !*replica.is_on_trial))
-    return false;
-  if (!known.is_ready) return *replica.is_on_trial;
-  if (!known.ready_since) known.ready_since = view.clocks.now;
-  const Moment due =
-      *known.ready_since +
-      service_of(*job.description)->min_ready->value_or(ServiceOptions::default_min_ready);
-  if (view.clocks.now < due) wake(due);
-  return view.clocks.now < due;
 }
 
 /// A keeper has all on disk that it begins, but for a power failure, which leaves its marks.
@@ -551,7 +450,8 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
   // The state ends a cancelled task as Cancelled either way, and learns from Lost that it may have
   // started. In a gang, Lost would replace the failure that caused the cancellation.
   const JobRecord& job = *view.state.find_job(placed.job);
-  const bool reports_loss = job.feature_level() >= StoredPart::added_in && !job.gang;
+  const bool reports_loss =
+      job.feature_level() >= StoredPart::added_in && !is_gang(*job.description);
   for (TaskId task = tasks.first; task <= tasks.last;) {
     TaskRange alike{task, tasks.last};
     const bool is_cancelled = has_task(placed.cancelled, task);
@@ -580,7 +480,7 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});
     } else if (*placed.is_preempted || hand_back_ ||
-               (rows_.at(placed.name).is_returned && !is_ahead)) {
+               (rows_.at(placed.name).give_back.is_returned() && !is_ahead)) {
       add_end(ends, {alike, Cancelled{}, false, TasksEnd::Refusal::given_back});
     } else if (lives) {
       next.push_back(alike);

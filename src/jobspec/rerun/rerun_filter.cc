@@ -58,7 +58,7 @@ Result<TaskRanges> tasks_with_missing_files(client::Session& session, const wire
   TaskRanges tasks;
   for (const wire::MissingFiles& missing : files.value().missing())
     if (needs_rerun(missing.cause))
-      tasks.insert(tasks.end(), missing.tasks.begin(), missing.tasks.end());
+      for (const TaskRange& ids : missing.tasks) tasks.push_back(array_tasks_of(ids));
   return tasks;
 }
 
@@ -97,7 +97,7 @@ Result<std::vector<client::ChosenJob>> select_for_rerun(
     if (matching.value().empty()) continue;
     wire::JobSummary job = each.job;
     job.failed_tasks = TaskRanges();  // every selected range gets a copy of the summary
-    if (job.tasks == 1 || (job.description && is_gang(*job.description))) {
+    if (job.tasks == 1 || (job.description && is_single_gang(*job.description))) {
       selected.push_back({std::move(job), each.tasks});
       continue;
     }

@@ -34,8 +34,6 @@ std::string shape_conflict(const JobDescription& old, const cli::ParsedOptions& 
       (for_gang || for_array))
     return "this kind of job takes no options for arrays or multi-node jobs. " +
            std::string(option_alternative(kind, {for_gang ? JobTrait::nodes : JobTrait::array}));
-  if ((is_array && for_gang) || (is_gang(old) && for_array))
-    return "a job cannot be both an array and a multi-node job";
   if (*old.spec.batch && for_gang)
     return "the nodes of a batch script cannot be changed. Use 'gpl submit'";
   if ((has_grid && options.has("each-line")) ||
@@ -147,9 +145,11 @@ Status merge_grid_tasks(Array& array, const Array& old, bool has_file, bool resu
                    "--resume: checkpoints belong to task numbers, so each parameter must keep its "
                    "number of values"};
   const TaskRange all{TaskId{0}, TaskId{count_points(merged.value()) - 1}};
+  Boxed<Gang> gang = std::move(*array.gang);
   array = array_with(has_file ? std::vector{all} : corresponding_points(old, merged.value(), given),
                      old.limit);
   *array.grid = merged.value();
+  array.gang = std::move(gang);
   return success();
 }
 
@@ -169,7 +169,7 @@ Status select_old_tasks(JobDescription& job, const cli::ParsedOptions& changes) 
 /// The user's launcher file is read again only for another launcher or another program.
 bool keeps_launcher(const JobDescription& old, const cli::ParsedOptions& changes) {
   return !changes.has("launcher") &&
-         (!std::get<Gang>(old.shape).launcher.empty() || changes.rest.empty() ||
+         (!gang_of(old.shape)->launcher.empty() || changes.rest.empty() ||
           changes.rest.front() == old.spec.command.front());
 }
 
@@ -186,7 +186,7 @@ Status prepare_shape(JobRequest& request, cli::ParsedOptions& options, const Rer
     });
     job.spec.skips_empty_lines = false;
   }
-  if (const auto* gang = std::get_if<Gang>(&job.shape)) {
+  if (const Gang* gang = gang_of(job.shape)) {
     if (!options.has("nodes"))
       options.values["nodes"] = {std::to_string(gang->nodes) + "-" +
                                  std::to_string(gang->nodes + gang->more_nodes)};
@@ -198,14 +198,15 @@ Status prepare_shape(JobRequest& request, cli::ParsedOptions& options, const Rer
 Status merge_shape(JobRequest& request, const JobDescription& old,
                    const cli::ParsedOptions& changes, const Rerun& rerun) {
   JobDescription& job = request.job;
-  if (const auto* before = std::get_if<Gang>(&old.shape)) {
-    auto& gang = std::get<Gang>(job.shape);
+  if (const Gang* before = gang_of(old.shape)) {
+    Gang gang = *gang_of(job.shape);
     const Gang given = gang;
     if (keeps_launcher(old, changes)) gang = *before;
     gang.nodes = given.nodes;
     gang.more_nodes = given.more_nodes;
     gang.ranks_per_node = (changes.has("ranks-per-node") ? given : *before).ranks_per_node;
     gang.start_timeout = (changes.has("start-timeout") ? given : *before).start_timeout;
+    set_gang(job.shape, std::move(gang));
   }
   if (auto* service = std::get_if<Service>(&job.shape);
       service != nullptr && changes.has("on-loss"))

@@ -19,4 +19,8 @@ std::optional<TaskRange> clip_tasks(TaskRange tasks, const std::optional<TaskRan
 /// at most ten ranges. Requires merged ranges.
 std::string describe_tasks(const JobRecord& job, const std::vector<TaskRange>& tasks);
 
+/// Like ClusterState::stored, but a task of a gang array includes all of its nodes.
+std::vector<StoredTasks> selected_rows(const ClusterState& state, JobId job,
+                                       const std::optional<TaskRange>& tasks);
+
 }  // namespace gpl::peer

@@ -27,7 +27,7 @@ Duration pause_between_saves(const JobRecord& job, Duration last_save) {
 
 bool follows_first_node(const JobRecord& job, TaskId task) {
   const command::Checkpoint* latest = job.checkpoint_of(task);
-  return is_gang(*job.description) && task != TaskId{} &&
+  return task != first_node_of(*job.description, task) &&
          (latest == nullptr || latest->attempt.task != task);
 }
 
@@ -282,9 +282,10 @@ void Checkpoints::applied(const command::Checkpoint& checkpoint) {
   free_unless_needed(placed->job, checkpoint.was);
   // The nodes that resume from this checkpoint will not write their earlier output files again.
   const JobRecord& job = *deps_.replicated.known_job(placed->job);
-  if (checkpoint.attempt.task != TaskId{} || job.description->spec.outputs.empty()) return;
+  if (job.description->spec.outputs.empty()) return;
   for (const auto& [attempt, saving] : saving_)
-    if (saving.job == job.id && !saving.is_under_way && follows_first_node(job, attempt.task))
+    if (saving.job == job.id && !saving.is_under_way && follows_first_node(job, attempt.task) &&
+        first_node_of(*job.description, attempt.task) == checkpoint.attempt.task)
       save_after(attempt, {});
 }
 

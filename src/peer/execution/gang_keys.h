@@ -22,7 +22,7 @@ class GangKeys {
   GangKeys(const Mesh& mesh, FarSessions& far) : mesh_(mesh), far_(far) {}
 
   /// Requires an assigned gang. Returns nothing while the key is being fetched: call it again.
-  std::optional<std::string> find(const ClusterState& state, const JobRecord& job);
+  std::optional<std::string> find(const ClusterState& state, JobId job, const GangTry& gang);
 
  private:
   const Mesh& mesh_;

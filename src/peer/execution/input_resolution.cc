@@ -35,9 +35,9 @@ std::uint64_t count_lacking_bytes(const artifact::ChunkStore& store, const Selec
 wire::Results results_of_tasks(const wire::Results& all, TaskRange tasks) {
   wire::Results some;
   for (const wire::ResultFile& file : all.files)
-    if (tasks.contains(file.task)) some.files.push_back(file);
+    if (selects_id(tasks, file.task)) some.files.push_back(file);
   const auto overlaps = [&](const TaskRange& each) {
-    return each.first <= tasks.last && tasks.first <= each.last;
+    return selects_id(tasks, each.first) || each.contains(tasks.first);
   };
   for (const wire::MissingFiles& missing : *all.missing)
     if (missing.tasks.empty() || std::ranges::any_of(missing.tasks, overlaps))

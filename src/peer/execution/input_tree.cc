@@ -54,9 +54,9 @@ bool have_same_content(const wire::ResultFile& one, const wire::ResultFile& othe
 
 Error task_conflict(const JobInput& input, const wire::ResultFile& one,
                     const wire::ResultFile& other) {
-  const auto [low, high] = std::minmax(one.task.value, other.task.value);
+  const auto [low, high] = std::minmax(one.task, other.task);
   return input_error(Code::invalid, input,
-                     "tasks " + std::to_string(low) + " and " + std::to_string(high) +
+                     "tasks " + format_task_id(low) + " and " + format_task_id(high) +
                          " both wrote " + in_quotes(one.path) +
                          ", with different content. Let each task use its own file names");
 }
@@ -170,7 +170,8 @@ Status add_input_files(const JobInput& input, const std::vector<const wire::Resu
 Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& producer,
                                         const Grid& grid, const wire::Results& results) {
   std::map<TaskId, std::vector<wire::ResultFile>> by_task;
-  for (const wire::ResultFile& file : results.files) by_task[file.task].push_back(file);
+  for (const wire::ResultFile& file : results.files)
+    by_task[array_task_of(file.task)].push_back(file);
   std::map<TaskId, std::pair<std::string, std::vector<const wire::ResultFile*>>> parts;
   std::vector<const wire::ResultFile*> all;
   for (const auto& [task, files] : by_task) {

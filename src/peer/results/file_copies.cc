@@ -55,9 +55,8 @@ FileCopies::FileCopies(const Dependencies& dependencies, ClusterEvents& events)
     for (const JobId job : deps_.copy.results.jobs())
       if (is_forgotten(state, job)) remove_copies(job);
   });
-  deps_.copy.results.copy_lost.subscribe(ticket_, [this](JobId job) {
-    changed.publish(job, {TaskId{0}, TaskId{last_task}});
-  });
+  deps_.copy.results.copy_lost.subscribe(ticket_,
+                                         [this](JobId job) { changed.publish(job, all_task_ids); });
 }
 
 Holding FileCopies::holding(const CopyItem& item, TaskId task) const {

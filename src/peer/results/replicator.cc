@@ -17,7 +17,6 @@ constexpr Duration copy_retry_delay = seconds(5);
 constexpr Duration copy_scan_interval = seconds(600);
 constexpr std::uint64_t max_tasks_per_step = 500;
 constexpr std::size_t max_record_proposals = 64;
-constexpr TaskRange every_task{TaskId{0}, TaskId{last_task}};
 
 static_assert(max_tasks_per_step <= command::Copied::max_ranges);
 
@@ -51,7 +50,7 @@ Replicator::Replicator(Dependencies dependencies, ClusterEvents& events)
   events.command_applied.subscribe(
       ticket_, [this](const Command& command, const Applied& result) { applied(command, result); });
   // The rows of a gang, and of a task that was cancelled between attempts, appear without a report.
-  events.job_ended.subscribe(ticket_, [this](JobId job) { schedule(job, every_task); });
+  events.job_ended.subscribe(ticket_, [this](JobId job) { schedule(job, all_task_ids); });
   events.job_forgotten.subscribe(ticket_, [this](JobId job) { forgotten(job); });
   events.state_restored.subscribe(ticket_, [this](const ClusterState& state) {
     // A log that was replaced does not complete its proposals.
@@ -90,13 +89,13 @@ void Replicator::abandon(JobId job, bool everything) {
     abandoned_.emplace(job, kind);
     store_of(kind).cancel(job);
   }
-  schedule(job, every_task);
+  schedule(job, all_task_ids);
 }
 
 void Replicator::expire_output(JobId job) {
   if (deps_.replicated.known_job(job) != nullptr) expired_.insert(job);
   deps_.output.cancel(job);
-  schedule(job, every_task);
+  schedule(job, all_task_ids);
 }
 
 void Replicator::applied(const Command& command, const Applied& result) {
@@ -104,12 +103,17 @@ void Replicator::applied(const Command& command, const Applied& result) {
     for (const TasksEnd& end : report->ends)
       if (result.reported && (end.results->has_output || end.results->has_files))
         schedule(*result.reported, end.tasks);
+    // The output of a task's earlier nodes counts as stored only when the last one has ended.
+    if (const JobRecord* job = deps_.replicated.known_job(result.reported.value_or(JobId{}));
+        job != nullptr && is_gang_array(*job->description))
+      for (const TaskRange& ids : selected_ids(array_tasks_of(report->ends.front().tasks)))
+        schedule(job->id, ids);
   } else if (const auto* copied = std::get_if<command::Copied>(&command)) {
     // A copy may have changed while its record was proposed, and the item may want another.
     const bool is_partial = !copied->tasks.empty() && copied->what != CopyKind::checkpoint;
     schedule(copied->job, is_partial
                               ? TaskRange{copied->tasks.front().first, copied->tasks.back().last}
-                              : every_task);
+                              : all_task_ids);
   } else if (const auto* saved = std::get_if<command::Checkpoint>(&command)) {
     if (const PlacedTasks* placed = deps_.replicated.known_state()->find_under_way(saved->attempt))
       schedule(placed->job, {saved->attempt.task, saved->attempt.task});
@@ -184,7 +188,8 @@ void Replicator::tick() {
     const TaskId task = tasks_of(job->description->shape).first;
     schedule(job->id, {task, task});
     if (job->waiting_count > 0)
-      for (const JobInput& input : *job->description->spec.inputs) schedule(input.job, every_task);
+      for (const JobInput& input : *job->description->spec.inputs)
+        schedule(input.job, all_task_ids);
   }
   // A new result gets until the next tick for its copy, so that it does not count meanwhile.
   for (const JobId id : changed_jobs_)
@@ -264,7 +269,7 @@ void Replicator::scan() {
                  concerns_peer(current, item, self, now);
         }))
       return;
-    due_.push_back({job.id, every_task});
+    due_.push_back({job.id, all_task_ids});
     schedule_run();
   };
   deps_.replicated.walk_jobs(scan_ticket_, visit, [](bool) {});

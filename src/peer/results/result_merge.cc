@@ -96,7 +96,7 @@ class ResultMerger {
     PeerId listed_by;
   };
 
-  bool is_wanted(TaskId task) const { return !query_.tasks || query_.tasks->contains(task); }
+  bool is_wanted(TaskId task) const { return !query_.tasks || selects_id(*query_.tasks, task); }
 
   /// Once a later attempt has succeeded, the problems of an earlier one no longer matter, and its
   /// unverified files are not results.
@@ -132,7 +132,8 @@ class ResultMerger {
   /// A checkpoint has all that its directory held, so older files in there were deleted since.
   bool is_replaced_by_checkpoint(const wire::ResultFile& file) const {
     const JobRecord& job = query_.job;
-    const command::Checkpoint* saved = job.gang ? nullptr : job.checkpoint_of(file.task);
+    const command::Checkpoint* saved =
+        is_gang(*job.description) ? nullptr : job.checkpoint_of(file.task);
     return saved != nullptr && file.attempt < saved->attempt &&
            job.description->checkpoint->covers(file.path);
   }
@@ -194,10 +195,12 @@ class ResultMerger {
 
   /// A node without a checkpoint of its own starts from that of node 0, and later saves it again.
   void drop_inherited() {
-    if (!query_.job.gang) return;
-    for (auto at = files_.lower_bound({TaskId{1}, ""}); at != files_.end();) {
+    if (!is_gang(*query_.job.description)) return;
+    for (auto at = files_.begin(); at != files_.end();) {
+      const wire::ResultFile& file = at->second.file;
+      const TaskId first = first_node_of(*query_.job.description, file.task);
       const bool is_inherited =
-          comes_from_checkpoint(at->second.file) && files_.contains({TaskId{0}, at->first.second});
+          file.task != first && comes_from_checkpoint(file) && files_.contains({first, file.path});
       at = is_inherited ? files_.erase(at) : std::next(at);
     }
   }
@@ -212,7 +215,7 @@ class ResultMerger {
   }
 
   void check_rows() {
-    for (const StoredTasks& row : query_.state.stored(query_.job.id, query_.tasks)) {
+    for (const StoredTasks& row : selected_rows(query_.state, query_.job.id, query_.tasks)) {
       if (!row.results.has_files) {
         if (listings_.contains(row.worker)) continue;
         for (const TaskRange& lost : lost_among(query_, row.tasks))
@@ -386,18 +389,19 @@ ResultSources find_result_sources(const ResultQuery& query) {
   if (has_stored_rows(job)) {
     for (const JobWorker& worker : *job.attempt_peers)
       if (!query.state.roster().is_ephemeral(worker.id)) sources.optional.insert(worker.id);
-    for (const StoredTasks& row : query.state.stored(job.id, query.tasks)) {
+    for (const StoredTasks& row : selected_rows(query.state, job.id, query.tasks)) {
       if (row.results.has_files)
         sources.required.insert(row.worker);
       else if (!lost_among(query, row.tasks).empty())
         sources.optional.insert(row.worker);
     }
-    for (const StoredTasks& row : query.state.stored_files(job.id, query.tasks)) {
-      if (row.results.has_declared_files &&
-          !is_superseded(query, {row.placing.epoch, row.placing.attempt, row.tasks.first}))
-        sources.required.insert(row.worker);
-      for (const PeerId holder : copies_of(row, CopyKind::files)) sources.optional.insert(holder);
-    }
+    for (const TaskRange& ids : selected_ids(query.tasks))
+      for (const StoredTasks& row : query.state.stored_files(job.id, ids)) {
+        if (row.results.has_declared_files &&
+            !is_superseded(query, {row.placing.epoch, row.placing.attempt, row.tasks.first}))
+          sources.required.insert(row.worker);
+        for (const PeerId holder : copies_of(row, CopyKind::files)) sources.optional.insert(holder);
+      }
   } else {
     for (const PeerId peer : query.state.peers()) sources.optional.insert(peer);
     for (const auto& [name, peer] : workers_by_name(query))

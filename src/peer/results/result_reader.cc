@@ -194,7 +194,10 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
   const PeerId self = deps_.local.identity.peer;
   const ClusterState* state = deps_.replicated.known_state();
   wire::Results listing;
-  for (const AttemptResults* results : deps_.results.of_job(id, tasks)) {
+  std::vector<const AttemptResults*> selected;
+  for (const TaskRange& ids : selected_ids(tasks))
+    std::ranges::copy(deps_.results.of_job(id, ids), std::back_inserter(selected));
+  for (const AttemptResults* results : selected) {
     for (std::size_t i = 0; i < results->files.size(); ++i) {
       const bool is_here = results->presence[i] == FilePresence::stored;
       if (!is_here && !results->has_manifest) continue;
@@ -225,7 +228,7 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
     return done(std::move(listing));
   std::vector<command::Checkpoint> checkpoints = job->checkpoints;
   std::erase_if(checkpoints, [&](const command::Checkpoint& each) {
-    return !deps_.trees.is_pinned(each.tree) || (tasks && !tasks->contains(each.attempt.task));
+    return !deps_.trees.is_pinned(each.tree) || (tasks && !selects_id(*tasks, each.attempt.task));
   });
   if (checkpoints.empty()) return done(std::move(listing));
   deps_.pool.ask(

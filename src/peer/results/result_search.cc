@@ -7,6 +7,8 @@
 
 #include "gpl/core/text.h"
 
+#include "peer/base/task_ranges.h"
+
 namespace gpl::peer {
 namespace {
 
@@ -28,7 +30,7 @@ ResultSearch::ResultSearch(const Dependencies& dependencies, wire::AskResults re
   const ClusterState* state = deps_.replicated.state();
   if (request_.so_far && state != nullptr) {
     ended_before_.emplace();
-    for (const StoredTasks& row : state->stored(request_.job, requested_tasks(request_)))
+    for (const StoredTasks& row : selected_rows(*state, request_.job, requested_tasks(request_)))
       ended_before_->push_back(row.tasks);
   }
   deps_.reader.list(request_.job, requested_tasks(request_), ticket_,

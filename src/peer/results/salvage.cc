@@ -185,7 +185,7 @@ Result<std::map<TaskId, FileVersions>> newest_versions(const JobHoldings& held,
   std::map<TaskId, Fence> saved_by;
   for (const auto& [saved, has_other_copy] : held.checkpoints) {
     const bool is_needed = is_irreplaceable({ItemKind::checkpoint, has_other_copy});
-    if (!held.job.gang && description.checkpoint && !*saved.has_only_outputs)
+    if (!is_gang(description) && description.checkpoint && !*saved.has_only_outputs)
       saved_by[saved.attempt.task] = saved.attempt;
     for (const wire::ResultFile& file : list_checkpoint(store, description, saved, input, {}))
       if (file.stored->value().unavailable.empty() && !was_deleted_since(held, file))
@@ -226,10 +226,10 @@ FileVersions merge_tasks(const JobRecord& job, const std::map<TaskId, FileVersio
   if (fits) return merged;
   merged.clear();
   for (const auto& [task, files] : tasks) {
-    const std::string prefix =
-        (grid != nullptr ? task_directory(*grid, task)
-                         : std::to_string(job.id.value) + "." + std::to_string(task.value)) +
-        "/";
+    const std::string prefix = (grid != nullptr && !is_node_id(task)
+                                    ? task_directory(*grid, task)
+                                    : std::to_string(job.id.value) + "." + format_task_id(task)) +
+                               "/";
     for (const auto& [path, version] : files) merged.emplace(prefix + path, version);
   }
   return merged;

@@ -75,6 +75,7 @@ std::optional<Status> read_scheduling_directive(const Option& option, BatchOptio
     return read_host_directive(option, to);
   if (name == "requeue" || name == "no-requeue") {
     to.batch.requeue = name == "requeue" ? RequeuePolicy::allowed : RequeuePolicy::refused;
+    to.asks_for_requeue = name == "requeue";
     return success();
   }
   if (name != "exclusive") return std::nullopt;
@@ -101,6 +102,10 @@ Status apply_scheduling(const BatchOptions& from, JobDescription& job) {
       listed > 0 && listed < least_peers(job.shape))
     return Error{Code::invalid,
                  "--nodelist must name at least as many machines as --nodes requests"};
+  // This is not passed as --on-loss, which a run without a queue would refuse.
+  if (from.asks_for_requeue && job.on_loss == OnLoss::wait && !from.options.has("on-loss") &&
+      !job.spec.pass_stdin)
+    job.on_loss = OnLoss::restart;
   job.requirement.is_exclusive = from.is_exclusive;
   if (from.hosts != HostSelection{}) job.requirement.hosts = Boxed<HostSelection>(from.hosts);
   return success();

@@ -26,7 +26,7 @@ const char* web_job_kind(const JobShape& shape) {
 }
 
 Json web_file_json(const wire::ResultFile& file) {
-  return {{"task", file.task},
+  return {{"task", array_task_of(file.task)},
           {"path", file.path},
           {"bytes", file.is_link ? Json() : Json(file.size_bytes)},
           {"modified_ms", or_null(file.mtime_ns / 1'000'000)},

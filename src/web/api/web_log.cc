@@ -25,6 +25,9 @@ class LogPoll {
       : exchange_(exchange),
         job_(job.id),
         task_(task),
+        nodes_(job.description && is_gang_array(*job.description)
+                   ? count_tasks(*gang_of(job.description->shape))
+                   : 1),
         is_spread_(job.description ? is_spread(*job.description) : job.tasks > 1),
         is_function_(job.description && job.description->spec.calls),
         has_job_ended_(job.outcome.has_value()),
@@ -48,9 +51,10 @@ class LogPoll {
     follow.last_bytes = LogPageBuilder::max_bytes / 2;
     if (!cursor_.wants_tail)
       for (const auto& [stream, offset] : cursor_.offsets)
-        follow.from.push_back({task_, AttemptId{stream.attempt},
-                               stream.is_error ? wire::OutputStream::err : wire::OutputStream::out,
-                               offset});
+        for (std::uint64_t node = 0; node < nodes_; ++node)
+          follow.from.push_back(
+              {id_of_node(task_, node), AttemptId{stream.attempt},
+               stream.is_error ? wire::OutputStream::err : wire::OutputStream::out, offset});
     request_ = exchange_.session().ask(std::move(follow),
                                        [this](wire::Answer&& answer) { receive(answer); });
   }
@@ -87,6 +91,7 @@ class LogPoll {
   WebExchange& exchange_;
   JobId job_;
   TaskId task_;
+  std::uint64_t nodes_;  ///< the cursor does not record to which of them an attempt belongs
   bool is_spread_;
   bool is_function_;
   bool has_job_ended_;  ///< before the read started

@@ -24,6 +24,7 @@ struct BatchOptions {
   BatchScript batch;
   std::vector<std::string> notes;  ///< for the user
   HostSelection hosts = {};
+  bool asks_for_requeue = false;  ///< --requeue is explicit
   bool is_exclusive = false;
   StopOptions stop = {};  ///< from --signal
   /// If the tasks may span machines: the fewest that --ntasks-per-node allows. Otherwise 0.

@@ -116,7 +116,7 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
 
 bool are_tasks_of(const JobRecord& job, TaskRange tasks) {
   const TaskRange all = tasks_of(job.description->shape);
-  return all.contains(tasks.first) && all.contains(tasks.last) &&
+  return selects_id(all, tasks.first) && selects_id(all, tasks.last) &&
          !tasks_among(job.description->shape, tasks).empty();
 }
 

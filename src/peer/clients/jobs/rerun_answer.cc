@@ -27,6 +27,12 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         copy_fields(use, found.begin()->second, job);
       original_trees_ = trees_of(job);
       original_tree_ = job.tree;
+      // An older client has derived its description from one without the nodes.
+      if (*rerun_.description && is_gang_array(job) &&
+          session().level() < decltype(Array::gang)::added_in)
+        return refuse(
+            Error{Code::unsupported,
+                  "rerunning an array with --nodes needs gpl 0.4.0. Upgrade this client"});
       if (*rerun_.description) job = **rerun_.description;
       if (is_actor(job.spec))
         return refuse(Error{Code::unsupported,

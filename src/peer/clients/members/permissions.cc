@@ -124,7 +124,9 @@ bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::
   if (const auto* copy = std::get_if<wire::KeepCopy>(&request))
     return copy->request == job.request && takes_checkpoints(job) && copy->secrets.empty();
   const auto* key = std::get_if<wire::AskGangKey>(&request);
-  return key != nullptr && job.gang && job.gang->name == key->gang;
+  const PlacedTasks* first = key != nullptr ? state.find_placed(key->gang.attempt) : nullptr;
+  const GangTry* gang = job.gang_at(first != nullptr ? first->tasks.front().first : TaskId{});
+  return key != nullptr && gang != nullptr && gang->name == key->gang;
 }
 
 bool has_run_job(const ClusterState& state, PeerId worker, JobId id) {

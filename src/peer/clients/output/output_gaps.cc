@@ -42,7 +42,7 @@ std::vector<ExpectedOutput> expected_output(const ClusterState& state, const Job
     if (const std::optional<TaskRange> clipped = clip_tasks(range, among))
       expected.push_back({worker, {}, {*clipped}});
   };
-  for (const StoredTasks& row : state.stored(job.id, tasks)) {
+  for (const StoredTasks& row : selected_rows(state, job.id, tasks)) {
     if (row.results.has_output) {
       expected.push_back(
           {row.worker, copies_of(row, CopyKind::output), {row.tasks}, row.placing.attempt});

@@ -152,6 +152,12 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (!merged.ok()) return refuse(merged.error());
     auto& [results, listed_by] = merged.value();
     const JobRecord* job = context().replicated.known_job(request_.job);
+    // An older client would drop the files of all nodes but the first.
+    if (job != nullptr && is_gang_array(*job->description) &&
+        session().level() < decltype(Array::gang)::added_in)
+      return refuse(
+          Error{Code::unsupported,
+                "the files of an array with --nodes need gpl 0.4.0. Upgrade this client"});
     if (const Grid* grid = job != nullptr ? grid_of(*job->description) : nullptr) grid_ = *grid;
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {

@@ -393,7 +393,8 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.ended_at = job->ended_at;
   summary.tasks = job->waiting_count + job->under_way_count + job->ended_count;
   // Each placing runs one task at a time.
-  summary.running = state.placed_of(id).size();
+  summary.running =
+      is_gang_array(*job->description) ? job->under_way_count : state.placed_of(id).size();
   summary.waiting = job->waiting_count + job->under_way_count - summary.running;
   summary.succeeded = job->ended_count - job->failed_count;
   summary.failed = job->failed_count;
@@ -435,7 +436,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
     tell_placed(state, *job, now, summary);
   else
     tell_waiting(state, *job, notes, now, summary);
-  if (is_gang(*job->description)) tell_gang(state, *job, summary);
+  if (is_single_gang(*job->description)) tell_gang(state, *job, summary);
   if (is_service(*job->description)) summarise_service(state, *job, notes, now, summary);
   return summary;
 }

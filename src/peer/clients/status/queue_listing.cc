@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gpl/core/fair_share.h"
+#include "peer/base/task_ranges.h"
 #include "peer/execution/output/job_end.h"
 
 namespace gpl::peer {
@@ -136,11 +137,13 @@ class QueuePager {
     Rows rows;
     for (const AttemptId id : state_.placed_of(job)) {
       const PlacedTasks& placed = *state_.find_placed(id);
-      if (waits_in_slot(placed)) continue;
+      if (waits_in_slot(placed) || state_.placed_with(placed).front() != id) continue;
       const TaskId task = placed.begun && has_task(placed.tasks, placed.begun->task)
                               ? placed.begun->task
                               : placed.tasks.front().first;
-      mark_running(placed, task, rows.emplace_back(wire::QueueTasks{{task, task}}));
+      mark_running(placed, task, rows.emplace_back(wire::QueueTasks{array_tasks_of({task, task})}));
+      if (const GangTry* gang = state_.find_job(job)->gang_at(task))
+        rows.back().peers = gang->peers;
     }
     std::ranges::sort(rows, {}, &wire::QueueTasks::tasks);
     return rows;
@@ -173,7 +176,8 @@ class QueuePager {
       if (is_recent(ended.last_at))
         for (const StoredTasks& stored : state_.stored(job, range)) {
           started.emplace_back(row).tasks = stored.tasks;
-          started.back().peers = {peer_name_(stored.worker)};
+          for (const StoredTasks& node : selected_rows(state_, job, stored.tasks))
+            started.back().peers.push_back(peer_name_(node.worker));
         }
       std::ranges::move(fill_gaps(std::move(started), range, row), std::back_inserter(rows));
     }

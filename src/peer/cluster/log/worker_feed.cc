@@ -14,8 +14,8 @@ bool is_routine(const ClusterState& state, const Command& command, const Applied
   if (std::holds_alternative<command::Submit>(command) ||
       std::holds_alternative<command::Report>(command)) {
     const JobRecord* job = state.find_job(result.job.value_or(result.reported.value_or(JobId{})));
-    return job == nullptr ||
-           (!job->gang && !job->failed_too_often && !is_service(*job->description));
+    return job == nullptr || (!is_gang(*job->description) && !job->failed_too_often &&
+                              !is_service(*job->description));
   }
   return std::holds_alternative<command::Place>(command) ||
          std::holds_alternative<command::PlaceAhead>(command) ||

@@ -159,7 +159,7 @@ bool Follower::is_selected(const LocalAttempt& attempt) const {
   const bool wrote_nothing = attempt.output_complete && attempt.outcome && attempt.out_bytes == 0 &&
                              attempt.err_bytes == 0;
   return is_of_worker && !wrote_nothing &&
-         (!request_.tasks || request_.tasks->contains(attempt.task));
+         (!request_.tasks || selects_id(*request_.tasks, attempt.task));
 }
 
 /// Returns whether an attempt was closed.

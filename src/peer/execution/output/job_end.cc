@@ -26,7 +26,8 @@ std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& 
                       std::holds_alternative<Signalled>(*attempt->outcome);
   const bool again = is_service(description) ||
                      (description.retries > 0 && *attempt->outcome != Outcome{Exited{0}});
-  if (!alone || !exited || again || description.on_loss == OnLoss::retry || takes_checkpoints(job))
+  if (!alone || is_gang_array(description) || !exited || again ||
+      description.on_loss == OnLoss::retry || takes_checkpoints(job))
     return std::nullopt;
   return attempt->outcome;
 }

@@ -26,30 +26,33 @@ std::optional<wire::GangPlan> gang_plan_of(const AttemptStarts::Dependencies& de
                                            const AttemptOrder& order) {
   const ClusterState* state = deps.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(order.job) : nullptr;
-  if (job == nullptr || !job->gang || !state->find_under_way(order.fence)) return std::nullopt;
+  const TaskId task = order.fence.task;
+  const GangTry* gang = job != nullptr ? job->gang_at(task) : nullptr;
+  if (gang == nullptr || !state->find_under_way(order.fence)) return std::nullopt;
   const MeshOptions& mesh = deps.mesh.options();
-  const auto node = static_cast<std::uint32_t>(order.fence.task.value);
-  deps.mesh.request_link(job->gang->first_peer);
+  const auto node = job->gang ? static_cast<std::uint32_t>(task.value) : node_number_of(task);
+  deps.mesh.request_link(gang->first_peer);
   const std::optional<net::PeerAddress> first = node == 0
                                                     ? mesh.listen.value_or(net::PeerAddress{"::"})
-                                                    : deps.mesh.address_of(job->gang->first_peer);
+                                                    : deps.mesh.address_of(gang->first_peer);
   if (!first) return std::nullopt;
-  const std::optional<std::string> key = keys.find(*state, *job);
+  const std::optional<std::string> key = keys.find(*state, order.job, *gang);
   if (!key) return std::nullopt;
   const auto& wishes = order.description.requirement.frameworks;
   return wire::GangPlan{
       .job = order.job,
-      .gang = std::get<Gang>(order.description.shape),
+      .gang = *gang_of(order.description.shape),
       .node = node,
-      .peers = job->gang->peers,
+      .peers = gang->peers,
       .host = first->host,
       .key = *key,
       .gpus = static_cast<std::uint32_t>(order.allocation.devices.size()),
       .cpus = static_cast<std::uint32_t>(std::max(order.allocation.cpus, 1)),
       .needs_jax = std::any_of(wishes.begin(), wishes.end(),
                                [](const FrameworkWish& wish) { return wish.name == "jax"; }),
-      .is_restarted = job->gang->number > 1,
-      .grace = own_grace(order, deps.limits)};
+      .is_restarted = state->try_of(order.job, task) > 1,
+      .grace = own_grace(order, deps.limits),
+      .task = job->gang ? std::nullopt : std::optional(array_task_of(task))};
 }
 
 }  // namespace
@@ -93,10 +96,11 @@ AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting
     return Later{true};
   if (const AttemptOrder& order = starting.order; is_gang(order.description)) {
     // In a large cluster, this may be the first link between the two peers.
-    if (const JobRecord* job = deps_.replicated.known_job(order.job);
-        job != nullptr && job->gang && deps_.mesh.relay_of(job->gang->first_peer) != PeerId{} &&
-        deps_.mesh.is_reachable_from(job->gang->first_peer).has_value())
-      return FailedToStart{EBUSY, 125, "no direct connection to " + job->gang->peers.front()};
+    const JobRecord* job = deps_.replicated.known_job(order.job);
+    if (const GangTry* gang = job != nullptr ? job->gang_at(order.fence.task) : nullptr;
+        gang != nullptr && deps_.mesh.relay_of(gang->first_peer) != PeerId{} &&
+        deps_.mesh.is_reachable_from(gang->first_peer).has_value())
+      return FailedToStart{EBUSY, 125, "no direct connection to " + gang->peers.front()};
     const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, gang_keys_, order);
     if (!plan) return Later{true};
     // The keeper's own binary reads the plan.
