@@ -1326,8 +1326,9 @@ encoded like a message. The field _at_ is the time at which the command was crea
 *1 place* (job, placing, at)
 	Assigns some of a job's tasks to a peer.
 
-*2 place gang* (job, nodes..., at)
+*2 place gang* (job, nodes..., at, task@5)
 	Assigns one attempt of a gang atomically: task _N_ goes to the peer of node _N_.
+	In an array with a gang, it assigns the nodes of _task_.
 
 *3 start* (attempt, at)
 	The attempt is running.
@@ -1898,9 +1899,14 @@ caches bytes)
 *single* ()
 	The alternatives of a job's shape are single, array, gang and service.
 
-*array* (tasks, limit?, gaps..., grid?@4)
+*array* (tasks, limit?, gaps..., grid?@4, gang?@5)
 	_Gaps_ are up to 1,000 ascending ranges within _tasks_ that contain no tasks. Each
 	gap has a task before and after it.
+
+	With _gang_, each task is a gang, and its number T is below 2^54. Node 0 has the task
+	ID T, and node N has 2^63 + 256 T + N. Attempts, output and files carry these IDs. A
+	request for the output or files of task T includes all of its nodes. Snapshots record
+	the attempt of each assigned task in the job's record.
 
 *grid* (axes...)
 	Task N has the values of point N of the product of the axes. The last axis varies

@@ -79,7 +79,7 @@ current directory. A new PYTHONPATH is passed as text, without copies of its dir
 *--no-stage*, and an *--environment* with a lock file or editable installs, need the current
 files. Any change to a job with its original files needs a peer of *gpl* 0.3.0.
 
-An array cannot become a multi-node job, or the reverse. A batch script keeps its nodes, and
+*--nodes* applies to each task of an array. A batch script keeps its nodes, and
 its _COMMAND_ must start with the script. A Python call keeps its function and arguments.
 Change the options that only services have with *gpl-serve*(1).
 

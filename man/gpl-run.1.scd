@@ -272,6 +272,11 @@ These options need a cluster. See *gpl-launcher*(5).
 	too few suitable ones can, the job is refused, unless you pass *--allow-pending* or the
 	cluster has a pool.
 
+	In an array or a grid, each task runs on its own _N_ nodes, and succeeds, fails or is
+	retried as a whole. GPL_TASK_ID is the task's number on all of them. *--output-dir*
+	writes _DIR_/_TASK_._RANK_.out. With *--checkpoint*, all tasks together can have at most
+	1,000 nodes.
+
 *--ranks-per-node* _N_
 	Start _N_ processes on each machine. The default depends on the launcher.
 

@@ -60,7 +60,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--nodes*
 	The number of machines. For a range, the minimum is used. The script runs on the first
 	machine. Unless the job runs in place, each machine has its own copy of the directory,
-	so the others do not see files that the script writes. An array cannot have several nodes.
+	so the others do not see files that the script writes. In an array, each task gets that many nodes.
 
 *--mem*, *--mem-per-cpu*, *--mem-per-gpu*
 	The memory to reserve. Units are powers of 1024, and the default unit is MiB. 0
@@ -101,7 +101,8 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	machines, and its length is the default for that option.
 
 *--requeue*, *--no-requeue*
-	Allow or forbid a requeue. It is allowed by default. See REQUEUE.
+	Allow or forbid a requeue. It is allowed by default. An explicit *--requeue* also
+	requeues the job after its machine restarts. See REQUEUE.
 
 *--output*, *--error*, *--open-mode*
 	The files that receive the script's output. The default is _slurm-%j.out_, or
@@ -324,6 +325,10 @@ a minute. *scontrol requeuehold* also holds the job, or the whole array of a tas
 
 A job can requeue itself, also while it handles the SIGTERM of its time limit. A
 cancellation overrides a requeue. If the machine is lost, *--on-loss* decides.
+
+*--requeue* implies *--on-loss restart*, unless another policy is set. The job is then
+requeued when its machine returns from a reboot. Unlike in Slurm, this needs the explicit
+option, and a job on a machine that is merely unreachable is not requeued.
 
 A job cannot be requeued if it is waiting, has ended, reads your standard input, runs
 without a worker, or has *--no-requeue*. Under *gpl-slurm*(1), that option also ends a job

@@ -60,7 +60,7 @@ def test_what_is_unknown_is_told_with_the_nearest(run, words, near):
 
 @pytest.mark.parametrize("words", [
     ["--nodes", "0"], ["--nodes", "3-2"], ["--nodes", "2-"], ["--launcher", "mpirun"], ["--launcher", "x", "--nodes", "2"],
-    ["--ranks-per-node", "0", "--nodes", "2"], ["--array", "0-1", "--nodes", "2"], ["--start-timeout", "x", "--nodes", "2"],
+    ["--ranks-per-node", "0", "--nodes", "2"], ["--start-timeout", "x", "--nodes", "2"],
 ])
 def test_wrong_options_of_nodes_are_refused_with_a_word(run, words):
     done = run("run", *words, "--", "touch", str(run.base / "ran"))

@@ -138,7 +138,7 @@ def test_a_grid_keeps_the_parameters_and_tasks_that_are_not_named(peer, run):
     assert output(run, "sweep", "--failed", "--resume", "--grid", "batch=16", "--as-it-was") == ["b64 b16"]
     assert output(run, "1.2", "--grid", "batch=1:2", "--array", "%1") == ["c1", "c2"]
     assert output(run, "1.0-1", "--grid", "s=1,2", "--", "echo", "{lr}{s}") == ["a1", "a2", "b1", "b2"]
-    for words, message in [("--resume --grid batch=1,2", "number of values"), ("--nodes 2", "both an array"),
+    for words, message in [("--resume --grid batch=1,2", "number of values"),
                            ("--failed --array 0", "cannot be combined"), ("--array 0-7", "only tasks 0 to 2"),
                            ("--resume --checkpoint other", "own --checkpoint"), ("--cpus x", "--cpus")]:
         assert message in said(run, "rerun", 1, *words.split(), code=2)
