@@ -93,7 +93,7 @@ void JobChecker::placed(AttemptId id, const ClusterState& state) {
     const JobShape& shape = state.find_job(on.job)->description->shape;
     if (on.after != After::each || !std::holds_alternative<Array>(shape)) continue;
     for (const TaskRange& own : placed->tasks)
-      for (const TaskRange& tasks : tasks_among(shape, own))
+      for (const TaskRange& tasks : tasks_among(shape, array_tasks_of(own)))
         for (TaskId task = tasks.first; task <= tasks.last; ++task.value)
           if (state.outcome_of(on.job, task) != Outcome{Exited{0}})
             world_.violate(name_of(id) + " has a task whose counterpart has not succeeded");
@@ -108,11 +108,21 @@ void JobChecker::placed(AttemptId id, const ClusterState& state) {
       world_.violate(name_of(id) + " and " + name_of(other_id) + " hold one device of peer " +
                      std::to_string(placed->peer.value));
   }
+  const JobRecord& job = *state.find_job(placed->job);
+  if (is_gang_array(*job.description)) {
+    std::set<TaskId> tasks;
+    for (const AttemptId node : state.placed_of(job.id))
+      tasks.insert(array_task_of(state.find_placed(node)->tasks.front().first));
+    if (tasks.size() != job.under_way_count ||
+        tasks.size() > std::get<Array>(job.description->shape).limit.value_or(most_tasks))
+      world_.violate(name_of(job.id) + " miscounts its gangs, or exceeds its limit");
+  }
   for (const auto other_id : state.placed_of(placed->job)) {
     if (other_id == id) continue;
     if (*state.find_placed(other_id)->replica->is_outgoing || *placed->replica->is_outgoing)
       continue;
-    if (const auto& gang = state.find_job(placed->job)->gang; gang && other_id < gang->name.attempt)
+    const TaskId other_task = state.find_placed(other_id)->tasks.front().first;
+    if (const GangTry* gang = job.gang_at(other_task); gang && other_id < gang->name.attempt)
       world_.violate(name_of(other_id) + " is of an earlier try of a gang than " + name_of(id));
     for (const TaskRange& tasks : placed->tasks)
       for (TaskId task = tasks.first; task <= tasks.last; ++task.value)

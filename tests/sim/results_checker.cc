@@ -11,6 +11,12 @@
 namespace gpl::sim {
 namespace {
 
+bool is_of_earlier_gang(const ClusterState& state, const JobRecord& job, const Fence& attempt) {
+  const TaskId first = first_node_of(*job.description, attempt.task);
+  const std::vector<StoredTasks> rows = state.stored(job.id, TaskRange{first, first});
+  return !rows.empty() && attempt.placing() < rows.front().placing;
+}
+
 /// Returns what is wrong with the task's rows, or "". `last` is its last attempt that really ran.
 std::string find_fault(const ClusterState& state, const JobRecord& job, TaskId task,
                        const ProcessKey* last) {
@@ -19,25 +25,26 @@ std::string find_fault(const ClusterState& state, const JobRecord& job, TaskId t
   // All replicas of a service end with the same outcome, including those that were lost.
   const bool has_exited = !is_service(*job.description) &&
                           std::holds_alternative<Exited>(*state.outcome_of(job.id, task));
+  const bool is_node = is_gang(*job.description);
+  const bool has_failed = state.outcome_of(job.id, task) != Outcome{Exited{0}};
   if (rows.empty()) {
     // A gang keeps only its last attempt, in which a cancelled node may not be known to have run.
     const bool may_lack_row =
-        last == nullptr ||
-        (job.gang && (last->fence.placing() < job.gang->name || job.failed_count > 0));
+        last == nullptr || (is_node && (has_failed || is_of_earlier_gang(state, job, last->fence)));
     return may_lack_row ? "" : "ran, but has no row";
   }
   const StoredTasks& row = rows.front();
   if (std::ranges::count(*job.attempt_peers, row.worker, &JobWorker::id) != 1)
     return "has a worker that the job does not list";
   if (last == nullptr || row.placing > last->fence.placing()) {
-    const bool may_be_lost = row.results == TaskResults{} && (!has_exited || job.gang);
+    const bool may_be_lost = row.results == TaskResults{} && (!has_exited || is_node);
     return may_be_lost ? "" : "has a row for an attempt that never ran";
   }
   if (row.placing < last->fence.placing())
-    return job.gang && job.failed_count > 0 ? "" : "has a row for an earlier attempt";
+    return is_node && has_failed ? "" : "has a row for an earlier attempt";
   if (row.worker != last->peer) return "has a row that names another peer";
   if (row.results != results_of(last->fence) &&
-      (row.results != TaskResults{} || (has_exited && !job.gang)))
+      (row.results != TaskResults{} || (has_exited && !is_node)))
     return "has a row with other results than it left";
   return "";
 }
@@ -57,13 +64,17 @@ void check_stored_tasks(World& world, const ProcessChecker& processes, const Clu
       world.violate("job " + std::to_string(job.id.value) + " has rows above its feature level");
     return;
   }
+  const std::uint64_t nodes =
+      is_gang_array(*job.description) ? count_tasks(*gang_of(job.description->shape)) : 1;
   for (const EndedTasks& ended : state.ended(job.id)) {
-    for (TaskId task = ended.tasks.first; task <= ended.tasks.last; ++task.value) {
-      const std::string fault = find_fault(state, job, task, processes.last_run(job.id, task));
-      if (!fault.empty())
-        return world.violate("task " + std::to_string(task.value) + " of job " +
-                             std::to_string(job.id.value) + " " + fault);
-    }
+    for (TaskId task = ended.tasks.first; task <= ended.tasks.last; ++task.value)
+      for (std::uint64_t node = 0; node < nodes; ++node) {
+        const TaskId id = id_of_node(task, node);
+        const std::string fault = find_fault(state, job, id, processes.last_run(job.id, id));
+        if (!fault.empty())
+          return world.violate("task " + format_task_id(id) + " of job " +
+                               std::to_string(job.id.value) + " " + fault);
+      }
   }
 }
 

@@ -209,6 +209,8 @@ JobDescription SimClient::draw_job() {
     Array array{{TaskId{0}, TaskId{dice_.between(1, 9)}}, std::nullopt};
     if (dice_.one_in(2)) array.limit = dice_.between(1, 4);
     if (array.tasks.last >= TaskId{8}) array.gaps = {{TaskId{1}, TaskId{2}}};
+    if (setup_.uses_real_scheduler() && dice_.one_in(3))
+      *array.gang = Gang{2, "", static_cast<std::uint32_t>(dice_.below(2))};
     job.shape = array;
   }
   if (dice_.one_in(8)) job.shape = Gang{2, "", static_cast<std::uint32_t>(dice_.below(2))};

@@ -186,7 +186,7 @@ void SimPool::check_outcomes() {
       if (std::holds_alternative<Cancelled>(ended.outcome) ||
           (signalled != nullptr && !signalled->core_dumped))
         world_.violate("a task of " + name_of_job(job.id) + " was interrupted and not requeued");
-      if (job.gang || !std::holds_alternative<Lost>(ended.outcome)) continue;
+      if (is_gang(*job.description) || !std::holds_alternative<Lost>(ended.outcome)) continue;
       for (const StoredTasks& row : state.stored(job.id, ended.tasks))
         if (policies_.at(job.request) == OnLoss::retry || engine_.has_left_cleanly(row.worker))
           world_.violate("a task of " + name_of_job(job.id) + " was lost without cause");
