@@ -201,7 +201,8 @@ status* lists it.
 	A job number, or a list of numbers and ranges.
 
 *5.17.1*
-	Node 1 of task 17, in an array with *--nodes*. Node 0 has no selector of its own.
+	Node 1 of task 17, in an array with *--nodes*. This form needs the job's number. Node 0
+	has no selector of its own.
 
 *5.17*, *5.100-199*, *last.17*
 	One task of an array, a range of tasks, or a replica of a service.

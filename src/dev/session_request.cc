@@ -118,6 +118,7 @@ Result<client::ChosenJob> choose_origin(client::Session& peer, const std::string
   if (tasks && (tasks->count() != 1 || tasks_among(shape, *tasks).empty()))
     return Error{Code::invalid,
                  "--from: " + in_quotes(selector) + " is not one task of " + name_of_job(job.id)};
+  if (tasks) tasks = array_tasks_of(*tasks);
   if (!tasks && std::holds_alternative<Array>(shape)) {
     const TaskId task =
         job.failed_tasks.empty() ? tasks_of(shape).first : job.failed_tasks.front().first;

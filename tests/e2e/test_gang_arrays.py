@@ -64,8 +64,18 @@ def test_the_nodes_of_a_grid_point_share_its_directory(home):
 def test_a_file_that_two_nodes_wrote_is_available_from_each(home):
     done = home("run", *on_two("--array 4 --out f", "echo $RANK > f"), text=True)
     assert done.returncode == 125 and ".4.1 --into" in done.stderr
-    ok(home, "get", "last.4.1", "--into", "other")
+    ok(home, "get", ok(home, "status", "-q", "last") + ".4.1", "--into", "other")
     assert files(home.work) == {"f": "0", "other/f": "1"}
+
+
+def test_a_node_stands_for_its_task_where_only_tasks_make_sense(home):
+    job = ok(home, "submit", "--name", "last.1.2", *on_two("--grid x=a,b,c", "echo {x}$RANK | tee f"))
+    assert json.loads(ok(home, "wait", "--json", f"{job}.2.1"))["jobs"][0]["tasks"] == [2, 2]
+    ok(home, "wait", "last.1.2")
+    again = ok(home, "rerun", f"{job}.0,{job}.2.1")
+    assert [line[-2:] for line in lines(ok(home, "logs", "-f", again))] == ["a0", "a1", "c0", "c1"]
+    ok(home, "get", "--per-task", job)
+    assert sorted(files(home.work).values()) == ["a0", "a1", "b0", "b1", "c0", "c1"]
 
 
 def test_a_task_fails_and_resumes_without_the_others(home):

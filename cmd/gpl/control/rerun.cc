@@ -164,7 +164,7 @@ int rerun(Call& call) {
     for (; next != call.jobs.end() && next->job.id == old.job.id &&
            again.tasks.size() <= Array::most_gaps;
          ++next)
-      if (next->tasks) again.tasks.push_back(*next->tasks);
+      if (next->tasks) again.tasks.push_back(array_tasks_of(*next->tasks));
     reruns.try_emplace(old.job.id);
     const Result<JobId> job =
         after.ok() ? submit_one_rerun(call, again, changes,

@@ -44,7 +44,8 @@ Json ends_json(const std::vector<client::EndedChoice>& ends) {
         {"job", end.job.job.id},
         {"outcome", end.outcome ? views::outcome_json(*end.outcome) : Json(nullptr)},
         {"exit_status", end.outcome ? Json(gpl::exit_status(*end.outcome)) : Json(nullptr)}};
-    if (const auto& tasks = end.job.tasks) job["tasks"] = {tasks->first.value, tasks->last.value};
+    if (const auto& tasks = end.job.tasks)
+      job["tasks"] = {array_tasks_of(*tasks).first.value, array_tasks_of(*tasks).last.value};
     return job;
   };
   return {{"schema", 1}, {"jobs", list_of(ends, of_choice)}};

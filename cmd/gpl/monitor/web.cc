@@ -64,7 +64,7 @@ Result<std::string> web_job_fragment(Call& call) {
   if (!chosen.ok()) return chosen.error();
   const auto& [job, tasks] = chosen.value();
   return "&job=" + std::to_string(job.id.value) +
-         (tasks ? "&task=" + std::to_string(tasks->first.value) : "");
+         (tasks ? "&task=" + std::to_string(array_task_of(tasks->first).value) : "");
 }
 
 Result<std::uint16_t> listen_for_web(web::Server& server, const Call& call) {

@@ -120,7 +120,7 @@ Status RunCollector::plan(const std::vector<ChosenJob>& jobs) {
     // Node 0 stands for a distributed job, because rank 0 usually writes the metrics.
     const JobShape& shape = job.description->shape;
     const TaskRange all = is_single_gang(*job.description) ? TaskRange{} : tasks_of(shape);
-    for (const TaskRange& range : tasks_among(shape, tasks.value_or(all)))
+    for (const TaskRange& range : tasks_among(shape, array_tasks_of(tasks.value_or(all))))
       for (TaskId task = range.first; task <= range.last && selected.size() <= limit; ++task.value)
         selected.emplace(job.id, task);
   }

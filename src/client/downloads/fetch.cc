@@ -127,7 +127,7 @@ void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_
 
 void JobFiles::separate_tasks() {
   for (wire::ResultFile& file : results_.files)
-    if (file.directory->empty())
+    if (file.directory->empty() || is_node_id(file.task))
       file.directory = std::to_string(job_.value) + "." + format_task_id(file.task);
 }
 

@@ -12,7 +12,7 @@ namespace {
 std::vector<TaskRange> selected_grid_tasks(JobId job, const std::vector<ChosenJob>& chosen) {
   std::vector<TaskRange> ranges;
   for (const ChosenJob& each : chosen)
-    if (each.job.id == job && each.tasks) ranges.push_back(*each.tasks);
+    if (each.job.id == job && each.tasks) ranges.push_back(array_tasks_of(*each.tasks));
   return ranges;
 }
 

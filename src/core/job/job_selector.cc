@@ -62,7 +62,8 @@ bool JobSelector::takes(JobId job, JobId newest) const {
 
 Result<JobSelector> parse_job_selector(std::string_view text) {
   if (text == "last") return JobSelector{JobSelector::Kind::last, {}};
-  if (const auto tasks = text.starts_with("last.") ? parse_task_ids(text.substr(5)) : std::nullopt)
+  // "last.1.2" is not a selector, because earlier releases accept it as a name.
+  if (const auto tasks = text.starts_with("last.") ? parse_numbers(text.substr(5)) : std::nullopt)
     return JobSelector{JobSelector::Kind::last, {}, TaskRange{{tasks->first}, {tasks->second}}};
   if (text == "all") return JobSelector{JobSelector::Kind::all, {}};
   if (text.size() > 1 && text[0] == 'L' && is_digit(text[1]))

@@ -405,7 +405,9 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
       (is_node || !has_task(placed.cancelled, part.tasks.first)))
     hold(placed.job, true);
   if (is_node) {
-    if (const auto* lost = std::get_if<Lost>(&end.outcome)) return lose_part(part, *lost);
+    if (const auto* lost = std::get_if<Lost>(&end.outcome))
+      return state_.jobs.find(placed.job)->gang ? lose_part(part, *lost)
+                                                : lose_recorded({part}, *lost);
     if (placed.idleness->stage == GpuIdleness::Stage::stopping)
       return GangChange(*this).end_node(part, idle_outcome.value_or(end.outcome), false);
     // A node may fail because another one was preempted a moment earlier.
@@ -535,6 +537,9 @@ void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost
       take_tasks(state_.placed.write(part.placing).cancelled, range);
     const PlacedTasks placed = *state_.placed.find(part.placing);
     const OnLoss on_loss = state_.jobs.find(placed.job)->description->on_loss;
+    // A lost node is already being stopped if another node has reported its failure first.
+    const GangTry* gang = state_.jobs.find(placed.job)->gang_at(placed.tasks.front().first);
+    const bool is_wanted_node = gang != nullptr && !*gang->is_cancelled;
     std::vector<TaskRange> others = common_tasks(placed.tasks, part.tasks);
     for (const TaskRange& range : common_tasks(placed.cancelled, part.tasks)) {
       lose_part({part.placing, range}, lost);
@@ -542,8 +547,8 @@ void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost
     }
     for (const TaskRange& range : others) lose_part({part.placing, range}, lost);
     const JobRecord& job = *state_.jobs.find(placed.job);
-    if (on_loss == OnLoss::fail && !others.empty() && !job.gang && !is_service(*job.description) &&
-        !follows_restarts(job))
+    if (on_loss == OnLoss::fail && (is_wanted_node || !others.empty()) && !job.gang &&
+        !is_service(*job.description) && !follows_restarts(job))
       failed.insert(placed.job);
   }
   for (const JobId job : failed)
