@@ -121,6 +121,15 @@ TEST_CASE("the failure limit counts gangs, and stops all nodes of the others") {
   CHECK(scene.record().waiting_count == 0);
 }
 
+TEST_CASE("with the policy fail, a lost node ends the array even after its partner has failed") {
+  JobDescription asked = pairs_of_nodes(3, 1);
+  asked.on_loss = OnLoss::fail;
+  GangArrayScene scene(asked);
+  scene.end_node(0, 0, Exited{1});
+  scene.end_node(0, 1, Lost{""});
+  CHECK(scene.record().has_ended());
+}
+
 TEST_CASE("gangs that one peer refuses together all move to other peers") {
   GangArrayScene scene(pairs_of_nodes(3));
   const PeerId refuser = scene.node(0, 0)->peer;
