@@ -91,7 +91,8 @@ stage pools ecosystem 'Pools on a real Slurm, and on a real Kubernetes control p
 stage functions ecosystem 'gpulayer with torch, Jupyter, Optuna, joblib, Dask and Hydra, on Python 3.8 to 3.15' \
   watches="$(layers python bridge client/functions) tests/functions/* docs/python.md" -- suite functions
 stage containers ecosystem '--image with real apptainer and podman on two hosts' \
-  watches='src/*container* include/*container* tests/containers/*' -- suite containers
+  watches="src/*container* include/*container* $(layers dev gang) tests/containers/* tests/e2e/image_cases.py" -- \
+  suite containers
 
 stage old-kernel platforms 'The end-to-end tests with only the system calls of Linux 5.4. Needs root' \
   builds='release tools' packages='e2e heavy python3-seccomp' \
