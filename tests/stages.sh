@@ -63,7 +63,7 @@ stage released compat "The last release's own end-to-end tests against the curre
 stage upgrade compat 'Upgrades from each release, which it builds from the git history' \
   watches="$formats $(layers attempt/keeper python) tests/upgrade/*" -- suite upgrade
 stage matrix compat 'The effect of each option on each kind of job that permits it. Needs root' \
-  packages='e2e openssh-server' watches="$(layers core/job jobspec) include/gpl/core/job* tests/e2e/matrix*" -- \
+  packages='e2e openssh-server' watches="$(layers core/job jobspec) include/gpl/core/job* tests/e2e/*matrix*" -- \
   pytest_file matrix_campaigns.py
 
 stage storm faults 'Every kind of workload under seeded faults. Needs root' \
@@ -89,7 +89,8 @@ stage slurm ecosystem 'Compares gpl with a real Slurm, and runs submitit, dask-j
 stage pools ecosystem 'Pools on a real Slurm, and on a real Kubernetes control plane' \
   watches="$(layers engine core/pool peer/pools) tests/pools/*" -- suite pools
 stage functions ecosystem 'gpulayer with torch, Jupyter, Optuna, joblib, Dask and Hydra, on Python 3.8 to 3.15' \
-  watches="$(layers python bridge client/functions) tests/functions/* docs/python.md" -- suite functions
+  watches="$(layers python bridge client/functions) src/jobspec/job_options.cc cmake/* tests/functions/* docs/python.md" \
+  -- suite functions
 stage containers ecosystem '--image with real apptainer and podman on two hosts' \
   watches="src/*container* include/*container* $(layers dev gang) tests/containers/* tests/e2e/image_cases.py" -- \
   suite containers

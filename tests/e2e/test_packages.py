@@ -73,7 +73,8 @@ def test_pip_builds_the_source_distribution_without_an_index(packages, venv, tmp
     done = call_backend(f"build_sdist({str(tmp_path)!r})", check=True)
     # In place of the compilation, `cmake --build DIRECTORY` copies the binary that is already built.
     cmake = tmp_path / "cmake"
-    cmake.write_text(f'#!/bin/sh\n[ "$1" != --build ] || install -D {BUILD}/gpl "$2/gpl"\n')
+    cmake.write_text(f'#!/bin/sh\n[ "$3" != -P ] || exec {shutil.which("cmake")} "$@"\n'
+                     f'[ "$1" != --build ] || install -D {BUILD}/gpl "$2/gpl"\n')
     cmake.chmod(0o755)
     shell(f"pip -q wheel --no-index {tmp_path / done.stdout.strip()}", tmp_path, tmp_path, venv / "bin")
     assert (tmp_path / "work" / packages.wheel.name).read_bytes() == packages.wheel.read_bytes()
