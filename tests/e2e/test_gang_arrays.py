@@ -39,7 +39,8 @@ def lines(text):
 
 
 def files(directory):
-    return {str(path.relative_to(directory)): path.read_text().strip() for path in directory.rglob("*") if path.is_file()}
+    return {str(path.relative_to(directory)): path.read_text().strip()
+            for path in directory.rglob("*") if path.is_file()}
 
 
 def test_all_nodes_get_the_number_and_line_of_their_task(home):
@@ -79,7 +80,8 @@ def test_a_node_stands_for_its_task_where_only_tasks_make_sense(home):
 
 
 def test_a_task_fails_and_resumes_without_the_others(home):
-    command = 'mkdir -p ck; echo $GPL_TASK_ID >> ck/$RANK; [ $GPL_TASK_ID$RANK != 11 ] || [ $(wc -l < ck/1) = 3 ] || exit 3; echo ok'
+    command = 'mkdir -p ck; echo $GPL_TASK_ID >> ck/$RANK; '
+    command += '[ $GPL_TASK_ID$RANK != 11 ] || [ $(wc -l < ck/1) = 3 ] || exit 3; echo ok'
     done = home("run", *on_two("--array 0-1 --retries 1 --checkpoint ck", command), text=True)
     assert done.returncode == 3 and "1 of 2 tasks failed" in done.stderr and done.stdout.count("[0] [1] ok") == 1
     again = ok(home, "rerun", "--failed", "--resume", "last").strip()
@@ -99,7 +101,8 @@ def test_cancelling_a_task_stops_its_nodes_and_starts_the_next(home):
 
 
 def test_a_batch_script_has_both_an_array_and_nodes(home):
-    ok(home, "run", script(home, ["--array=1-2", "-N 2", "-o %a.log"], "srun sh -c 'echo $SLURM_ARRAY_TASK_ID:$SLURM_NODEID'"))
+    ok(home, "run", script(home, ["--array=1-2", "-N 2", "-o %a.log"],
+                           "srun sh -c 'echo $SLURM_ARRAY_TASK_ID:$SLURM_NODEID'"))
     assert [lines((home.work / f"{task}.log").read_text()) for task in (1, 2)] == [["1:0", "1:1"], ["2:0", "2:1"]]
 
 

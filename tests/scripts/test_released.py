@@ -27,6 +27,8 @@ def stage(tmp_path):
     subprocess.run("git init -q && git add . && git -c user.name=t -c user.email=t@example.org commit -qm release",
                    shell=True, cwd=tmp_path, env=env, check=True)
     shutil.rmtree(tmp_path / "tests/e2e")
+    (tmp_path / "tests/e2e").mkdir()
+    shutil.copy(ROOT / "tests/e2e/installed_runtimes.py", tmp_path / "tests/e2e")
     (tmp_path / "tests/upgrade/run").write_text("releases=(older HEAD)\n")
     program = shutil.copy(ROOT / "tests/released/run", tmp_path / "tests/released")
 
