@@ -56,7 +56,7 @@ def test_the_nodes_of_a_grid_point_share_its_directory(home):
     ok(home, "run", *on_two("--grid x=a,b --out r* --output-dir logs", "echo {x} | tee r$RANK"))
     assert files(home.work) == {"0_x=a/r0": "a", "0_x=a/r1": "a", "1_x=b/r0": "b", "1_x=b/r1": "b",
                                 "logs/0.0.out": "a", "logs/0.1.out": "a", "logs/1.0.out": "b", "logs/1.1.out": "b"}
-    ok(home, "get", "last.1", "--into", "one")
+    ok(home, "get", "last.1", "**", "--into", "one")
     assert sorted(files(home.work / "one").values()) == ["b", "b"]
     again = ok(home, "rerun", "last", "--grid", "x=c").strip()
     assert lines(ok(home, "logs", "-f", again)) == ["[0] c", "[1] c"]
@@ -94,7 +94,7 @@ def test_cancelling_a_task_stops_its_nodes_and_starts_the_next(home):
     ok(home, "cancel", "--wait", f"{job}.0")
     eventually(lambda: ok(home, "logs", f"{job}.1").count("up") == 2)
     status = json.loads(ok(home, "status", "--json", job))["jobs"][0]
-    assert [status[key] for key in ("tasks", "cancelled", "running", "waiting")] == [3, 1, 1, 1]
+    assert [status[key] for key in ("tasks", "cancelled", "under_way", "waiting")] == [3, 1, 1, 1]
     assert slurm(home, "squeue", "-h", "-t", "R", "-o", "%i %D") == f"{job}_1 2"
     assert ok(home, "exec", f"{job}.1.1", "--", "printenv", "GPL_TASK_ID").strip() == "1"
     ok(home, "cancel", "--wait", job)
