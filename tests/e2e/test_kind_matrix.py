@@ -52,3 +52,8 @@ def test_a_dry_run_names_the_skipped_defaults(peer, run):
     said(run, "call", "os:getpid")
     assert [job["checkpoint"] for job in json.loads(run("status", "--json", "1").stdout)["jobs"]] == [None]
     assert said(run, "status", "-q", "--all") == "1\n"
+
+
+def test_data_from_a_local_run_is_refused_with_an_alternative(run):
+    done = run("run", "--data", "L1:model.pt", "--", "true")
+    assert done.returncode == 125 and b"with 'gpl get' first" in done.stderr

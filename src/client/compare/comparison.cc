@@ -54,7 +54,8 @@ void check_run_metrics(ComparedRun& run, const std::string& pattern, RunMessages
   wire::TaskMetrics& metrics = run.row.metrics;
   warnings.add(run, run.row.outcome ? metrics.note : "not ended, so the metrics may still change");
   if (run.job->description->spec.staging == StagingMode::none)
-    metrics.problem = "gpl does not store the files of a job with --no-stage";
+    metrics.problem =
+        "gpl does not store the files of a job with --no-stage. Read them in its directory";
   else if (metrics.path.empty())
     report_absence(run, "no output file matches " + pattern, warnings);
   else if (metrics.records.empty())

@@ -182,7 +182,12 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
     Error error = posix::io_error(
         (name == ContainerImage::staged_path ? "--image: cannot read " : "--data: cannot read ") +
         path);
-    if (path.find(':') < path.find('/'))
+    if (const std::size_t colon = path.find(':');
+        colon != path.npos && path.starts_with('L') &&
+        number_in<std::uint64_t>(path.substr(1, colon - 1)))
+      error.message +=
+          ". JOB:PATH cannot name a local run. Download its files with 'gpl get' first";
+    else if (colon < path.find('/'))
       error.message += ". In JOB:PATH, PATH must be relative to that job's directory";
     return error;
   }

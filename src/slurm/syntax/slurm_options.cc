@@ -186,9 +186,10 @@ Result<StopOptions> parse_signal_option(const Option& option) {
 Result<GpuRequest> parse_gpus(const Option& option) {
   const bool is_gres = option.name == "gres";
   if (is_gres && to_lower(option.value) == "none") return GpuRequest();
-  const Error wrong = bad_value(
-      option, is_gres ? "gpu:COUNT or gpu:MODEL:COUNT (gpl has no other generic resources)"
-                      : "COUNT or MODEL:COUNT");
+  const Error wrong =
+      bad_value(option, is_gres ? "gpu:COUNT or gpu:MODEL:COUNT (gpl has no other generic "
+                                  "resources; to share a GPU, use 'gpl submit --gpu-share')"
+                                : "COUNT or MODEL:COUNT");
   std::vector<std::string_view> parts = split(option.value, ':');
   if (option.value.find(',') != std::string::npos || (is_gres && parts.front() != "gpu"))
     return wrong;
