@@ -13,7 +13,7 @@ gpl-exec - run a command inside a running job
 *gpl exec* runs _COMMAND_ on the job's machine, with the job's directory, environment,
 devices and user. Use it to inspect or trace a running job. The command becomes part of
 the job: it can affect the job's files and processes, and it is terminated when the job
-ends.
+ends. Without _TASK_, it runs in the job's first task.
 
 The arguments after _JOB_ are passed unchanged, without a shell. Output is streamed byte
 for byte. Standard input is empty unless you pass *--stdin* or *--tty*.

@@ -48,6 +48,9 @@ some files could not be listed. Each file has these keys:
 *task*, *path*
 	The task's number, and the path in its directory.
 
+*node*
+	In an array with *--nodes*, the node that wrote the file. It is absent for node 0.
+
 *local_path*
 	Where *gpl get* puts the file. It differs from *path* for a grid.
 

@@ -137,7 +137,7 @@ Status require_whole_jobs(const std::string& command, const std::vector<client::
     return Error{Code::invalid, command + " applies to whole jobs, not to tasks. Use " +
                                     std::to_string(job.job.id.value) + ", not " +
                                     std::to_string(job.job.id.value) + "." +
-                                    std::to_string(job.tasks->first.value)};
+                                    format_task_id(job.tasks->first)};
   }
   return success();
 }

@@ -112,6 +112,7 @@ bool is_contradicted(const std::string& name, const cli::ParsedOptions& given) {
   const auto has_any = [&](std::string_view names) {
     return std::ranges::any_of(split(names, ' '), [&](auto each) { return given.has(each); });
   };
+  if (name == "max-failures") return false;  // It applies to an array with --nodes too.
   return std::ranges::any_of(exclusive_options, [&](const OptionRule& rule) {
     return (is_name_in(rule.first, name) && has_any(rule.second)) ||
            (is_name_in(rule.second, name) && has_any(rule.first));

@@ -75,6 +75,9 @@ def test_a_node_stands_for_its_task_where_only_tasks_make_sense(home):
     ok(home, "wait", "last.1.2")
     again = ok(home, "rerun", f"{job}.0,{job}.2.1")
     assert [line[-2:] for line in lines(ok(home, "logs", "-f", again))] == ["a0", "a1", "c0", "c1"]
+    assert b"Name the whole task" in home("run", "--data", f"{job}.2.1:f", "--", "true").stderr
+    assert f"not {job}.2.1".encode() in home("forget", f"{job}.2.1").stderr
+    assert sorted(row.get("node", 0) for row in json.loads(ok(home, "ls", "--json", f"{job}.2"))["files"]) == [0, 1]
     ok(home, "get", "--per-task", job)
     assert sorted(files(home.work).values()) == ["a0", "a1", "b0", "b1", "c0", "c1"]
 
@@ -110,3 +113,17 @@ def test_a_task_of_sbatch_requeues_only_its_own_nodes(home):
     ok(home, "wait", sbatch(home, "-a 1-2 -N 2", """srun sh -c 'echo $SLURM_ARRAY_TASK_ID:$SLURM_RESTART_COUNT >> log'
         if [ $SLURM_ARRAY_TASK_ID:$SLURM_RESTART_COUNT = 2: ]; then scontrol requeue $SLURM_JOB_ID; sleep 600; fi"""))
     assert lines((home.work / "log").read_text()) == ["1:", "1:", "2:", "2:", "2:1", "2:1"]
+
+
+def test_the_failure_limit_of_a_project_applies_and_the_record_has_every_machine(home):
+    (home.work / ".gpl.toml").write_text("max_failures = 1\n")
+    assert home("run", *on_two("--array 0-3%1", "exit 3")).returncode == 3
+    status = json.loads(ok(home, "status", "--json", "last"))["jobs"][0]
+    assert status["failed"] == 1 and len(status["provenance"]["machines"]) == 2
+
+
+def test_exec_enters_the_first_task_of_an_array_without_task_0(home):
+    job = ok(home, "submit", *on_two("--array 7", "echo up; sleep 600"))
+    eventually(lambda: ok(home, "logs", job).count("up") == 2)
+    assert ok(home, "exec", job, "--", "printenv", "GPL_TASK_ID") == "7"
+    ok(home, "cancel", "--wait", job)

@@ -68,9 +68,14 @@ int exec(Call& call) {
   const std::vector<std::string> words = exec_words(call.options.rest);
   client::JobScope scope;
   scope.everyone = call.options.has("everyone");
+  scope.details = true;
   Result<client::ChosenJob> job = client::choose_job(*call.session, words.front(), scope);
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   call.session->set_job(job.value().job.id);
+  // The peer assumes task 0, which an array need not have.
+  if (const auto& description = job.value().job.description;
+      !job.value().tasks && description && tasks_of(description->shape).first != TaskId{})
+    job.value().tasks = tasks_of(description->shape);
   client::OutputTargets targets;
   targets.out_closed = (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   Result<int> code = client::exec_in_task(

@@ -87,12 +87,14 @@ std::string why_unavailable(const wire::ResultFile& file) {
 std::string file_listing_json(const FileListing& listing) {
   const auto row = [](const wire::ResultFile& file) -> Json {
     const std::string reason = why_unavailable(file);
-    return {{"task", array_task_of(file.task)},
-            {"path", file.path},
-            {"local_path", file.local_path()},
-            {"bytes", file.is_link ? Json(nullptr) : Json(file.size_bytes)},
-            {"modified_ms", file.mtime_ns / 1'000'000},
-            {"unavailable", reason.empty() ? Json(nullptr) : Json(reason)}};
+    Json json = {{"task", array_task_of(file.task)},
+                 {"path", file.path},
+                 {"local_path", file.local_path()},
+                 {"bytes", file.is_link ? Json(nullptr) : Json(file.size_bytes)},
+                 {"modified_ms", file.mtime_ns / 1'000'000},
+                 {"unavailable", reason.empty() ? Json(nullptr) : Json(reason)}};
+    if (is_node_id(file.task)) json["node"] = node_number_of(file.task);
+    return json;
   };
   return to_text(Json{{"schema", 1},
                       {"job", listing.job},

@@ -299,7 +299,7 @@ class AttemptRun {
   Moment place_at_;
   std::string obstacle_;
   Moment started_;
-  LeaseEnd lease_;  ///< as the guard knows it
+  LeaseEnd lease_;                  ///< as the guard knows it
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
   std::optional<Outcome> outcome_;
   FirstProcessEnded usage_;

@@ -247,6 +247,10 @@ Status Submission::take_data(Session& session, const Voice& voice) {
 Status Submission::add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice) {
   JobDescription& job = request_.job;
   const wire::JobSummary& producer = chosen.job;
+  if (chosen.tasks && is_node_id(chosen.tasks->first))
+    return Error{Code::invalid,
+                 "--data cannot select one node of a task. Name the whole task, or download the "
+                 "node's files with 'gpl get' first"};
   job.spec.inputs->push_back({producer.id,
                               std::filesystem::path(wish.path).lexically_normal().string(),
                               wish.name, chosen.tasks});

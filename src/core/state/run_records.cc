@@ -39,7 +39,7 @@ AttemptSetup describe_setup(const State& state, const PlacedTasks& placed) {
   return setup;
 }
 
-/// Groups the tasks of one job by setup. Tasks must be added in ascending order.
+/// Groups the tasks of one job by setup. A task of a gang array has the setup of each node.
 class SetupCollector {
  public:
   SetupCollector(const JobRecord& job, RunRecord& record) : job_(job), record_(record) {
@@ -47,12 +47,14 @@ class SetupCollector {
   }
 
   void add(TaskRange tasks, std::uint32_t setup, PeerId worker) {
-    if (is_node_id(tasks.first) || setup > job_.setups->size()) return;
+    if (setup > job_.setups->size()) return;
     std::vector<TaskRange>& ranges = record_.setups[setup > 0 ? setup - 1 : plain(worker)].tasks;
-    if (!ranges.empty() && ranges.back().last.value + 1 == tasks.first.value)
-      ranges.back().last = tasks.last;
+    tasks = array_tasks_of(tasks);
+    const auto next = std::ranges::upper_bound(ranges, tasks.first, {}, &TaskRange::first);
+    if (next != ranges.begin() && next[-1].last.value + 1 >= tasks.first.value)
+      next[-1].last = std::max(next[-1].last, tasks.last);
     else if (++range_count_ <= RunRecord::max_ranges)
-      ranges.push_back(tasks);
+      ranges.insert(next, tasks);
     else
       record_.is_truncated = true;
   }

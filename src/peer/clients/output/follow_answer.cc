@@ -11,6 +11,7 @@
 #include "gpl/core/copies.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
 #include "peer/base/job_news.h"
 #include "peer/base/task_ranges.h"
 #include "peer/clients/answers.h"
@@ -121,6 +122,12 @@ void FollowAnswer::route() {
   if (job == nullptr) return route_unknown_job(state);
   if (!std::exchange(has_seen_job_, true)) {
     if (!is_authorized_ && !session().may_change(question(), job->id)) return;
+    // Such a client gets no description, so it would succeed without downloading the --out files.
+    if (constexpr FeatureLevel level = decltype(Array::gang)::added_in;
+        session().level() < level && is_gang(*job->description) &&
+        required_level(*job->description) >= level)
+      return refuse(
+          Error{Code::unsupported, "the output of this job needs gpl 0.4.0. Upgrade this client"});
     confirms_ = has_output_rows(*job);
     if (is_spread(*job->description)) {
       reads_.clear();  // while the log was closed, it may have been taken for a single job

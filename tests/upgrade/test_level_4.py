@@ -1,0 +1,30 @@
+"""The combinations that gpl 0.4.0 permits, beside the real binary of gpl 0.3.0."""
+import pytest
+from conftest import eventually
+from test_rolling import RELEASES, cluster_of, install, level_of, ok, old, state_of, upgrade  # noqa: F401
+
+SWEEP = ["submit", "--nodes", "2", "--array", "0-1", "--out", "r*", "--", "sh", "-c", "touch r$GPL_TASK_ID$RANK"]
+
+
+@pytest.fixture
+def release():
+    return RELEASES[2]
+
+
+def test_an_array_of_gangs_needs_new_peers(gpl, old):  # noqa: F811
+    with cluster_of(gpl, [old] * 2) as (first, second):
+        upgrade(first, gpl)
+        eventually(lambda: b"Upgrade gpl on lab2" in first(*SWEEP).stderr)
+        upgrade(second, gpl)
+        eventually(lambda: level_of(first) > 4)
+        ok(first, "wait", ok(first, *SWEEP).strip())
+
+
+def test_an_old_client_waits_for_an_array_of_gangs_but_cannot_attach(gpl, old):  # noqa: F811
+    with cluster_of(gpl, [gpl] * 2) as (first, _):
+        job = ok(first, *SWEEP).strip()
+        install(first, old)
+        ok(first, "wait", job)
+        assert state_of(first, job) == "succeeded"
+        attached = first("attach", job)
+        assert attached.returncode != 0 and b"Upgrade this client" in attached.stderr
