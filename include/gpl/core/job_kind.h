@@ -77,7 +77,7 @@ class JobKind {
 };
 
 /// Restricts the jobs that have `trait` and any of `others`.
-struct KindRule {
+struct KindRule {  // NOLINT(clang-analyzer-optin.performance.Padding): the order of the columns
   enum class Effect : std::uint8_t {
     refused,     ///< the job is invalid
     added,       ///< the job needs `level`, in the cluster and in its keepers
