@@ -1,6 +1,5 @@
 # Most of a small source's compile time goes into its headers. Sources are therefore compiled together, and the
 # largest headers are precompiled.
-option(CMAKE_UNITY_BUILD "Compile the sources of a layer together" ON)
 set(GPL_UNITY_SOURCES 40 CACHE STRING "The most sources that are compiled together")
 set(CMAKE_UNITY_BUILD_BATCH_SIZE ${GPL_UNITY_SOURCES})
 

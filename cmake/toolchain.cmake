@@ -9,6 +9,8 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # speed (cmake/layers.cmake).
 set(CMAKE_CXX_FLAGS_RELEASE "-Os")
 
+option(CMAKE_UNITY_BUILD "Compile the sources of a layer together" ON)
+
 # Off by default, because each new compiler version adds warnings.
 option(GPL_WERROR "Treat the warnings of g++ and of the macOS build as errors" OFF)
 
