@@ -25,6 +25,6 @@ def test_an_old_client_waits_for_an_array_of_gangs_but_cannot_attach(gpl, old): 
         job = ok(first, *SWEEP).strip()
         install(first, old)
         ok(first, "wait", job)
-        assert state_of(first, job) == "succeeded"
+        assert state_of(first, job) == "ended"
         attached = first("attach", job)
         assert attached.returncode != 0 and b"Upgrade this client" in attached.stderr
