@@ -33,7 +33,9 @@ def test_srun_and_submit_also_span_machines(lab):
     assert "cannot pass stdin" in slurm(lab, "srun", "-n3", "cat", input="data").stderr
     job = lab("submit", "--no-stage", write_script(lab, "-n4", "echo $SLURM_NNODES"), text=True).stdout.strip()
     assert lab("wait", job).returncode == 0 and output_of(lab) == ["2"]
-    for options in ("-n5", "-n3 -N1", "-n3 --array=1-2"):
+    assert slurm(lab, "sbatch", "-W", "-n3", "--array=1-2", "--wrap", "echo $SLURM_NNODES >> nodes").returncode == 0
+    assert (lab.work / "nodes").read_text() == "2\n2\n"
+    for options in ("-n5", "-n3 -N1"):
         assert slurm(lab, "sbatch", *options.split(), "--wrap", "true").returncode == 1
 
 
