@@ -147,6 +147,11 @@ Result<std::unique_ptr<FolderDisk>> FolderDisk::open(const std::string& path) {
   return opened;
 }
 
+FolderDisk::~FolderDisk() {
+  // Closing is not enough, because a child shares the lock until it executes its program.
+  if (lock_.valid()) (void)::flock(lock_.get(), LOCK_UN);
+}
+
 Result<std::unique_ptr<FolderDisk>> FolderDisk::open_to_read(const std::string& path) {
   Result<posix::Fd> folder = posix::open_folder(path);
   if (!folder) return std::move(folder).error();

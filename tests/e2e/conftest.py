@@ -93,6 +93,12 @@ def eventually(condition, seconds=30.0, what="the condition"):
         time.sleep(max(0.01, min(0.2, (now - start) / 10, (now - before) * 10)))
 
 
+def walk(directory, pattern="*"):
+    """Returns the matching paths at any depth. Path.rglob() would raise if a running peer removed a directory."""
+    paths = (pathlib.Path(parent, name) for parent, inner, files in os.walk(directory) for name in inner + files)
+    return [path for path in paths if path.relative_to(directory).match(pattern)]
+
+
 def binary():
     return pathlib.Path(os.environ.get("GPL_BINARY", ROOT / "build" / "gpl")).resolve()
 

@@ -2,7 +2,7 @@
 import contextlib
 import shutil
 
-from conftest import eventually
+from conftest import eventually, walk
 from gates import Gate
 from machines import cluster, machines, together
 from members import ok, refused
@@ -121,7 +121,7 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
         with contextlib.suppress(AssertionError):
             eventually(lambda: "results of job 3" in lab2.said())
         assert "results of job 3" in lab2.said(), lab2.said()
-        assert not list(state_directory(lab2).glob("**/*held-before-*"))
+        assert not walk(state_directory(lab2), "*held-before-*")
         ok(lab2, "data", "prune")
         ok(lab2, "get", "L1")
         assert (lab2.work / "ck/model").read_text() == "weights\n"

@@ -3,6 +3,8 @@
 #include <doctest/doctest.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <csignal>
 
@@ -113,6 +115,18 @@ TEST_CASE("A second process cannot open the folder, and hears which one it is") 
   CHECK(code == 0);
   disk.reset();
   CHECK(FolderDisk::open(folder.path()).ok());
+}
+
+TEST_CASE("A closed log opens again while a child still has its descriptors") {
+  const TemporaryFolder folder;
+  auto disk = open_disk(folder.path());
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(::pause());
+  REQUIRE(child > 0);
+  disk.reset();
+  CHECK(FolderDisk::open(folder.path()).ok());
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
 }
 
 TEST_CASE("Opened to read it takes no lock, and changes nothing") {

@@ -106,6 +106,7 @@ class FolderDisk final : public Disk {
   static Result<std::unique_ptr<FolderDisk>> open(const std::string& path);
   /// Without the lock, and without a right to `perform`: for a look at a copy, or at a log in use.
   static Result<std::unique_ptr<FolderDisk>> open_to_read(const std::string& path);
+  ~FolderDisk() override;
 
   /// For a log that nobody reads after a crash. Call it before the first `perform`.
   void skip_syncs() { syncs_ = false; }
