@@ -84,14 +84,18 @@ def burst(round):
     """The burst after the storm exceeds the history's limit by itself."""
     lab = round.lab
     count = lab.history_limit + 20 if lab.is_calm else 150 if lab.report.completed[round.subject] else 20
+
+    def listed():
+        return {job["job"] for job in lab.status(lab.laptop, "--name", "burst")["jobs"]}
+    # The history keeps the earlier calls that ran on a worker which is now unreachable.
+    earlier = listed() if lab.is_calm else set()
     caller = _python(lab, lab.laptop, "burst", count)
     if caller.returncode != 0:
         if caller.returncode != GPULAYER_ERROR or not lab.was_disturbed(caller.started):
             raise Defect("calls-failed", caller)
         return
     if lab.is_calm:
-        wait_until(lambda: len(lab.status(lab.laptop, "--name", "burst")["jobs"]) <= lab.history_limit,
-                   lambda: "the history is not pruned")
+        wait_until(lambda: len(listed() - earlier) <= lab.history_limit, lambda: "the history is not pruned")
     round.complete()
 
 
