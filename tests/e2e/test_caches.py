@@ -9,7 +9,7 @@ import time
 import pytest
 from capabilities import needs
 from cluster import Cluster
-from conftest import eventually
+from conftest import eventually, walk
 from machines import cluster, machines
 from members import admit, ok
 from namespaces import needs_namespaces
@@ -70,7 +70,7 @@ def test_the_least_recently_used_units_are_evicted_whole(run, limit, kept):
         for name, days in ages.items():
             add_unit(cache / name, days)
         shell(run, "cksum $GPL_CACHE_DIR/read/file")
-        assert {path.parent.name for path in cache.parent.rglob("file")} == kept
+        assert {path.parent.name for path in walk(cache.parent, "file")} == kept
         assert sorted(os.listdir(cache)) == ["environments", "read"]
     finally:
         subprocess.run(["umount", "-l", cache.parents[1]], check=True)

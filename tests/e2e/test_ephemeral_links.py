@@ -4,7 +4,7 @@ import re
 
 import pytest
 import services
-from conftest import eventually
+from conftest import eventually, walk
 from ephemeral import Ephemeral, coordinate
 from machines import cluster, machines
 from members import ok
@@ -67,7 +67,7 @@ def test_a_peer_without_links_to_the_workers_lists_them_as_up(site):
 def test_no_address_book_lists_a_worker(site):
     learner, voters, _ = site
     for peer in (learner, *voters):
-        [book] = peer.state.glob("**/peer/peers")
+        [book] = walk(peer.state, "peer/peers")
         assert len(set(re.findall(rb"10\.77\.0\.\d", book.read_bytes()))) == 3
 
 

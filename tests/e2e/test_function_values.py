@@ -2,7 +2,7 @@
 import sys
 
 import pytest
-from conftest import eventually
+from conftest import eventually, walk
 from machines import cluster, machines
 from namespaces import needs_namespaces
 from test_functions import caller, laptop, notebook, pair, script, with_package  # noqa: F401
@@ -25,7 +25,7 @@ def alone(gpl):
 
 
 def stored_bytes(machine):
-    return sum(path.lstat().st_size for path in machine.state.rglob("*") if "wal" not in str(path)
+    return sum(path.lstat().st_size for path in walk(machine.state) if "wal" not in str(path)
                and path.name not in ("exits", "spare") and path.is_file())
 
 
@@ -254,7 +254,7 @@ def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
             assert received() < 2e6
             assert type(batch.result()) is Batch and batch.result() is batch.result() and received() > 20e6""")
         assert 20e6 < two.received_bytes() < 23e6
-        eventually(lambda: not list(one.state.rglob("result")))
+        eventually(lambda: not walk(one.state, "result"))
         assert home.told("status", "1")["jobs"][0]["kept_files"] == 0
 
 

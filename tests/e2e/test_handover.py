@@ -6,7 +6,7 @@ import subprocess
 import time
 
 import pytest
-from conftest import eventually
+from conftest import eventually, walk
 from ephemeral import Ephemeral, coordinate
 from machines import machines
 from members import ok
@@ -73,7 +73,7 @@ def test_logs_and_files_survive_the_worker_and_a_restart_of_their_holder(site):
     assert copies(login, single) == copies(login, array) == (1, 1)
     for job in (single, array):
         ok(login, "forget", job)
-    assert list(login.state.glob("**/copies/*")) == []
+    assert walk(login.state, "copies/*") == []
     assert copies(login, single) == (1, None)
 
 

@@ -5,7 +5,7 @@ import shutil
 import pytest
 from capabilities import needs, require
 from cluster import Cluster, Node
-from conftest import eventually
+from conftest import eventually, walk
 from members import ok, refused
 from sessions import Session
 from system_worker import private_system
@@ -99,7 +99,7 @@ def test_the_last_machine_keeps_what_nobody_has_fetched(cluster):
 def test_the_key_is_gone_when_the_last_machine_has_left(cluster):
     [node] = cluster.nodes
     finish(node, "echo m > model")
-    [key] = node.place.base.rglob("cluster.key")
+    [key] = walk(node.place.base, "cluster.key")
     ok(node, "leave")
     assert not key.exists()
     node.process.wait(30)

@@ -2,7 +2,7 @@
 import shutil
 
 import pytest
-from conftest import eventually
+from conftest import eventually, walk
 from locked_projects import FAKE_UV, LOCK, PROJECT, builds, site, succeeds, write_files
 from namespaces import needs_namespaces
 from pythons import MINOR, Venv
@@ -55,7 +55,7 @@ def test_an_edit_needs_no_build_but_an_eviction_does(lab, laptop):
     (laptop.work / "src/project.py").write_text("def main(): print('edited')")
     assert succeeds(laptop, *run, "uv", "run", "show").stdout == "edited\n"
     assert len(builds(laptop)) == 1
-    eventually(lambda: succeeds(lab[1], "data", "prune") and not list(lab[1].base.rglob("thing.py")))
+    eventually(lambda: succeeds(lab[1], "data", "prune") and not walk(lab[1].base, "thing.py"))
     succeeds(laptop, *run, *SHOW_BUILD)
     assert len(builds(laptop)) == 2
 
@@ -165,12 +165,12 @@ def test_tasks_leave_a_machine_that_cannot_start_the_build(lab):
 
 def test_a_machine_without_the_jobs_data_does_not_build(lab, laptop):
     lab[1].hide(lab[2])
-    before = set(lab[1].base.rglob("thing.py"))
+    before = set(walk(lab[1].base, "thing.py"))
     done = succeeds(laptop, "run", *LOCKED, "--worker-data", lab[2].home, "--gpus", "1", "--array", "1-2", "--", "show")
     assert done.stdout.count("locked") == 2
     done = laptop("run", *LOCKED, "--worker-data", "/absent", "--", "show", text=True)
     assert done.returncode == 125 and "cannot read /absent" in done.stderr
-    assert set(lab[1].base.rglob("thing.py")) <= before
+    assert set(walk(lab[1].base, "thing.py")) <= before
 
 
 def test_a_job_leaves_a_machine_without_uv_and_fails_if_no_other_fits(gpl):

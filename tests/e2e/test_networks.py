@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from conftest import eventually
+from conftest import eventually, walk
 from machines import cluster, machines
 from members import ok, refused
 from nat import behind_nat, run_every_workload
@@ -61,7 +61,7 @@ def test_a_relay_with_the_role_worker_gains_no_rights_and_a_direct_link_replaces
         job = ok(b, "submit", "--on", "a", "--secret", "TOKEN", "--", "sh", "-c", "echo $TOKEN | rev")
         assert ok(b, "attach", job) == "elbadaernu"
         assert "permission denied" in refused(hub, "logs", job, code=125)
-        assert not any(b"elbadaernu" in path.read_bytes() for path in hub.state.rglob("*") if path.is_file())
+        assert not any(b"elbadaernu" in path.read_bytes() for path in walk(hub.state) if path.is_file())
         for one in (a, b):
             one.host.run("nft", "flush ruleset", check=True)
         eventually(lambda: b"network" not in b("doctor").stdout, 40)

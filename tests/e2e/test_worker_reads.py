@@ -5,7 +5,7 @@ import re
 
 import noise_peer
 import services
-from conftest import eventually
+from conftest import eventually, walk
 from gates import Gate
 from members import admit, ok
 from test_functions import script, with_package
@@ -44,7 +44,7 @@ def unpack(data, at=1):
 @contextlib.contextmanager
 def connected(machine, peer, key_file, purpose=noise_peer.CLIENT):
     """Yields a function that sends a request with the machine's own key, and returns the response."""
-    [path] = machine.state.rglob(key_file)
+    [path] = walk(machine.state, key_file)
     port = peer.peers()[peer.name]["address"].rsplit(":", 1)[1]
     with services.socket_in(machine) as connection:
         connection.connect((peer.host.v4, int(port)))
