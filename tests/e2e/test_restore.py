@@ -117,6 +117,11 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
 
         restore(lab1)
         ok(lab1, "peers", "recover")
+        # A peer that cannot keep the copies does not join.
+        obstacle = state / f"peer/held-before-{(state_directory(lab1) / 'peer/epoch').read_text()}"
+        obstacle.touch()
+        assert lab2.work_on(wait=False).worker.wait(60) != 0 and "cannot keep the checkpoints" in lab2.said()
+        obstacle.unlink()
         together(lab1, lab2.work_on())
         with contextlib.suppress(AssertionError):
             eventually(lambda: "results of job 3" in lab2.said())

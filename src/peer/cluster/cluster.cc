@@ -269,8 +269,10 @@ void Cluster::join_epoch(std::uint64_t epoch) {
   const posix::SyncRule rule(posix::SyncRule::Syncs::allowed);  // the log is closed
   Proposals::Finished untold = consensus().give_up_proposals();
   replicated_.close();
-  events_.epoch_joined.publish(epoch);
-  Status done = write_epoch(local_.state_folder, epoch, Epoch::joined);
+  Status done = success();
+  events_.joining_epoch.publish(epoch, done);
+  if (done.ok()) events_.epoch_joined.publish(epoch);
+  if (done.ok()) done = write_epoch(local_.state_folder, epoch, Epoch::joined);
   if (done.ok()) done = set_mark(local_.state_folder, joined_mark);
   if (done.ok() && ::unlink((local_.state_folder + founded_mark).c_str()) != 0 && errno != ENOENT)
     done = posix::io_error("cannot remove " + local_.state_folder + founded_mark);

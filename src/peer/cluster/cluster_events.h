@@ -27,6 +27,9 @@ struct ClusterEvents {
   Event<> state_suspended;
   /// The log cannot be written. `state_restored` follows when it has been reopened.
   Event<> log_closed;
+  /// Precedes `epoch_joined`, with the log closed. A subscriber that sets an error stops the peer,
+  /// and the log stays in place.
+  Event<std::uint64_t, Status&> joining_epoch;
   /// This peer discards its log and joins a cluster that was recovered without it.
   Event<std::uint64_t> epoch_joined;
   Event<> leader_changed;

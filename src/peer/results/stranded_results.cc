@@ -50,12 +50,16 @@ StrandedResults::StrandedResults(const LocalPeer& local, Cluster& cluster, Stora
       results_(results),
       write_local_runs_(std::move(write_local_runs)) {
   cluster.events().tick.subscribe(ticket_, [this] { reconcile(); });
-  cluster.events().epoch_joined.subscribe(ticket_, [this](std::uint64_t epoch) {
+  cluster.events().joining_epoch.subscribe(ticket_, [this](std::uint64_t epoch, Status& may_join) {
     if (!write_local_runs_ || local_.is_ephemeral) return;
-    if (const Status held = hold_logged_items(local_.state_folder, epoch, storage_.store());
-        !held.ok())
-      local_.note("cannot keep the checkpoints and values of discarded jobs: " +
-                  held.error().message);
+    const Status held = hold_logged_items(local_.state_folder, epoch, storage_.store());
+    if (held.ok()) return;
+    const Code code = held.error().code;
+    const std::string message =
+        "cannot keep the checkpoints and values of discarded jobs: " + held.error().message;
+    // A damaged log would fail at every start.
+    if (code == Code::invalid || code == Code::unsupported) return local_.note(message);
+    may_join = Error{code, message + ". Correct this, and start the worker again"};
   });
 }
 

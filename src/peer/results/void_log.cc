@@ -15,7 +15,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/store/disk.h"
-#include "gpl/store/wal.h"
+#include "gpl/store/wal_recovery.h"
 #include "gpl/wire/codec.h"
 #include "peer/cluster/log/snapshots.h"
 
@@ -46,20 +46,20 @@ std::vector<std::uint64_t> held_epochs(const std::string& state_directory) {
 
 /// Applies uncommitted entries too, because the log does not record which ones were committed.
 Result<ClusterState> replay_void_log(const std::string& path) {
-  const auto disk = store::FolderDisk::open(path);
+  const auto disk = store::FolderDisk::open_to_read(path);
   if (!disk.ok()) return disk.error();
-  store::WalOptions options;
-  options.must_exist = true;
-  const auto opened = store::Wal::open(*disk.value(), {}, options);
-  if (!opened.ok()) return opened.error();
-  const auto& [wal, restored, snapshot_name, notes] = opened.value();
+  const Result<std::vector<std::string>> names = disk.value()->list();
+  if (!names.ok()) return names.error();
+  if (!store::has_segments(names.value())) return store::damage("it has no segment files");
+  const Result<store::Recovered> log = store::recover(*disk.value(), names.value(), {});
+  if (!log.ok()) return log.error();
   ClusterState state;
-  if (!snapshot_name.empty()) {
-    auto loaded = Snapshots::load(*disk.value(), snapshot_name);
+  if (!log.value().snapshot_name.empty()) {
+    auto loaded = Snapshots::load(*disk.value(), log.value().snapshot_name);
     if (!loaded.ok()) return loaded.error();
     state = std::move(loaded.value().state);
   }
-  for (const raft::Entry& entry : restored.entries) {
+  for (const raft::Entry& entry : log.value().restored.entries) {
     if (entry.kind != raft::EntryKind::command) continue;
     const auto commands = wire::decode<std::vector<Command>>(entry.data);
     if (!commands.ok()) return commands.error();
@@ -93,6 +93,7 @@ Status hold_spawned_value(const std::string& state_directory, JobId job, const F
   for (const char* place : {"/attempts", "/mirrors"}) {
     const Result<posix::Fd> source =
         posix::open_folder(attempt::AttemptFolder::path_of(state_directory + place, fence));
+    if (!source.ok() && source.error().code != Code::not_found) return source.error();
     if (!source.ok() || posix::exists_at(hold, name).value_or(false)) continue;
     if (Status linked = artifact::link_or_copy(source.value().get(), "stdout", hold, name);
         !linked.ok())
