@@ -259,7 +259,9 @@ void Cluster::serve(std::size_t client, std::uint64_t question, std::size_t memb
     if (!result.ok()) return redirect();
     // Acknowledged, whether the answer arrives or not.
     if (const auto job = result.value().job; request && job)
-      jobs_.acknowledged(*request, *job, machine.replica().node().term());
+      jobs_.acknowledged(
+          *request, *job,
+          machine.up() ? machine.replica().node().term() : consensus_.highest_term());
     reply([question, result](SimClient& c) { c.answered(question, result.value()); });
   };
   if (!machine.propose(command, done)) redirect();

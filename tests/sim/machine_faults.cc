@@ -18,6 +18,10 @@ std::size_t Faults::some_member() {
 // --- Processes.
 
 void Faults::crash(Fault kind) {
+  // A machine whose log has failed is not up, and its disk is at its most fragile.
+  for (std::size_t i = 0; i < cluster_.size(); ++i)
+    if (cluster_.machine(i).is_running() && !cluster_.machine(i).up() && dice_.one_in(2))
+      die(i, kind);
   // Now and then all at once: the power of the room.
   if (dice_.one_in(12)) {
     for (std::size_t i = 0; i < cluster_.size(); ++i)
