@@ -163,6 +163,8 @@ failed attempt follow: 3 below the table, or 10 with _JOB_.
 With _JOB_, the job's average CPU and GPU use and its peak memory are shown beside its
 reservation, during and after the run. A warning names each GPU that it holds without using
 it. Averages and peaks cover all attempts, and describe one task, node or replica.
+For an array or grid with *--nodes*, they describe one node, and the line *nodes* gives the
+number of nodes per task.
 
 - CPU and memory cover all of the job's processes, except those of *gpl exec*. Shared
   pages count once.

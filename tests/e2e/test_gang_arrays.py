@@ -50,6 +50,8 @@ def test_all_nodes_get_the_number_and_line_of_their_task(home):
     assert lines(ok(home, "logs", "last")) == lines(ok(home, "logs", "--tail", "9", "last")) == lines(output)
     assert lines(ok(home, "logs", "last.2")) == ["[0] 2 2 c", "[1] 2 2 c"]
     assert lines(ok(home, "logs", "--rank", "1", "last")) == ["[1] 1 1 b", "[2] 2 2 c"]
+    status = ok(home, "status", "last")
+    assert "  nodes      2 per task\n" in status and "at peak per task" not in status
 
 
 def test_the_nodes_of_a_grid_point_share_its_directory(home):

@@ -146,6 +146,12 @@ std::string loss_words(const JobDescription& job) {
 
 void add_description(const wire::JobSummary& summary, Lines& lines) {
   const JobDescription& job = *summary.description;
+  if (is_gang_array(job)) {
+    const Gang& gang = *gang_of(job.shape);
+    const std::string upper_bound =
+        gang.more_nodes > 0 ? " to " + std::to_string(gang.nodes + gang.more_nodes) : "";
+    lines.add("nodes", std::to_string(gang.nodes) + upper_bound + " per task");
+  }
   lines.add("requests", requirement_words(job.requirement));
   lines.add("directory",
             printable(job.spec.folder) +
@@ -386,7 +392,9 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
     for (const auto& [label, text] : format_service_details(job, now))
       lines.add(label.c_str(), text);
   if (job.description) add_description(job, lines);
-  const char* unit = job.tasks > 1          ? "task"
+  const bool has_gangs = job.description && is_gang_array(*job.description);
+  const char* unit = has_gangs              ? "node"
+                     : job.tasks > 1        ? "task"
                      : *job.service         ? "replica"
                      : job.where.size() > 1 ? "node"
                                             : "";
