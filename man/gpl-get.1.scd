@@ -43,6 +43,7 @@ downloaded.
 With several jobs, each job's files go into a subdirectory named after its number. If
 several tasks of an array created the same path with different content, one version is
 downloaded and the other tasks are reported. *--per-task* downloads all versions.
+The same applies to the nodes of one task.
 
 A local file that changed after the job was submitted is not overwritten. The job's
 version is saved beside it as _NAME.gpl-JOB_, and the exit code is 1. A file that was
@@ -84,7 +85,8 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 
 *--per-task*
 	Put each task's files into the subdirectory _JOB_._TASK_. The tasks of a grid keep
-	their own directories.
+	their own directories. In an array or grid with *--nodes*, these hold the files of
+	node 0, and each other node gets _JOB_._TASK_._NODE_.
 
 *--source*
 	Restore the submitted directory instead of the output files. See SOURCE.

@@ -67,6 +67,7 @@ def test_the_nodes_of_a_grid_point_share_its_directory(home):
 def test_a_file_that_two_nodes_wrote_is_available_from_each(home):
     done = home("run", *on_two("--array 4 --out f", "echo $RANK > f"), text=True)
     assert done.returncode == 125 and ".4.1 --into" in done.stderr
+    assert "f was also written by node 0 of task 4." in done.stderr
     ok(home, "get", ok(home, "status", "-q", "last") + ".4.1", "--into", "other")
     assert files(home.work) == {"f": "0", "other/f": "1"}
 

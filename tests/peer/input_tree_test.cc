@@ -75,6 +75,14 @@ TEST_CASE("tasks that disagree about a path are named") {
   CHECK(error.message.starts_with("cannot use 'out' from job 7: tasks 3 and 5 both wrote 'out/a'"));
 }
 
+TEST_CASE("nodes of one task that disagree about a path are named") {
+  Producer producer;
+  producer.file(3, "out/a");
+  producer.file(id_of_node({3}, 1).value, "out/a", "y");
+  const Error error = producer.select("out").error();
+  CHECK(error.message.starts_with("cannot use 'out' from job 7: nodes 0 and 1 of task 3 both"));
+}
+
 TEST_CASE("a link to an output file is followed, and any other link is staged as it is") {
   Producer producer;
   producer.file(0, "runs/3.pt");

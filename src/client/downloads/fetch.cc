@@ -200,7 +200,12 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
     const auto [first, is_new] = by_path.try_emplace(file.local_path(), &file);
     if (is_new) continue;
     if (!have_same_content(*first->second, file)) {
-      conflict(file, "was also written by task " + format_task_id(first->second->task));
+      const TaskId writer = first->second->task;
+      const std::string node = is_node_id(writer) || is_node_id(file.task)
+                                   ? "node " + std::to_string(node_number_of(writer)) + " of "
+                                   : "";
+      conflict(file,
+               "was also written by " + node + "task " + format_task_id(array_task_of(writer)));
       continue;
     }
     const bool replaces = first->second->stored->value().holders.empty();

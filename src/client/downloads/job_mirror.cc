@@ -189,8 +189,8 @@ class JobMirror {
       const std::string path = file.local_path();
       if (!taken.insert(path).second) {
         warn_once(
-            "several tasks write the same path, and only one of them is followed. Add "
-            "--per-task to give each task a directory");
+            "several tasks or nodes write the same path, and only one of them is followed. Add "
+            "--per-task to give each a directory");
         return false;
       }
       const Copy& copy = copies_[path];

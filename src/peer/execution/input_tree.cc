@@ -55,10 +55,16 @@ bool have_same_content(const wire::ResultFile& one, const wire::ResultFile& othe
 Error task_conflict(const JobInput& input, const wire::ResultFile& one,
                     const wire::ResultFile& other) {
   const auto [low, high] = std::minmax(one.task, other.task);
+  const bool is_one_task = is_node_id(high) && array_task_of(low) == array_task_of(high);
+  const std::string writers = is_one_task
+                                  ? "nodes " + std::to_string(node_number_of(low)) + " and " +
+                                        std::to_string(node_number_of(high)) + " of task " +
+                                        format_task_id(array_task_of(low))
+                                  : "tasks " + format_task_id(low) + " and " + format_task_id(high);
   return input_error(Code::invalid, input,
-                     "tasks " + format_task_id(low) + " and " + format_task_id(high) +
-                         " both wrote " + in_quotes(one.path) +
-                         ", with different content. Let each task use its own file names");
+                     writers + " both wrote " + in_quotes(one.path) +
+                         ", with different content. Let each " +
+                         (is_node_id(high) ? "node" : "task") + " use its own file names");
 }
 
 /// Whether the files that `missing` describes can belong to the input.
