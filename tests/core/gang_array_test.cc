@@ -1,3 +1,4 @@
+#include "gpl/core/explain.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/core/prng.h"
 #include "scheduler_scene.h"
@@ -83,6 +84,17 @@ TEST_CASE("a failed node stops and retries only its own task") {
   CHECK(scene.state.outcome_of(scene.job, {1}) == Outcome{Exited{7}});
   CHECK(scene.state.try_of(scene.job, id_of_node({1}, 1)) == 2);
   CHECK(scene.state.try_of(scene.job, {0}) == 1);
+}
+
+TEST_CASE("a node that stops after another has failed is not explained as cancelled") {
+  GangArrayScene scene(pairs_of_nodes(1));
+  const auto headline = [&] {
+    return explain_job(scene.state, scene.job, scene.now()).explanation.headline;
+  };
+  scene.end_node(0, 1, Exited{3});
+  CHECK(headline().ends_with(", stopping because another node failed"));
+  scene.apply(command::Cancel{scene.job, TaskRange{}, scene.now()});
+  CHECK(headline().ends_with(", being cancelled"));
 }
 
 TEST_CASE("a cancelled gang is not retried, even if its node 0 has already failed") {

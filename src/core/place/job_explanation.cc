@@ -53,6 +53,15 @@ std::string doubt_about(const PeerRecord& peer, Instant now) {
          " has been unreachable for " + format_short(now - *peer.down_at);
 }
 
+/// Why an assignment has been told to end.
+std::string format_stop_cause(const JobRecord& job, const PlacedTasks& placed) {
+  if (is_being_requeued(job, placed)) return "being requeued";
+  const GangTry* gang = job.gang_at(placed.tasks.front().first);
+  if (gang == nullptr || !gang->failure || job.cancelled || *gang->is_cancelled)
+    return "being cancelled";
+  return *placed.is_preempted ? "being preempted" : "stopping because another node failed";
+}
+
 std::string running_headline(const ClusterState& state, const JobRecord& job, Instant now) {
   const std::vector<AttemptId> all = state.placed_of(job.id);
   if (job.under_way_count == 1 && all.size() == 1) {
@@ -62,7 +71,7 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
                                      : "running on " + peer.offer.name + " for " +
                                            format_short(now - placed.begun->at);
     if (!placed.cancelled.empty())
-      text += is_being_requeued(job, placed) ? ", being requeued" : ", being cancelled";
+      text += ", " + format_stop_cause(job, placed);
     else if (const std::string idleness = format_idleness(state, placed); !idleness.empty())
       text += ", " + idleness;
     else if (*placed.is_preempted)
