@@ -11,6 +11,7 @@
 #   durations  those of `names` that take a duration
 #   keys       scdoc entries for the keys of a job file, except those that the page has
 #   flags      scdoc entries with the text of --help, except those that the page has
+#   refusals   COMMAND is a trait: its `refused` rows as OTHERS\tINSTEAD\n, for a Python string
 cmake_policy(VERSION 3.20)
 
 set(option_table "${CMAKE_CURRENT_LIST_DIR}/../src/jobspec/job_options.cc")
@@ -123,8 +124,16 @@ function(gpl_read_with_options path result)
     set(form "${CMAKE_MATCH_2}")
     set(excluded "${CMAKE_MATCH_4} ")
     string(COMPARE EQUAL "${form}" keys only_keys)
-    gpl_option_rows(${CMAKE_MATCH_3} ${only_keys} rows)
     set(entries "")
+    set(rows "")
+    if(form STREQUAL "refusals")
+      set(rule "{refused, ${CMAKE_MATCH_3}, {([^}]*)}, \"([^\"]*)\"")
+      gpl_read_table("${kind_table}" rules)
+      string(REGEX MATCHALL "${rule}" rules "${rules}")
+      string(REGEX REPLACE "${rule};?" "\\1\\\\t\\2\\\\n" entries "${rules}")
+    else()
+      gpl_option_rows(${CMAKE_MATCH_3} ${only_keys} rows)
+    endif()
     foreach(row IN LISTS rows)
       string(REGEX MATCH "^[^\"]+" name "${row}")
       if(NOT excluded MATCHES " -${name} ")

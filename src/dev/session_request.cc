@@ -134,8 +134,10 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   for (const auto& [option, values] : options.values)
     if (!has_word(client_options, option) && !has_word(gpu_options, option) &&
         !has_word(other_origin_options, option))
-      return Error{Code::invalid,
-                   "--" + option + " cannot be combined with --from, which takes it from the job"};
+      return Error{
+          Code::invalid,
+          "--" + option +
+              " cannot be combined with --from, which takes it from the job. Omit one of them"};
   cli::ParsedOptions given = options;
   given.rest = {"gpl", "dev", "--from", client::selector_of({origin})};
   Result<jobspec::JobRequest> read = jobspec::read_job(given);

@@ -63,7 +63,8 @@ struct JobOption {
   static constexpr JobKind kind_for(int command) {
     if (command == in_serve) return {JobTrait::service};
     if (command == in_dev) return {JobTrait::session};
-    return command == in_call || command == in_map ? JobKind{JobTrait::call} : JobKind();
+    if (command == in_map) return {JobTrait::call, JobTrait::map};
+    return command == in_call ? JobKind{JobTrait::call} : JobKind();
   }
   /// Whether a command, which is one bit of `scope`, has the option.
   constexpr bool is_in(int command) const {

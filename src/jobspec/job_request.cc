@@ -360,11 +360,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
 }
 
 Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice& voice) {
-  if (asked.job.spec.pass_stdin) {
-    return Error{
-        Code::invalid,
-        "submit: a submitted job cannot read standard input. Use 'gpl run --stdin' instead"};
-  }
+  if (asked.job.spec.pass_stdin) return check_kind({JobTrait::submit, JobTrait::input}).error();
   warn_of_ignored_options(asked, RunMode::detached);
   Result<Surroundings> around = look_around();
   if (!around.ok()) return std::move(around).error();
@@ -408,7 +404,8 @@ Result<JobRequest> read_function_job(const cli::ParsedOptions& options, bool has
   if (!asked.ok()) return asked.error();
   if (!has_cluster) drop_queue_defaults(asked.value());
   if (const std::string option = needing_cluster(asked.value()); !has_cluster && !option.empty())
-    return Error{Code::invalid, option + cli::needs_cluster_message};
+    return Error{Code::invalid, option + cli::needs_cluster_message +
+                                    (options.has("local") ? ", and omit --local" : "")};
   return asked;
 }
 

@@ -37,7 +37,8 @@ OPTIONS = {
     "uses_service": {"service": "used"},
     "assign_ahead": {"assign_ahead": True},
 }
-_IMPLIED = {"grid": "array", "each_line": "array", "tty": "input", "actor": "call", "stream": "call"}
+_IMPLIED = {"grid": "array", "each_line": "array", "tty": "input", "actor": "call", "stream": "call",
+            "map": "call", "spawn": "call"}
 
 
 def write_inputs(directory):

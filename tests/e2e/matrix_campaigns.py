@@ -18,7 +18,7 @@ from members import ok
 KINDS = {"command": ([], 1), "script": (["script"], 1), "array": (["array"], 2), "grid": (["grid"], 2),
          "each_line": (["each_line"], 2), "nodes": (["nodes"], 2), "array_of_nodes": (["array", "nodes"], 4),
          "service": (["service"], 1), "session": (["session"], 1), "call": (["call"], 1), "map": (["call"], 2),
-         "spawn": (["call"], 1), "actor": (["actor"], 1)}
+         "spawn": (["spawn"], 1), "actor": (["actor"], 1)}
 PYTHON = {"call": "function.remote()", "map": "list(function.map('ab'))", "spawn": "function.spawn().result()",
           "actor": "with gpulayer.actor(**options)(probe.Actor).remote() as actor: actor.ping.remote()"}
 
@@ -200,9 +200,8 @@ CHECKS = {
     "on_loss": check_on_loss, "preemptible": check_preemptible, "gpu_idle_limit": check_gpu_idle_limit,
     "max_failures": check_max_failures, "assign_ahead": check_assign_ahead,
 }
-# The Python package itself refuses spawn() with no_stage.
 CELLS = [(kind, option) for kind, (traits, _) in KINDS.items() for option in OPTIONS
-         if option not in KINDS and not refusals(*traits, option) and (kind, option) != ("spawn", "no_stage")]
+         if option not in KINDS and not refusals(*traits, option)]
 
 
 @pytest.mark.parametrize("kind, option", CELLS)

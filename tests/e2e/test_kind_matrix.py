@@ -11,11 +11,13 @@ pytestmark = pytest.mark.keeps_files
 # The arguments before and after the options.
 COMMANDS = {"command": ("run --dry-run", "-- true"), "script": ("run --dry-run", "job.sbatch"),
             "call": ("call --dry-run", "os:getpid"), "session": ("dev --dry-run", ""),
+            "map": ("map --dry-run", "os:getpid"),
             "service": ("serve --detach --allow-pending --name web", "-- true")}
 
 
 def test_the_matrix_has_every_trait_that_an_option_or_a_command_gives():
-    assert TRAITS - {*OPTIONS, *COMMANDS} == {"sbatch", "exclusive", "actor", "stream", "notification"}
+    assert TRAITS - {*OPTIONS, *COMMANDS} == {"sbatch", "exclusive", "actor", "stream", "notification", "submit",
+                                              "spawn", "generator", "sync", "rerun", "new_command", "new_nodes"}
 
 
 @pytest.mark.parametrize("kind", COMMANDS)
@@ -57,3 +59,11 @@ def test_a_dry_run_names_the_skipped_defaults(peer, run):
 def test_data_from_a_local_run_is_refused_with_an_alternative(run):
     done = run("run", "--data", "L1:model.pt", "--", "true")
     assert done.returncode == 125 and b"with 'gpl get' first" in done.stderr
+
+
+@pytest.mark.parametrize("words, advice", [("map --array 0-1 os:getpid", "use 'gpl run' for an array"),
+                                           ("dev --sync --no-stage", "Omit --sync"),
+                                           ("run --local --retries 1 -- true", "omit --local")])
+def test_the_advice_fits_the_command(run, words, advice):
+    done = run(*words.split(), text=True)
+    assert done.returncode == 2 and advice in done.stderr

@@ -143,7 +143,7 @@ int rerun(Call& call) {
   const RerunChanges changes{jobspec::job_changes(call.options, call.command), around.value()};
   for (const auto& [job, tasks] : call.jobs)
     if (call.options.has("resume") && job.description && !job.description->checkpoint)
-      return usage_error("rerun", "--resume: " + name_of_job(job.id) + " has no --checkpoint");
+      return usage_error("rerun", name_of_job(job.id) + " has no --checkpoint. Omit --resume");
   std::vector<client::ChosenJob> as_now;
   std::vector<client::ChosenJob> as_then;
   jobspec::Reruns reruns;

@@ -4,6 +4,7 @@
 #include "commands.h"
 #include "gpl/client/job_words.h"
 #include "gpl/config/project_file.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/dev/earlier_edits.h"
 #include "gpl/dev/project_sync.h"
 #include "gpl/dev/session_client.h"
@@ -41,7 +42,7 @@ std::string dev_fault(const ParsedOptions& options) {
     return "unexpected argument: " + shell_words(options.rest) +
            ". Name the session with --name, and run commands in it with ssh";
   if (options.has("sync") && options.has("no-stage"))
-    return "--sync cannot be combined with --no-stage, which already uses this directory";
+    return check_kind({JobTrait::sync, JobTrait::no_stage}).error().message;
   if (options.has("dry-run") && options.has("from"))
     return "--dry-run cannot be combined with --from, which uploads nothing. Use 'gpl status JOB'";
   const Status valid =
@@ -52,9 +53,7 @@ std::string dev_fault(const ParsedOptions& options) {
 Status check_sync_source(const Call& call, const wire::JobSummary& job, const std::string& here) {
   const JobSpec& spec = job.description->spec;
   if (!call.options.has("sync")) return success();
-  if (spec.staging == StagingMode::none)
-    return Error{Code::invalid,
-                 "--sync: " + name_of_job(job.id) + " has --no-stage, and so no copy to update"};
+  if (spec.staging == StagingMode::none) return check_kind({JobTrait::sync, JobTrait::no_stage});
   if (spec.folder == here) return success();
   return Error{Code::invalid, "--sync: " + name_of_job(job.id) + " has the files of " +
                                   spec.folder +

@@ -307,7 +307,8 @@ int run(Call& call) {
                           });
   if (const std::string option = jobspec::needing_cluster(asked);
       session == nullptr && !option.empty() && !lists_grid)
-    return usage_error("run", option + needs_cluster_message);
+    return usage_error("run", option + needs_cluster_message +
+                                  (asked.options.has("local") ? ", and omit --local" : ""));
   Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   jobspec::warn_of_ignored_options(

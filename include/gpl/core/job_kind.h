@@ -48,6 +48,15 @@ enum class JobTrait : std::uint8_t {
   uses_service,
   exclusive,
   assign_ahead,
+  // How it is requested. `kind_of` never returns these, so their rules do not affect the log.
+  submit,
+  map,
+  spawn,      ///< the Python package gets these rules from cmake/option_lists.cmake
+  generator,  ///< likewise
+  sync,
+  rerun,
+  new_command,  ///< in a rerun
+  new_nodes,    ///< likewise
 };
 
 /// A kind is a set of traits, because they combine: a map is an array of calls.
@@ -122,10 +131,12 @@ inline constexpr KindRule kind_rules[] = {
     {refused, session, {array, nodes, script, sbatch, call}, "Use 'gpl dev --from JOB.N' to open one task of a job"},
     {no_option, session, {forward}, "Use 'ssh -L', or 'gpl forward' with --remote-port"},
     {no_option, session, {retries, on_loss, max_failures, preemptible, assign_ahead}, "Use 'gpl submit' for unattended work"},
+    {refused, no_stage, {sync}, "Omit --sync: the session uses the directory itself, and has no copy to update"},
 
     {refused, script, {tty}, "Use 'srun --pty bash', or 'gpl exec' in the running job"},
     {refused, image, {script, sbatch}, "Call apptainer or podman in the script instead"},
 
+    {no_option, map, {array, max_failures}, "Pass one input line for each call, or use 'gpl run' for an array"},
     {refused, call, {image}, "Use --environment, or 'gpl run --image IMAGE -- python SCRIPT'"},
     {refused, call, {tty, input}, "Pass the input as an argument, or use 'gpl run'"},
     {refused, call, {grid, each_line}, "Use 'gpl map' or the function's map()"},
@@ -135,6 +146,15 @@ inline constexpr KindRule kind_rules[] = {
     {repaired, call, {checkpoint}, "", 5},
     {no_default, call, {checkpoint}},
     {refused, array, {actor, stream}, "Start one for each task"},
+    {refused, spawn, {stream}, "Use .options(stream=False).spawn(...): streamed values stay in the caller's memory"},
+    {refused, spawn, {no_stage}, "Use .options(no_stage=False).spawn(...): the result is stored in the job's private directory"},
+    {refused, generator, {retries}, "Use .options(retries=0).stream(...): a retry would repeat items"},
+
+    {refused, submit, {input}, "Use 'gpl run --stdin'"},
+    {refused, actor, {rerun}, "Run its program again: a job that is an actor serves only the program that created it"},
+    {refused, stream, {rerun}, "Run its program again: the call is a generator or used stream=True, so its arguments were not stored"},
+    {refused, new_command, {session, call}, "Omit the command, or use 'gpl submit'"},
+    {refused, new_nodes, {script, sbatch}, "Use 'gpl submit'"},
 
     {refused, grid, {each_line}, "Put the lines into a column of --grid-file"},
     {refused, array, {tty, input}, "Use --each-line, or upload the input with --data"},

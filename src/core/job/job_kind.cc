@@ -49,6 +49,14 @@ void visit_traits(const JobDescription& job, const Visit& visit) {
   visit(JobTrait::uses_service, "--service", !job.services->empty());
   visit(JobTrait::exclusive, "#SBATCH --exclusive", *needs.is_exclusive);
   visit(JobTrait::assign_ahead, "--assign-ahead", *job.assigns_ahead);
+  visit(JobTrait::submit, "'gpl submit'", false);
+  visit(JobTrait::map, "'gpl map'", false);
+  visit(JobTrait::spawn, "spawn()", false);
+  visit(JobTrait::generator, "stream()", false);
+  visit(JobTrait::sync, "--sync", false);
+  visit(JobTrait::rerun, "a rerun", false);
+  visit(JobTrait::new_command, "a new command", false);
+  visit(JobTrait::new_nodes, "new multi-node options", false);
 }
 
 }  // namespace

@@ -113,14 +113,14 @@ void merge_variables(JobSpec& spec, JobSpec old) {
   spec.secrets.insert(spec.secrets.begin(), old.secrets.begin(), old.secrets.end());
 }
 
-Status prepare_command(JobRequest& request, cli::ParsedOptions& options) {
+Status prepare_command(JobRequest& request, cli::ParsedOptions& options, const Rerun& rerun) {
   JobSpec& spec = request.job.spec;
   if (options.rest.empty()) {
     options.rest = spec.command;
     return success();
   }
-  if (spec.calls || *spec.is_session)
-    return Error{Code::invalid, "a session or a Python call has no command to replace"};
+  const JobKind kind = kind_of(*rerun.job.description).with({JobTrait::new_command});
+  if (Status permitted = check_kind(kind); !permitted.ok()) return permitted;
   const bool is_same_program = options.rest.front() == spec.command.front();
   if (*spec.batch && !is_same_program)
     return Error{Code::invalid, "the command must start with the job's batch script, " +
@@ -158,7 +158,7 @@ Result<JobRequest> apply_changes(JobRequest request, const cli::ParsedOptions& c
                                  const Rerun& rerun) {
   cli::ParsedOptions options = changes;
   options.add(request.options);
-  if (Status fits = prepare_command(request, options); !fits.ok()) return fits.error();
+  if (Status fits = prepare_command(request, options, rerun); !fits.ok()) return fits.error();
   if (Status fits = prepare_shape(request, options, rerun); !fits.ok()) return fits.error();
   drop_replaced_data(request, changes);
   JobDescription old = request.job;

@@ -29,22 +29,24 @@ std::string shape_conflict(const JobDescription& old, const cli::ParsedOptions& 
   const bool for_array = options.has("array") || has_any_of(options, list_option_names);
   const bool is_array = std::holds_alternative<Array>(old.shape);
   const bool has_grid = grid_of(old) != nullptr;
-  const JobKind kind = kind_of(old);
+  const JobKind kind = kind_of(*rerun.job.description);  // `old` may have --environment none
   if (kind.has_any({JobTrait::service, JobTrait::session, JobTrait::call}) &&
       (for_gang || for_array))
     return "this kind of job takes no options for arrays or multi-node jobs. " +
            std::string(option_alternative(kind, {for_gang ? JobTrait::nodes : JobTrait::array}));
-  if (*old.spec.batch && for_gang)
-    return "the nodes of a batch script cannot be changed. Use 'gpl submit'";
+  if (Status permitted = check_kind(kind.with({JobTrait::new_nodes})); for_gang && !permitted.ok())
+    return permitted.error().message;
   if ((has_grid && options.has("each-line")) ||
       (old.has_lines && has_any_of(options, "grid grid-file")))
     return check_kind({JobTrait::grid, JobTrait::each_line}).error().message;
   const bool renumbers =
       has_any_of(options, "each-line grid-file") || (options.has("grid") && !has_grid);
   if (!rerun.tasks.empty() && (renumbers || names_task_numbers(options)))
-    return "a new list of tasks cannot be combined with JOB.TASK, --failed or --missing";
+    return "a new list of tasks cannot be combined with JOB.TASK, --failed or --missing. Rerun the "
+           "whole job";
   if (rerun.resumes && (renumbers || (for_array && !is_array)))
-    return "--resume: checkpoints belong to task numbers, so the list of tasks cannot be replaced";
+    return "--resume: checkpoints belong to task numbers, so keep the list of tasks or omit "
+           "--resume";
   return "";
 }
 

@@ -14,6 +14,7 @@ from . import _futures, _waits
 from ._actor_messages import STOPPED, WINDOW
 from ._errors import ActorError, Error, SerializationError
 from ._futures import FAILED, VALUE
+from ._kinds import refusal
 from ._method_calls import StreamCall
 from ._replicas import Replicas
 
@@ -234,8 +235,8 @@ class _GeneratorJob(Replicas):
 
 
 def of_function(function: Any, options: Mapping[str, Any], args: Any, kwargs: Mapping[str, Any]) -> Stream[Any]:
-    if options.get("retries"):
-        raise TypeError("stream() cannot use retries, which would repeat items. Use .options(retries=0).stream(...)")
+    if message := refusal("generator", options):
+        raise TypeError(f"stream() {message}")
     call = StreamCall("__call__", args, kwargs)
     # The job must not hold resources that the calls of these futures need.
     _futures.avoid_deadlock(call.writer.futures)

@@ -10,6 +10,7 @@ from typing import Any, Iterator, Mapping
 
 from . import _binary, _futures, _jobs, _pickling, _segments, _values, _waits
 from ._errors import Error, SerializationError
+from ._kinds import refusal
 from ._queries import Queries, report
 
 _MAX_DOWNLOAD_ATTEMPTS = 3
@@ -20,12 +21,8 @@ _nested: set[int] = set()  # the calls that this process has spawned from inside
 
 def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments) -> tuple[int, _binary.Cluster]:
     """Return the job's number and its cluster once that has committed the job, with all its arguments."""
-    if options.get("stream"):
-        raise Error("spawn() cannot be combined with stream=True, which keeps values in the caller's memory. "
-                    "Use .options(stream=False).spawn(...)")
-    if options.get("no_stage"):
-        raise Error("spawn() cannot be combined with no_stage=True, because it stores the result in the job's private "
-                    "directory. Use .options(no_stage=False).spawn(...)")
+    if message := refusal("spawn", options):
+        raise Error(f"spawn() {message}")
     answers: list[Any] = []
     calls = _jobs.submit(function, options, [arguments], lambda _, __, data: answers.append(data),
                          requires="spawn()", detached=True)

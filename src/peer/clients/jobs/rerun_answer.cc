@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "gpl/core/job_fields.h"
+#include "gpl/core/job_kind.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
@@ -34,14 +35,9 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
             Error{Code::unsupported,
                   "rerunning an array with --nodes needs gpl 0.4.0. Upgrade this client"});
       if (*rerun_.description) job = **rerun_.description;
-      if (is_actor(job.spec))
-        return refuse(Error{Code::unsupported,
-                            "the job is an actor, which serves only the program that created it. "
-                            "Run that program again"});
-      if (has_caller_socket(job.spec))
-        return refuse(Error{Code::unsupported,
-                            "the call is a generator or used stream=True, so its arguments were "
-                            "not stored. Run the program that made it again"});
+      if (const Status permitted = check_kind(kind_of(job).with({JobTrait::rerun}));
+          !permitted.ok())
+        return refuse(Error{Code::unsupported, permitted.error().message});
       if (*rerun_.description) return submit_replacement();
       if (!job.spec.secrets.empty())
         return refuse(Error{Code::unsupported,
@@ -57,7 +53,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         job.checkpoint->rerun_of = rerun_.job;
         job.checkpoint->resumes = rerun_.resumes;
       } else if (*rerun_.resumes) {
-        return refuse(Error{Code::invalid, "cannot resume a job that has no --checkpoint"});
+        return refuse(Error{Code::invalid, "the job has no --checkpoint. Omit --resume"});
       }
       for (const JobInput& input : *job.spec.inputs)
         if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)

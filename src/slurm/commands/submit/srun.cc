@@ -87,7 +87,7 @@ Status make_step_script(slurm::InPlaceJob& job) {
   const std::string input = last_value(job.options, "input").value_or("all");
   const bool reads_stdin = input == "all" || number_in<std::uint32_t>(input);
   if (has_terminal && spans_nodes)
-    return Error{Code::unsupported, "gpl does not support --pty with several nodes"};
+    return Error{Code::unsupported, "gpl does not support --pty with several nodes. Use -N 1"};
   // The batch runner replaces stdout and stderr with pipes, but stdin is still the terminal.
   job.script = "#!/usr/bin/env bash\nexec " + take_step_command(job.options) +
                (has_terminal ? R"( --ntasks=1 -- "$@" >&0 2>&0)" : R"( -- "$@")") + "\n";
