@@ -77,8 +77,9 @@ Status read_gang(const cli::ParsedOptions& options, JobDescription& job, std::st
     return success();
   }
   faulty.clear();
-  if (Status permitted = check_kind(kind_of(job).with({JobTrait::nodes})); !permitted.ok())
-    return permitted;
+  // The environment is read later. Until then, a rerun has "none", even with an image.
+  const JobKind kind = kind_of(job).with({JobTrait::nodes}).without({JobTrait::environment});
+  if (Status permitted = check_kind(kind); !permitted.ok()) return permitted;
   const std::string range = options.last("nodes");
   const std::string no_count = " is not a number from 1 to " + std::to_string(Gang::most_of_any);
   Gang gang{count_in(range.substr(0, range.find('-'))), options.last("launcher")};
