@@ -13,6 +13,13 @@ class GangCases:
         ok(lab, "run", *lab.image, "--nodes", "2", "--ranks-per-node", "2", "--out", "rank*", "--", "sh", "-c", script)
         assert sh(lab, "cat rank?").splitlines() == ["inside inside 1"] * 2 + ["inside inside 0"] * 2
 
+    def test_a_rerun_with_another_option_keeps_the_image(self, lab):
+        job = ok(lab, "submit", *lab.image, "--nodes", "2", "--", "sh", "-c", "echo $WORD $(cat /marker)")
+        ok(lab, "wait", job)
+        job = ok(lab, "rerun", job, "--env", "WORD=again")
+        ok(lab, "wait", job)
+        assert ok(lab, "logs", job).count("again inside") == 2
+
     def test_a_failed_rank_ends_the_job(self, lab):
         done = lab("run", *lab.image, "--nodes", "2", "--", "sh", "-c", "[ $RANK = 0 ] || exit 3; sleep 600")
         assert done.returncode == 3, done.stderr
