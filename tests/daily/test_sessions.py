@@ -36,7 +36,9 @@ def test_everyday_tools_outlast_a_dropped_link_and_a_restart(site):
     subprocess.run(["nsenter", "-t", str(gpu.holder.pid), "-m", "mount", "--bind", os.environ["GPL_EDITOR_ENV"],
                     editor], check=True)
     with Session(laptop, "--gpus", "1", "--edit-ssh-config") as session, session.syncing() as expect:
-        session(f"tmux new -d; nohup {editor}/bin/node {editor}/share/code-server --auth none --disable-telemetry "
+        # The session's user may be unable to read the path that is compiled into OpenSSL.
+        session(f"tmux new -d; export OPENSSL_CONF={editor}/ssl/openssl.cnf; "
+                f"nohup {editor}/bin/node {editor}/share/code-server --auth none --disable-telemetry "
                 "--disable-update-check --bind-addr 127.0.0.1:8080 >editor.log 2>&1 & echo $! > pid")
         processes = check_tools(laptop, session)
 
