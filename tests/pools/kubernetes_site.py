@@ -66,8 +66,9 @@ class KubernetesSite(Site):
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": "ml"}}]}))
 
     def is_ready(self):
-        with contextlib.suppress(OSError, AssertionError):
-            return self.api("GET", "/api/v1/namespaces/default")
+        """The controller manager exits if the API server is not healthy within 10 seconds."""
+        return self.login.command(f"{self.programs}/kubectl", f"--kubeconfig={self.admin_config}", "get",
+                                  "--raw=/healthz").returncode == 0
 
     def api(self, method, path, body=None):
         """Sends a request as the administrator. Returns None if the object does not exist."""
