@@ -63,8 +63,10 @@ class Site:
 
     def wrap(self, name, script):
         """Puts a shell script in front of a program on the login host."""
-        (self.login.bin / name).write_text(f"#!/bin/sh\n{script}\n")
-        (self.login.bin / name).chmod(0o755)
+        new = self.login.bin / f"{name}.new"  # A pool may be running the old script.
+        new.write_text(f"#!/bin/sh\n{script}\n")
+        new.chmod(0o755)
+        new.replace(self.login.bin / name)
 
     def start_coordinator(self):
         self.coordinator = self.daemon(self.login, "coordinator", "gpl", "coordinator")
