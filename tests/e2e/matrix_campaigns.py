@@ -25,6 +25,10 @@ PYTHON = {"call": "function.remote()", "map": "list(function.map('ab'))", "spawn
 # Writes what it sees to a new file in $REPORTS. $FIRST is what its first attempt does then.
 PROBE = """
 import importlib.util, json, os, socket, sys, time, uuid
+def await_other_node():
+    arrivals = os.path.join(os.environ["REPORTS"], "task" + os.environ.get("SLURM_ARRAY_TASK_ID", ""))
+    os.makedirs(os.path.join(arrivals, os.environ["GPL_NODE_RANK"]))
+    while len(os.listdir(arrivals)) < int(os.environ["WORLD_SIZE"]): time.sleep(0.02)
 def probe(*_):
     report = dict(os.environ, files=os.listdir(), directory=os.getcwd(), tty=os.isatty(0),
                   locked=bool(importlib.util.find_spec("thing")),
@@ -38,6 +42,7 @@ def probe(*_):
     while server:
         with server.accept()[0] as client: client.sendall(b"hello")
     if os.environ["GPL_ATTEMPT"] == "1":
+        if os.environ["FIRST"] == "fail" and "GPL_NODE_RANK" in os.environ: await_other_node()
         if os.environ["FIRST"] == "fail": os._exit(3)
         if os.environ["FIRST"] == "stay": time.sleep(600)
 class Actor:
@@ -87,6 +92,8 @@ class Cell:
     def start(self, first="end", variables=(), **more):
         write_files(self.work, {"variables": "\n".join([f"REPORTS={self.reports}", f"FIRST={first}", *variables])})
         options = {"name": "cell", "exclude": "lab1", "env_file": "variables", **self.options, **more}
+        if self.kind == "array_of_nodes" and first == "stay":
+            options["array"] = "1-1"  # A second task would take over both machines, and stay too.
         if self.kind == "actor":
             options["restarts"] = options.pop("retries", int(first == "stay"))
         if self.kind in PYTHON:
@@ -156,7 +163,16 @@ def check_checkpoint(cell):
 
 def check_on_loss(cell):
     peer = cell.start("stay").seen()[0]["GPL_PEER"]
-    next(node for node in cell.site.nodes if node.name == peer).kill_others()
+    lost = [node for node in cell.site.nodes if node.name == peer]
+    if cell.kind == "array_of_nodes":
+        # These peers share /proc, so a new keeper would take the task's other node for its own surviving process.
+        lost = cell.site.nodes[1:]
+    for node in lost:
+        node.pause()
+    for node in lost:
+        node.kill_others()
+    for node in lost:
+        node.resume()
     cell.seen(is_later=True)
 
 
