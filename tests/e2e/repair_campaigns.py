@@ -75,11 +75,15 @@ def test_all_machines_are_replaced_one_by_one(gpl, run, how):
             cluster.nodes.append(cluster.nodes.pop(0))
             await_repair(newest)
 
-        ok(newest, "release", consumer, queued)
-        assert (ok(newest, "attach", consumer), ok(newest, "attach", queued)) == ("u", "filesecret")
-        assert ok(newest, "run", "--service", "web", *FETCH) == "file"
+        # The training and the service may hold all CPUs of the last machine.
         (run.base / "stop").touch()
         ok(newest, "attach", training)
+        ok(newest, "release", consumer, queued)
+        with contextlib.suppress(AssertionError):
+            eventually(lambda: newest.job(consumer)["state"] == "ended", 60)
+        assert newest.job(consumer)["state"] == "ended", ok(newest, "explain", consumer)
+        assert (ok(newest, "attach", consumer), ok(newest, "attach", queued)) == ("u", "filesecret")
+        assert ok(newest, "run", "--service", "web", *FETCH) == "file"
         ok(newest, "get", producer, "model")
         assert ((newest.place.work / "model").read_text(), ok(newest, "logs", producer)) == ("m\n", "log")
         out = newest.place.work / "out"
