@@ -52,7 +52,7 @@ TEST_CASE("a cluster is found by a name too, and by the seed that answers") {
   Scene scene;
   Member& one = scene.member(1);
   one.start();
-  const std::uint16_t nobody = free_port(*scene.loop);
+  const std::uint16_t nobody = scene.reserve_port();
   Search search(*scene.loop, scene.key, {at_port(nobody), {"localhost", one.port()}});
   scene.until([&] { return !search.found.empty(); });
   CHECK(search.found[0].cluster == cluster);
@@ -62,7 +62,7 @@ TEST_CASE("a cluster is found by a name too, and by the seed that answers") {
 TEST_CASE("the search goes on until a peer is there, and says once that none is") {
   Scene scene;
   Member& one = scene.member(1);
-  const std::uint16_t port = free_port(*scene.loop);
+  const std::uint16_t port = scene.reserve_port();
   Search search(*scene.loop, scene.key, {at_port(port)});
   scene.until([&] { return !search.notes.empty(); });
   CHECK(search.notes[0].find(std::to_string(port)) != std::string::npos);

@@ -13,10 +13,12 @@ using namespace mesh_scene;
 
 namespace {
 
-void open_pair(Scene& scene) {
+void open_pair(Scene& scene, std::uint16_t second_port = 0) {
   Member& one = scene.member(1);
   one.start();
-  scene.member(2).start({at_port(one.port())});
+  Member& two = scene.member(2);
+  two.options.listen = at_port(second_port);
+  two.start({at_port(one.port())});
   scene.until_all_linked();
 }
 
@@ -67,10 +69,9 @@ TEST_CASE("a peer that restarts at another port is linked again") {
 
 TEST_CASE("a peer that restarts where it was is dialled, without a seed of its own") {
   Scene scene;
-  open_pair(scene);
+  open_pair(scene, scene.reserve_port());
   Member& one = *scene.members[0];
   Member& two = *scene.members[1];
-  two.options.listen = at_port(two.port());
   two.mesh.reset();
   two.start();
   scene.until([&] { return one.ups.size() == 2; });
@@ -96,10 +97,9 @@ TEST_CASE("a peer remembers the others over a restart") {
 
 TEST_CASE("who is forgotten is not dialled any more, and taken when it comes by itself") {
   Scene scene;
-  open_pair(scene);
+  open_pair(scene, scene.reserve_port());
   Member& one = *scene.members[0];
   Member& two = *scene.members[1];
-  two.options.listen = at_port(two.port());
   two.mesh.reset();
   one.mesh->forget(two.id());
   two.start();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <doctest/doctest.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <memory>
@@ -15,6 +16,8 @@
 #include "gpl/net/listener.h"
 #include "gpl/net/secure_socket.h"
 #include "gpl/posix/loop.h"
+#include "gpl/posix/socket.h"
+#include "gpl/posix/tcp_sockets.h"
 #include "gpl/wire/codec.h"
 #include "peer/cluster/links/mesh.h"
 #include "temporary_folder.h"
@@ -114,7 +117,19 @@ struct Scene {
   std::unique_ptr<posix::Loop> loop = new_loop();
   auth::Key key = auth::Key::draw();
   std::vector<std::unique_ptr<Member>> members;
+  std::vector<posix::Fd> reserved_ports;
 
+  /// Returns a port without a listener. The kernel assigns it to no other socket while the scene
+  /// exists, but a member can listen on it.
+  std::uint16_t reserve_port() {
+    const int socket = reserved_ports.emplace_back(posix::make_socket(AF_INET)).get();
+    REQUIRE(posix::set_socket_option(socket, SOL_SOCKET, SO_REUSEADDR, 1));
+    REQUIRE(posix::bind_to_port(socket, 0));
+    sockaddr_in address{};
+    socklen_t size = sizeof address;
+    REQUIRE(::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size) == 0);
+    return ntohs(address.sin_port);
+  }
   Member& member(std::uint64_t id) {
     return *members.emplace_back(std::make_unique<Member>(*loop, key, id));
   }
@@ -199,14 +214,6 @@ struct Hand {
     turn_until(loop, [&] { return closed; });
   }
 };
-
-/// One that nobody listens at, for a while.
-inline std::uint16_t free_port(posix::Loop& loop) {
-  const auto listener =
-      net::Listener::listen_tcp(loop, at_port(0), {[](posix::Fd, const net::PeerAddress&) {}, {}});
-  REQUIRE(listener.ok());
-  return listener.value().address().port;
-}
 
 inline wire::LinkHello hello_of(std::uint64_t id, std::uint64_t process, std::uint16_t port = 0) {
   wire::LinkHello hello;

@@ -129,7 +129,7 @@ TEST_CASE("five peers that each know the one before meet all, each once") {
 TEST_CASE("two that dial each other at once have one link in the end, and keep it") {
   for (int round = 0; round < 20; ++round) {
     Scene scene;
-    const std::uint16_t ports[] = {free_port(*scene.loop), free_port(*scene.loop)};
+    const std::uint16_t ports[] = {scene.reserve_port(), scene.reserve_port()};
     Member& one = scene.member(round % 2 == 0 ? 1 : 2);
     Member& two = scene.member(round % 2 == 0 ? 2 : 1);
     one.options.listen = at_port(ports[0]);
@@ -200,9 +200,7 @@ TEST_CASE("a seed may be a name") {
 TEST_CASE("a peer that is its own seed is alone, and does not mind") {
   Scene scene;
   Member& one = scene.member(1);
-  one.start();
-  const net::PeerAddress here = at_port(one.port());
-  one.mesh.reset();
+  const net::PeerAddress here = at_port(scene.reserve_port());
   one.options.listen = here;
   one.start({here});
   scene.settle();
