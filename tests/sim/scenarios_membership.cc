@@ -63,6 +63,24 @@ Played late_removal(Trace::Mode trace) {
   return {stage.failure(), "a removed peer that knew no leader finished leaving"};
 }
 
+/// A restarted leader knows nothing of a departure, and the peer that has left is still linked.
+Played restart_after_removal(Trace::Mode trace) {
+  Stage stage(3, 1, trace);
+  stage.elect(1);
+  stage.agree();
+  stage.expect(leave_cluster(stage, 3), "m3 leaves");
+  stage.wait("m1 is the only voter", secs(5), [&] {
+    return stage.node(1).configuration().voters.size() == 1 &&
+           stage.node(1).configuration_is_committed();
+  });
+  stage.machine(1).die(Death::killed);
+  stage.machine(1).start();
+  stage.wait("m1 leads again", secs(20), [&] { return stage.machine(1).leads(); });
+  stage.run(secs(5));
+  stage.expect(!stage.node(1).configuration().is_voter(raft::NodeId{3}), "m3 is not promoted");
+  return {stage.failure(), "a peer that had left got no vote from a restarted leader"};
+}
+
 Played slow_learner(Trace::Mode trace) {
   Stage stage(3, 1, trace, 1);
   stage.elect(1);
@@ -181,6 +199,7 @@ Played thousand_peers(Trace::Mode trace) {
 std::vector<Scenario> membership_scenarios() {
   return {{"leader-removal", leader_removal},
           {"late-removal", late_removal},
+          {"restart-after-removal", restart_after_removal},
           {"slow-learner", slow_learner},
           {"closed-socket", closed_socket},
           {"thousand-peers", thousand_peers}};

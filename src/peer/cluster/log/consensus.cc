@@ -222,6 +222,8 @@ void Consensus::take(PeerId from, const wire::LinkMessage& message) {
   if (const auto* said = std::get_if<wire::RaftSays>(&message)) {
     // Nobody speaks for another.
     if (peer_of(said->message.from) != from) return;
+    // A new leader would promote this peer if it responded, and lose that vote when it exits.
+    if (has_left_) return;
     if (reach_.is_ephemeral(from)) replica_->make_lazy(node_of(from));
     replica_->receive(said->message);
     note_commit(from, said->message);
@@ -439,6 +441,7 @@ void Consensus::go_on_giving_up(Moment now) {
 void Consensus::given_up(Status status) {
   // Whoever was told that it failed may go on.
   if (!status.ok()) membership_.give_up_self(false);
+  if (status.ok() && giving_up_->leave) has_left_ = true;
   host_->at_end_of_turn(
       [done = std::move(giving_up_->done), status = std::move(status)] { done(status); });
   giving_up_.reset();

@@ -230,6 +230,7 @@ class Consensus {
   std::map<PeerId, Moment> heard_at_;  ///< of linked peers
   Moment members_at_;                  ///< looked after then, at the latest
   std::optional<GivingUp> giving_up_;
+  bool has_left_ = false;
   PeerId known_leader_;
   std::optional<Moment> led_since_;
   bool ready_ = false;
