@@ -216,3 +216,26 @@ def test_another_peer_holds_the_results_while_the_home_peer_is_down(site):
     eventually(lambda: copies(other, job) == (2, 1), 20, "that the home peer completes its copy")
     assert ok(other, "logs", job) == "one\ntwo"
     assert fetched(other, job) == ["two"]
+
+
+def test_a_holder_does_not_leave_before_the_worker_has_reported(site):
+    login, node, other = site
+    started, go = node.base / "started", node.base / "go"
+    with worker_on(login, node) as worker:
+        other.take_key(login)
+        other.work_on("--join")
+        name, = set(login.peers()) - {"login", "other"}
+        job = submit(other, f"touch {started}; until [ -e {go} ]; do sleep 0.05; done; echo kept | tee a", "--on", name)
+        eventually(started.exists)
+        node.host.drop("output", "ip daddr", login.host.v4)
+        go.touch()
+        eventually(lambda: walk(other.state, "copies/*"), 30, "that the home peer adopts the file")
+        leave = other.start("leave")
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            leave.wait(2)
+        node.host.run("nft", "flush ruleset", check=True)
+        errors = leave.communicate(timeout=60)[1]
+        assert leave.returncode == 0, errors
+        ok(login, "wait", job)
+        worker.stop()
+    assert [ok(login, "logs", job)] == fetched(login, job) == ["kept"]

@@ -165,6 +165,7 @@ struct HandoverContext {
   const LocalPeer& local;
   Mesh& mesh;
   Adoptions& adoptions;
+  const Lender& lender;
 };
 
 struct DownloadContext {

@@ -49,6 +49,25 @@ std::vector<JobId> lost_with_this_peer(const LeaveContext& context, const Cluste
   return {jobs.begin(), jobs.end()};
 }
 
+/// Returns a job whose results this peer has adopted, and whose worker has not reported that yet.
+/// No other peer copies them until the state records their holder.
+std::optional<JobId> find_unreported_adoption(const LeaveContext& context,
+                                              const ClusterState& state) {
+  for (const PeerId worker : state.peers()) {
+    if (!*state.find_peer(worker)->offer.ephemeral) continue;
+    for (const AttemptId id : state.placed_on(worker)) {
+      const JobId job = state.find_placed(id)->job;
+      for (const AttemptResults* files : context.results.of_job(job))
+        if (files->is_adopted && state.find_under_way(files->attempt) != nullptr) return job;
+      for (const Fence& fence : context.attempts.of(job))
+        if (const LocalAttempt& output = *context.attempts.find(fence);
+            output.is_adopted && output.outcome && state.find_under_way(fence) != nullptr)
+          return job;
+    }
+  }
+  return std::nullopt;
+}
+
 /// Lives until this peer has left. The peer accepts no new work meanwhile, and stays if the client
 /// disconnects.
 class LeaveAnswer : public AnsweringWith<LeaveContext> {
@@ -158,6 +177,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     const ClusterState* state = replicated.known_state();
     if (state == nullptr || awaits_announcement(*state))
       return hand_over_after(announcement_poll_interval);
+    if (!has_settled_adoptions_) return settle_adoptions(*state);
     const PeerId self = context().local.identity.peer;
     const auto remaining = std::make_shared<LastCopies>(self, context().replicator);
     if (state->peers() == std::vector{self}) return conclude(*remaining);
@@ -171,6 +191,21 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       is_complete && !awaits_copies(*remaining) ? conclude(*remaining)
                                                 : hand_over_after(leave_poll_interval);
     });
+  }
+
+  void settle_adoptions(const ClusterState& state) {
+    const Moment now = context().local.loop.now();
+    if (const std::optional<JobId> job = find_unreported_adoption(context(), state)) {
+      if (now < progress_at_ + stall_timeout) return hand_over_after(leave_poll_interval);
+      if (!is_forced_)
+        return refuse(Error{Code::busy, "cannot leave the cluster: this machine holds results of " +
+                                            name_of_job(*job) +
+                                            " that its ephemeral worker has not reported yet. Try "
+                                            "again later, or pass --force to delete them"});
+    }
+    has_settled_adoptions_ = true;
+    progress_at_ = now;
+    hand_over_after({});
   }
 
   void hand_over_after(Duration delay) {
@@ -340,6 +375,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   std::vector<JobHoldings> holdings_;
   std::vector<std::string> run_directories_;
   bool has_begun_ = false;
+  bool has_settled_adoptions_ = false;
   bool leaves_ = false;
   std::uint64_t remaining_items_ = 0;
   Moment progress_at_;

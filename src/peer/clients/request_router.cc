@@ -66,7 +66,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                        results.store(),
                        results.loose_file_sources(),
                        results.search_dependencies()},
-      handover_context_{local, cluster.mesh(), execution.adoptions()},
+      handover_context_{local, cluster.mesh(), execution.adoptions(), execution.lender()},
       download_context_{local,
                         cluster.names(),
                         cluster.mesh(),

@@ -11,9 +11,14 @@ void adopt_results(const HandoverContext& context, ClientSession& session,
         question,
         {Code::denied,
          "permission denied: a machine with the role worker stores no results of others"});
+  // A leaving peer may already have listed the results that it must pass on.
+  const Error leaving{Code::busy, "peer " + local.identity.name + " is leaving the cluster"};
+  const Lender& lender = context.lender;
+  if (lender.is_leaving()) return session.refuse(question, leaving);
   context.adoptions.adopt(
       session.caller().worker, asked,
-      session.guarded([&session, &local, question](const Status& adopted) {
+      session.guarded([&session, &local, &lender, question, leaving](const Status& adopted) {
+        if (lender.is_leaving()) return session.refuse(question, leaving);
         if (adopted.ok()) return session.answer(question, wire::Done{});
         session.refuse(question,
                        {Code::io, "peer " + local.identity.name + ": " + adopted.error().message});
