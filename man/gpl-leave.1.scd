@@ -21,8 +21,8 @@ no progress for 30 seconds. The command then fails if an unfinished job would lo
 Otherwise it names the last copies that it deletes, for up to 20 jobs. Below feature level 4, only logs and
 *--out* files are handed over, and only from the machine that produced them.
 
-A leaving peer accepts no results from ephemeral workers. If it holds some whose task has not
-been reported as ended, the command waits up to 30 seconds for the report, and then fails.
+A leaving peer accepts no results from ephemeral workers. The hand-over of those that it
+already has waits until their worker has reported the end of the task.
 
 The configuration and the local runs are kept. The cluster key is also kept, unless the
 cluster never had another machine. The other peers continue with the queue. After the last

@@ -222,9 +222,13 @@ void Peer::State::become_ready() {
 
 void Peer::State::leave(const std::function<void(Status)>& done) {
   execution->assignments().tell_worker().leaves(true);
+  execution->lender().begin_leaving();  // From here on, an interrupted client does not stop it.
   cluster->consensus().give_up(true, leave_at_most, [this, done](const Status& given_up) {
     done(given_up);
-    if (!given_up.ok()) return execution->assignments().tell_worker().leaves(false);
+    if (!given_up.ok()) {
+      execution->lender().end_leaving();
+      return execution->assignments().tell_worker().leaves(false);
+    }
     left = true;
     was_whole_cluster = cluster->names().count() <= 1 && cluster->mesh().up().empty() &&
                         ::access((local.state_folder + "/peer/peers").c_str(), F_OK) != 0;

@@ -231,8 +231,9 @@ def test_a_holder_does_not_leave_before_the_worker_has_reported(site):
         go.touch()
         eventually(lambda: walk(other.state, "copies/*"), 30, "that the home peer adopts the file")
         leave = other.start("leave")
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            leave.wait(2)
+        assert b"handing over" in leave.stderr.readline()
+        with pytest.raises(subprocess.TimeoutExpired):
+            leave.wait(1)
         node.host.run("nft", "flush ruleset", check=True)
         errors = leave.communicate(timeout=60)[1]
         assert leave.returncode == 0, errors

@@ -49,25 +49,6 @@ std::vector<JobId> lost_with_this_peer(const LeaveContext& context, const Cluste
   return {jobs.begin(), jobs.end()};
 }
 
-/// Returns a job whose results this peer has adopted, and whose worker has not reported that yet.
-/// No other peer copies them until the state records their holder.
-std::optional<JobId> find_unreported_adoption(const LeaveContext& context,
-                                              const ClusterState& state) {
-  for (const PeerId worker : state.peers()) {
-    if (!*state.find_peer(worker)->offer.ephemeral) continue;
-    for (const AttemptId id : state.placed_on(worker)) {
-      const JobId job = state.find_placed(id)->job;
-      for (const AttemptResults* files : context.results.of_job(job))
-        if (files->is_adopted && state.find_under_way(files->attempt) != nullptr) return job;
-      for (const Fence& fence : context.attempts.of(job))
-        if (const LocalAttempt& output = *context.attempts.find(fence);
-            output.is_adopted && output.outcome && state.find_under_way(fence) != nullptr)
-          return job;
-    }
-  }
-  return std::nullopt;
-}
-
 /// Lives until this peer has left. The peer accepts no new work meanwhile, and stays if the client
 /// disconnects.
 class LeaveAnswer : public AnsweringWith<LeaveContext> {
@@ -80,7 +61,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
         lag_deadline_(context.local.loop.now() + leave_lag_timeout),
         last_copies_(context.local.identity.peer, context.replicator) {}
   ~LeaveAnswer() override {
-    if (has_begun_ && !leaves_) context().lender.set_leaving(false);
+    if (has_begun_) context().lender.end_leaving();
   }
 
   void begin() override {
@@ -93,7 +74,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       return;
     }
     has_begun_ = true;
-    context().lender.set_leaving(true);
+    context().lender.begin_leaving();
     for (const command::Cancel& cancel : cancellations(*state))
       if (!may_return(*state, cancel.job))
         context().replicated.propose(cancel, [](const Result<Applied>&) {});
@@ -177,12 +158,12 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     const ClusterState* state = replicated.known_state();
     if (state == nullptr || awaits_announcement(*state))
       return hand_over_after(announcement_poll_interval);
-    if (!has_settled_adoptions_) return settle_adoptions(*state);
     const PeerId self = context().local.identity.peer;
     const auto remaining = std::make_shared<LastCopies>(self, context().replicator);
     if (state->peers() == std::vector{self}) return conclude(*remaining);
     const auto visit = [this, remaining](const JobRecord& job) {
       remaining->add(*context().replicated.known_state(), job);
+      if (!job.has_ended()) add_unreported(*remaining, job.id);
       if (job.feature_level() >= StoredPart::added_in) return;
       if (context().results.has_kept(job.id)) remaining->add_unrecorded(job.id, CopyKind::files);
       if (has_output_here(job.id)) remaining->add_unrecorded(job.id, CopyKind::output);
@@ -193,19 +174,16 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     });
   }
 
-  void settle_adoptions(const ClusterState& state) {
-    const Moment now = context().local.loop.now();
-    if (const std::optional<JobId> job = find_unreported_adoption(context(), state)) {
-      if (now < progress_at_ + stall_timeout) return hand_over_after(leave_poll_interval);
-      if (!is_forced_)
-        return refuse(Error{Code::busy, "cannot leave the cluster: this machine holds results of " +
-                                            name_of_job(*job) +
-                                            " that its ephemeral worker has not reported yet. Try "
-                                            "again later, or pass --force to delete them"});
-    }
-    has_settled_adoptions_ = true;
-    progress_at_ = now;
-    hand_over_after({});
+  void add_unreported(LastCopies& remaining, JobId job) const {
+    const ClusterState& state = *context().replicated.known_state();
+    for (const AttemptResults* files : context().results.of_job(job))
+      if (files->is_adopted && state.find_under_way(files->attempt) != nullptr)
+        remaining.add_unreported(job, CopyKind::files);
+    for (const Fence& fence : context().attempts.of(job))
+      if (const LocalAttempt& log = *context().attempts.find(fence);
+          log.is_adopted && log.outcome && log.out_bytes + log.err_bytes > 0 &&
+          state.find_under_way(fence) != nullptr)
+        remaining.add_unreported(job, CopyKind::output);
   }
 
   void hand_over_after(Duration delay) {
@@ -344,7 +322,6 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       for (const std::string& line : lost)
         context().local.note("deleting the last copy of " + line);
       if (!lost.empty()) tell({0, lost});
-      leaves_ = true;
       answer(wire::Done{});
       session().close_after_writing();
     }));
@@ -375,8 +352,6 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   std::vector<JobHoldings> holdings_;
   std::vector<std::string> run_directories_;
   bool has_begun_ = false;
-  bool has_settled_adoptions_ = false;
-  bool leaves_ = false;
   std::uint64_t remaining_items_ = 0;
   Moment progress_at_;
   std::optional<Moment> goes_at_;

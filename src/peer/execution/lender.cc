@@ -212,10 +212,10 @@ PeerOffer Lender::offer_now() const {
   offer.links = deps_.links;
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
-  if (isolation_ && offer.closed.empty() && !leaving_) offer.closed = isolation_->problem();
+  if (isolation_ && offer.closed.empty() && !is_leaving()) offer.closed = isolation_->problem();
   if (is_shutting_down_ && offer.closed.empty()) offer.closed = "shutting down";
-  offer.is_leaving = leaving_ && !ephemeral_;
-  if (leaving_ && (offer.closed.empty() || ephemeral_)) offer.closed = leaving_word;
+  offer.is_leaving = is_leaving() && !ephemeral_;
+  if (is_leaving() && (offer.closed.empty() || ephemeral_)) offer.closed = leaving_word;
   return offer;
 }
 
@@ -234,8 +234,13 @@ void Lender::shut_down() {
   if (!std::exchange(is_shutting_down_, true) && probed_) tell();
 }
 
-void Lender::set_leaving(bool leaving) {
-  leaving_ = leaving;
+void Lender::begin_leaving() {
+  ++leave_requests_;
+  tell();
+}
+
+void Lender::end_leaving() {
+  --leave_requests_;
   tell();
 }
 

@@ -61,13 +61,14 @@ class Lender {
   void set_draining(bool draining, std::function<void(const Status&)> done);
   bool is_draining() const;
   std::optional<Moment> disk_full_since() const { return disk_full_since_; }
-  /// Nothing new is taken, or again: the peer leaves its cluster.
-  void set_leaving(bool leaving);
+  /// The peer accepts no work or results until each `begin_leaving` has had its `end_leaving`.
+  void begin_leaving();
+  void end_leaving();
   /// Closes the offer for the rest of this process's life.
   void shut_down();
   /// Call it before `start`.
   void set_ephemeral(const EphemeralOffer& offer) { ephemeral_ = offer; }
-  bool is_leaving() const { return leaving_; }
+  bool is_leaving() const { return leave_requests_ > 0; }
 
   /// All of the machine, and what of it is lent: nothing before it was looked at.
   const std::optional<PeerOffer>& probed() const { return probed_; }
@@ -102,7 +103,7 @@ class Lender {
   bool stamping_ = false;
   std::int64_t stamp_ = 0;  ///< of the environments, when they were read
   std::optional<Moment> disk_full_since_;
-  bool leaving_ = false;
+  int leave_requests_ = 0;
   bool is_shutting_down_ = false;
   bool are_limits_checked_ = false;
   bool are_cards_overdue_ = false;

@@ -43,7 +43,7 @@ void Departure::step() {
   if (before == Phase::serving) {
     local_.note("the worker is leaving because " + life_.reason());
     execution_.assignments().tell_worker().hand_back(life_.hand_back());
-    execution_.lender().set_leaving(true);
+    execution_.lender().begin_leaving();
   }
   if (phase_ != Phase::leaving) return;
   execution_.assignments().tell_worker().leaves(true);

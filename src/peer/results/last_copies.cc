@@ -66,6 +66,12 @@ void LastCopies::add_unrecorded(JobId job, CopyKind kind) {
                        name_of_job(job) + " that are stored here";
 }
 
+void LastCopies::add_unreported(JobId job, CopyKind kind) {
+  add_unrecorded(job, kind);
+  ++count_;
+  outlook_ = HandOverState::awaited;
+}
+
 void LastCopies::exclude_salvaged(const std::set<JobId>& with_output) {
   for (auto& [job, kinds] : losses_) {
     for (const CopyKind kind : {CopyKind::files, CopyKind::all_files, CopyKind::checkpoint})

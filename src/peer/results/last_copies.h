@@ -20,6 +20,8 @@ class LastCopies {
   void add(const ClusterState& state, const JobRecord& job);
   /// Adds a job whose results the state does not record, so that no other peer can copy them.
   void add_unrecorded(JobId job, CopyKind kind);
+  /// Adds what an ephemeral worker has handed over. Others copy it only after that worker's report.
+  void add_unreported(JobId job, CopyKind kind);
   /// Takes what was salvaged, or needs no salvage, off the losses: all files and checkpoints, and
   /// the output of these jobs.
   void exclude_salvaged(const std::set<JobId>& with_output);
