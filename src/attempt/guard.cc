@@ -298,6 +298,7 @@ class GuardProcess {
       if (received == Received::end) {
         parent_gone_ = true;
         link_.reset();
+        return_next();  // The next keeper waits for its lock.
         terminate(orphan_grace_ms);
         return;
       }

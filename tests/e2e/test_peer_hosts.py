@@ -291,6 +291,29 @@ def test_no_job_runs_twice_or_is_forgotten_however_often_the_keeper_is_killed(pe
     assert peer.process.poll() is None
 
 
+def test_a_job_is_not_repeated_while_the_guard_of_a_killed_keeper_can_start_it(peer):
+    ledger = peer.place.base / "ledger"
+
+    def stop_idle_guard():
+        guard = int(peer.place("run", "--no-stage", "--", "sh", "-c", "echo $PPID").stdout)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(guard, signal.SIGSTOP)
+            return guard
+
+    guard = eventually(stop_idle_guard)
+    try:
+        job = submit(peer.place, "--no-stage", "--", "sh", "-c", f"echo ran >> {ledger}")
+        time.sleep(0.5)  # The keeper passes it to the guard.
+        os.kill(peer.keeper(), signal.SIGKILL)
+        time.sleep(2)
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(guard, signal.SIGCONT)
+    peer.place("wait", str(job))
+    eventually(lambda: all(process.pid != guard for process in alive()))
+    assert not ledger.exists() or ledger.read_text() == "ran\n"
+
+
 def test_a_job_that_is_submitted_while_the_keeper_starts_anew_is_run(peer):
     for _ in range(3):
         assert peer.place("run", "--no-stage", "--", "echo", "x").stdout == b"x\n"

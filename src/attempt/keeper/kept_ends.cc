@@ -1,3 +1,5 @@
+#include <unistd.h>
+
 #include <utility>
 
 #include "attempt/keeper/kept_ends.h"
@@ -23,8 +25,23 @@ constexpr std::size_t most_slot_ends_together = 24;
 // A guard without its keeper has killed long before; what is left then the kernel does not let go.
 constexpr Duration inherited_patience = seconds(30);
 constexpr Duration look_at_inherited_after = milliseconds(50);
+constexpr Duration late_guard_patience = seconds(1);
 
 Clocks clocks_now() { return {Moment{posix::boot_clock().since_epoch_ms}, posix::wall_clock()}; }
+
+/// A guard of the previous keeper can start the command for as long as it has the directory locked.
+/// If it neither starts it nor releases the lock in time, the attempt counts as started.
+AttemptTrace read_settled_trace(const AttemptFolder& folder, Moment deadline) {
+  constexpr unsigned poll_interval_us = 2000;
+  const Result<AttemptFolder> probe = AttemptFolder::open(folder.path());
+  while (true) {
+    const bool is_free = probe.ok() && probe.value().try_lock();
+    AttemptTrace trace = folder.read_trace();
+    if (is_free || trace.started_at) return trace;
+    if (clocks_now().now >= deadline) return {trace.temp_folder, posix::wall_clock()};
+    ::usleep(poll_interval_us);
+  }
+}
 
 }  // namespace
 
@@ -74,6 +91,7 @@ Status KeptEnds::restore() {
   if (!unsynced.paths.empty()) (void)perform_sync(keeper_.beginning.folders.descriptor(), unsynced);
   const Result<std::vector<Fence>> fences = keeper_.beginning.folders.list();
   if (!fences.ok()) return fences.error();
+  const Moment guards_deadline = clocks_now().now + late_guard_patience;
   for (const Fence& fence : fences.value()) {
     if (known.discarded.contains(fence)) {
       // An attempt that left nothing keeps its directory and its TMPDIR for reuse, even after it is
@@ -82,7 +100,7 @@ Status KeptEnds::restore() {
         keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
       discard(fence);
     } else if (!kept_.contains(fence)) {
-      if (Status found = restore(fence); !found.ok()) return found;
+      if (Status found = restore(fence, guards_deadline); !found.ok()) return found;
     }
   }
   return success();
@@ -121,7 +139,7 @@ Status KeptEnds::restore_ended(const KeeperJournal::Exit& exit) {
   return success();
 }
 
-Status KeptEnds::restore(const Fence& fence) {
+Status KeptEnds::restore(const Fence& fence, Moment guards_deadline) {
   Result<AttemptFolder> folder = keeper_.beginning.folders.open_existing(fence);
   if (!folder.ok() && folder.error().code == Code::not_found) return success();
   if (!folder.ok()) return std::move(folder).error();
@@ -131,7 +149,7 @@ Status KeptEnds::restore(const Fence& fence) {
                   "the launch spec belongs to an earlier attempt that used this directory"};
   const auto failed_as = [&](Code code) { return !order.ok() && order.error().code == code; };
   if (failed_as(Code::io) || failed_as(Code::denied)) return order.error();
-  AttemptTrace trace = folder.value().read_trace();
+  AttemptTrace trace = read_settled_trace(folder.value(), guards_deadline);
   if (!order.ok()) trace.started_at.reset();
   // Nothing of it can have run, and it is ordered again. After a power failure what says that it
   // has may be what is missing, but not the mark.

@@ -113,7 +113,7 @@ class KeptEnds {
     std::vector<Fence> marks = {};
   };
 
-  Status restore(const Fence& fence);
+  Status restore(const Fence& fence, Moment guards_deadline);
   Status restore_ended(const KeeperJournal::Exit& exit);
   Status restore();
   void start_batch();
