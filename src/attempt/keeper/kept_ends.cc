@@ -33,9 +33,12 @@ Clocks clocks_now() { return {Moment{posix::boot_clock().since_epoch_ms}, posix:
 /// If it neither starts it nor releases the lock in time, the attempt counts as started.
 AttemptTrace read_settled_trace(const AttemptFolder& folder, Moment deadline) {
   constexpr unsigned poll_interval_us = 2000;
-  const Result<AttemptFolder> probe = AttemptFolder::open(folder.path());
+  const auto is_unlocked = [&] {
+    const Result<AttemptFolder> probe = AttemptFolder::open(folder.path());
+    return probe.ok() && probe.value().try_lock();
+  };
   while (true) {
-    const bool is_free = probe.ok() && probe.value().try_lock();
+    const bool is_free = is_unlocked();
     AttemptTrace trace = folder.read_trace();
     if (is_free || trace.started_at) return trace;
     if (clocks_now().now >= deadline) return {trace.temp_folder, posix::wall_clock()};
