@@ -6,6 +6,7 @@ from conftest import eventually
 from machines import cluster, machines
 from members import ok
 from nat import await_relay, behind_nat, run_every_workload
+from test_handover import unreported_results
 
 
 def commit_index(machine):
@@ -54,3 +55,12 @@ def test_one_broken_link_deposes_no_leader(gpl):
         for peer in peers:
             peer.host.run("nft", "flush ruleset", check=True)
         eventually(lambda: "Tolerates the loss of 1" in ok(leader, "status"), 60)
+
+
+def test_a_holder_stays_if_the_ephemeral_worker_cannot_report(gpl):
+    with machines(gpl, 3, ["login", "node", "other"]) as (login, node, holder), unreported_results(login, node, holder):
+        time.sleep(2)  # The holder syncs the file.
+        node.host.drop("output", "oifname eth0")
+        leave = holder("leave", timeout=90)
+        assert leave.returncode != 0 and b"would lose the results of job 1" in leave.stderr, leave.stderr
+        node.host.run("nft", "flush ruleset", check=True)

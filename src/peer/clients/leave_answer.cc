@@ -179,11 +179,12 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     for (const AttemptResults* files : context().results.of_job(job))
       if (files->is_adopted && state.find_under_way(files->attempt) != nullptr)
         remaining.add_unreported(job, CopyKind::files);
+    const bool is_value = may_be_spawned(*state.find_job(job));
     for (const Fence& fence : context().attempts.of(job))
       if (const LocalAttempt& log = *context().attempts.find(fence);
           log.is_adopted && log.outcome && log.out_bytes + log.err_bytes > 0 &&
           state.find_under_way(fence) != nullptr)
-        remaining.add_unreported(job, CopyKind::output);
+        remaining.add_unreported(job, is_value ? CopyKind::files : CopyKind::output);
   }
 
   void hand_over_after(Duration delay) {

@@ -68,6 +68,7 @@ void LastCopies::add_unrecorded(JobId job, CopyKind kind) {
 
 void LastCopies::add_unreported(JobId job, CopyKind kind) {
   add_unrecorded(job, kind);
+  if (kind != CopyKind::output) needed_[job][kind] = losses_[job][kind];
   ++count_;
   outlook_ = HandOverState::awaited;
 }
