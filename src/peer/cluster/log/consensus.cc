@@ -441,7 +441,8 @@ void Consensus::go_on_giving_up(Moment now) {
 void Consensus::given_up(Status status) {
   // Whoever was told that it failed may go on.
   if (!status.ok()) membership_.give_up_self(false);
-  if (status.ok() && giving_up_->leave) has_left_ = true;
+  if (status.ok() && giving_up_->leave)
+    has_left_ = replica_->node().configuration().voters != std::vector{options_.node};
   host_->at_end_of_turn(
       [done = std::move(giving_up_->done), status = std::move(status)] { done(status); });
   giving_up_.reset();
