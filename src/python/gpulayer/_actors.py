@@ -47,7 +47,7 @@ class ActorMethod:
                 answer = _waits.get(answers, [_waits.for_method(each.number, call.writer.futures)
                                               for each in self._replicas.all])
             else:
-                answer = answers.get()
+                answer = _waits.get_interruptibly(answers)
             value, error = _futures.outcome_of(*answer)
         except KeyboardInterrupt:
             self._replicas.withdraw([call])

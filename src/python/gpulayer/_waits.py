@@ -146,7 +146,16 @@ def get(answers: queue.SimpleQueue[T], jobs: Iterable[JobNumber | None]) -> T:
     with contextlib.suppress(queue.Empty):
         return answers.get(timeout=0.1)
     with waiting_for(jobs):
-        return answers.get()
+        return get_interruptibly(answers)
+
+
+def get_interruptibly(answers: queue.SimpleQueue[T]) -> T:
+    """Python handles a signal that arrives just before a thread blocks only when that wait ends."""
+    while True:
+        try:
+            return answers.get(timeout=0.5)
+        except queue.Empty:
+            pass
 
 
 class _ReportingEvent(threading.Event):
