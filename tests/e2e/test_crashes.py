@@ -28,7 +28,7 @@ def crash(run, pid, role, number=signal.SIGSEGV):
 
 def warnings_of_doctor(run, code=0):
     done = run("doctor", "--json")
-    assert done.returncode == code, done.stdout
+    assert done.returncode == code, done.stdout.decode()
     return [row["text"] for row in json.loads(done.stdout)["rows"]
             if (row["subject"], row["level"]) == ("crash", "warn")]
 
@@ -39,6 +39,7 @@ def test_a_peer_logs_its_crash_and_doctor_reports_it_before_and_after_a_restart(
     assert peer.process.wait(30) == -signal.SIGABRT
     assert [report in text for text in warnings_of_doctor(run, code=1)] == [True]
     peer.start()
+    eventually(lambda: run("doctor").returncode == 0)  # A restarted peer can serve before its keeper is connected.
     assert [report in text for text in warnings_of_doctor(run)] == [True]
     assert peer.log.read_text().count(report) == 1
     os.utime(peer.state() / "last-crash", (0, 0))
