@@ -28,8 +28,9 @@ def test_only_the_hub_votes_and_status_promises_no_failover(site):
 
 def test_doctor_names_the_missing_links_and_a_gang_is_refused_at_once(site):
     hub, a, _ = site
-    eventually(lambda: b"b and hub cannot connect to a" in hub("doctor").stdout, 30)
-    eventually(lambda: b"a and hub cannot connect to b" in hub("doctor").stdout, 30)
+    for machine in (hub, a):  # A peer admits a job by its own copy of the state, which can lag.
+        eventually(lambda: b"b and hub cannot connect to a" in machine("doctor").stdout, 30)
+        eventually(lambda: b"a and hub cannot connect to b" in machine("doctor").stdout, 30)
     assert b"Open TCP port 7457 on b" in a("doctor").stdout
     assert "reach each other directly" in refused(a, "run", "--nodes", "2", "--", "true", code=125)
 
