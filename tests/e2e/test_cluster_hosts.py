@@ -38,11 +38,17 @@ def later(gpl, request):
     _reap()
 
 
+def await_links(*members):
+    """A peer shows another's address only once they are linked. Two followers can be members before that."""
+    eventually(lambda: all(peer["address"] for machine in members for peer in machine.peers().values()))
+
+
 @pytest.fixture(scope="module")
 def lab(gpl):
     """Three peers that found each other by mDNS alone, and a host without one."""
     with machines(gpl, 4, hosts=LOOPBACK_NAME, docker0=True) as four:
         cluster(*four[:3])
+        await_links(*four[:3])
         yield four
 
 
@@ -87,6 +93,7 @@ def test_each_of_three_peers_that_mdns_brought_together_shows_three_voters_of_th
 
 def test_a_clean_start_says_nothing_of_trouble(lab):
     for machine in lab[:3]:
+        eventually(lambda m=machine: "listening on" in m.said())
         said = [line for line in lines(machine.log.read_bytes()) if line.startswith("gpl: ")]
         assert len(said) == 1 and ("created" in said[0] or "joined" in said[0]), machine.said()
 
@@ -304,6 +311,7 @@ def test_ipv6_alone(gpl, addresses):
             for machine in (one, two, three, client):
                 machine.host.ip("address", "del", f"{machine.host.v6}/64", "dev", "eth0")
         cluster(one, two, three)
+        await_links(one, two, three)
         begin = "[fd77::" if addresses == "global" else "[fe80::"
         for machine in (one, two, three):
             for name, peer in machine.peers().items():
@@ -389,7 +397,7 @@ def test_a_copy_of_a_state_folder_is_refused_and_both_addresses_are_named(gpl):
                        for line in machine.said().splitlines())
         assert names_both(copy), copy.said()
         # Whom of them it has met first.
-        assert names_both(one) or names_both(two), one.said() + two.said()
+        eventually(lambda: names_both(one) or names_both(two), what="that a member logs both addresses")
         assert "gpl worker --join" in copy.said()
         assert set(one.peers()) == {"lab1", "lab2"}
         assert ran_on(one("run", *where(two)), two)
@@ -547,6 +555,7 @@ def lost_contact(gpl, seconds, cable):
             assert told == [f"error {i}" for i in range(1, 201)]
             assert (here.base / "starts").read_text() == "started\n", "a second copy was started"
         for machine in (one, two, three):
+            eventually(lambda m=machine: m.told("status", str(job))["jobs"][0]["state"] == "ended")
             [told] = machine.told("status", str(job))["jobs"]
             assert (told["state"], told["exit_status"], told["where"]) == ("ended", 7, ["lab3"])
 

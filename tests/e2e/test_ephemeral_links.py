@@ -6,6 +6,7 @@ import pytest
 import services
 from conftest import eventually, walk
 from ephemeral import Ephemeral, coordinate
+from gates import Gate
 from machines import cluster, machines
 from members import ok
 
@@ -59,6 +60,7 @@ def site(gpl):
 
 def test_a_peer_without_links_to_the_workers_lists_them_as_up(site):
     learner, _, _ = site
+    eventually(lambda: len(learner.peers()) == 7)  # Its copy of the state can lag.
     assert [peer["state"] for peer in learner.peers().values()] == ["up"] * 7
     for command in ("status", "doctor", "members"):
         assert b"unreachable" not in learner(command).stdout
@@ -80,11 +82,13 @@ def test_files_secrets_and_input_come_from_a_home_without_a_standing_link(site):
 
 def test_a_peer_that_cannot_dial_the_worker_follows_its_job_and_runs_commands_in_it(site):
     learner, voters, _ = site
+    gate = Gate(learner)  # The end of the job would kill a command that is still running in it.
     job = ok(voters[0], "submit", "--on", "n2", "--array", "0-0", "--",
-             "sh", "-c", "echo started; until [ -e stop ]; do sleep 0.1; done; sleep 0.2; echo stopped")
+             "sh", "-c", f"echo started; until [ -e stop ]; do sleep 0.1; done; {gate.wait}; echo stopped")
     with learner.start("logs", "-f", job) as logs:
         services.read_until(logs.stdout, b"started")
         ok(learner, "exec", f"{job}.0", "--", "touch", "stop")
+        gate.open()
         services.read_until(logs.stdout, b"stopped")
 
 

@@ -134,6 +134,7 @@ def test_a_forward_survives_its_peer_and_its_service(laptop):
     cut = port.connect("/")
     pid = receive(cut)["pid"]
     laptop.lab1.worker.kill()
+    laptop.lab1.worker.wait()
     with pytest.raises(ConnectionResetError):
         cut.recv(1)
     held = port.connect("/")

@@ -271,10 +271,15 @@ def test_a_warm_call_does_what_a_cold_one_would(laptop):
 
 def test_ctrl_c_in_a_map_cancels_the_rest_and_the_next_call_works(laptop):
     script(laptop, "nap = gpulayer.function(time.sleep)", """
-        import signal, threading
+        import signal, threading, traceback
         values = nap.map([0] + [60] * 50)
         next(values)
-        threading.Timer(0.1, os.kill, [os.getpid(), signal.SIGINT]).start()
+        def interrupt():
+            main = threading.main_thread().ident
+            while "receive" not in [frame.name for frame in traceback.extract_stack(sys._current_frames()[main])]:
+                time.sleep(0.01)  # until the map waits for its next value
+            os.kill(os.getpid(), signal.SIGINT)
+        threading.Timer(0.1, interrupt).start()
         try: sys.exit(list(values))
         except KeyboardInterrupt: nap.remote(0)""")
     assert laptop("wait", "1").returncode == 130

@@ -88,14 +88,17 @@ def test_no_peer_syncs_on_its_loop_for_a_job(gpl, run):
 
 @needs("ptrace_attach")
 def test_a_submit_that_is_taken_back_while_its_secret_is_synced_leaves_none(peer):
-    slow = subprocess.Popen(["strace", "-f", "-e", "trace=fsync", "-e", "inject=fsync:delay_exit=700000", "-o", "/dev/null",
-                             "-p", str(peer.process.pid)], stderr=subprocess.PIPE)
+    # The sync of the secrets' directory lasts until strace is terminated.
+    slow = subprocess.Popen(["strace", "-f", "-e", "trace=fsync", "-e", "inject=fsync:delay_exit=600000000",
+                             "-P", peer.state().resolve() / "secrets", "-o", "/dev/null", "-p", str(peer.process.pid)],
+                            stderr=subprocess.PIPE)
     try:
         assert b"attached" in slow.stderr.readline()
         client = peer.place.start("submit", "--secret", "TOKEN", "--", "sleep", "60", env={"TOKEN": "hush"})
         eventually(lambda: list(peer.state().glob("secrets/*")), 30, "that it is written")
         client.send_signal(signal.SIGINT)
-        client.communicate()
+        client.communicate(timeout=60)
+        slow.terminate()
         eventually(lambda: not list(peer.state().glob("secrets/*")), 20, "that it is gone")
     finally:
         slow.terminate()

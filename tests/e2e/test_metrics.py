@@ -3,7 +3,6 @@ import json
 import pathlib
 import re
 import shutil
-import socket
 import subprocess
 import urllib.parse
 import urllib.request
@@ -97,10 +96,15 @@ def test_prometheus_scrapes_with_the_configuration_of_the_guide(lab1, run):
     guide = guide.replace("127.0.0.1:7480", target).replace("/var/lib/prometheus/gpl-token", str(run.base / "token"))
     (run.base / "prometheus.yml").write_text("global: {scrape_interval: 2s}\n" + guide)
     shutil.copy(RULES, run.base)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
-    server = subprocess.Popen(["prometheus", f"--config.file={run.base}/prometheus.yml",
-                               f"--storage.tsdb.path={run.base}/tsdb", f"--web.listen-address={address}"])
+    log = run.base / "prometheus.log"
+    with log.open("wb") as errors:
+        server = subprocess.Popen(["prometheus", f"--config.file={run.base}/prometheus.yml",
+                                   f"--storage.tsdb.path={run.base}/tsdb", "--web.listen-address=127.0.0.1:0"],
+                                  stderr=errors)
+
+    def listening():
+        assert server.poll() is None, log.read_text()
+        return re.search(r'"Listening on".* address=(\S+)\s', log.read_text())
 
     def busy_gpus():
         query = urllib.parse.quote("gpl_gpu_info * on (peer, gpu) group_left gpl_gpu_utilization_ratio > 0")
@@ -110,6 +114,7 @@ def test_prometheus_scrapes_with_the_configuration_of_the_guide(lab1, run):
         except OSError:
             assert server.poll() is None
     try:
+        address = eventually(listening, 90)[1]
         [busy] = eventually(busy_gpus, 90)
         assert (busy["metric"]["model"], busy["value"][1]) == (MODEL, "0.83")
     finally:

@@ -157,6 +157,7 @@ def test_a_member_submits_a_job_with_a_secret_and_fetches_its_output(system):
 
 def test_a_member_controls_only_their_own_jobs(system):
     job = system.start_gated_job("member1", "/run/never")
+    poll(lambda: system.job(job)["state"] == "running", "the record of the job's start")
     commands = [f"cancel {job}", f"hold {job}", f"logs {job}", f"exec {job} -- true"]
     results = [system.run(f"gpl {command}", "member2") for command in commands]
     state = system.job(job, "member2")["state"]

@@ -4,6 +4,7 @@ import pathlib
 import pytest
 from conftest import eventually
 from ephemeral import coordinate
+from gates import Gate
 from machines import machines
 from members import ok, refused
 from services import status
@@ -40,8 +41,11 @@ def test_a_pool_grows_from_zero_and_returns_to_zero_with_all_results_kept(login)
     ok(login, *ADD, "--max", "2")
     assert "GPUs: 1 requested" in refused(login, "run", "--gpus", "1", "--", "true", code=125)
     assert slurm_states(login) == []
+    gate = Gate(login)  # If one worker ran every task, the other allocation would be cancelled.
     job = ok(login, "submit", "--label", "pool=slurm", "--array", "1-50", "--", "sh", "-c",
-             "echo $GPL_TASK_ID | tee out$GPL_TASK_ID")
+             f"{gate.wait}; echo $GPL_TASK_ID | tee out$GPL_TASK_ID")
+    eventually(lambda: pool(login)["up"] == 2)
+    gate.open()
     ok(login, "wait", job)
     eventually(lambda: not pool(login)["allocations"])
     assert slurm_states(login) == ["COMPLETED"] * 2

@@ -15,7 +15,7 @@ def two(run, gpl):
 
 def test_a_job_restarts_from_its_checkpoint_after_a_reboot_and_only_on_request(two):
     home, worker = two
-    script = 'cat ckpt/step 2>&- && exit; mkdir ckpt; echo 7 > ckpt/step; sleep 300'
+    script = 'cat ckpt/step 2>&- && exit; mkdir new; echo 7 > new/step; mv -T new ckpt; sleep 300'
     options = ["--on", "lab2", "--checkpoint", "ckpt", "--checkpoint-every", "1s", "--", "sh", "-c", script]
     restarting, waiting = home.submit("--on-loss", "restart", *options), home.submit("--retries", "2", *options)
     eventually(lambda: home.job(restarting)["checkpoint_state"] == "saved" and home.runs(waiting))

@@ -233,6 +233,7 @@ def test_a_job_waits_for_its_service_and_keeps_its_address_when_its_peer_restart
         near, far = (forward(laptop, job, 0, "--remote-port", "7000") for job in (2, 3))
         assert [port.get("/ask?GPL_SERVICE_MY_LLM")["version"] for port in (near, far)] == ["v1"] * 2
         two.worker.kill()
+        two.worker.wait()
         two.work_on()
         said(laptop, "run", "--on", "lab2", "--", "true")
         assert far.get("/ask?GPL_SERVICE_MY_LLM")["version"] == "v1"

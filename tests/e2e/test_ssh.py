@@ -9,9 +9,11 @@ import types
 import pytest
 from cluster import numbered, numbers, own_words
 from conftest import eventually
+from gates import Gate
 from machines import machines
 from members import listed, ok, refused
 from pythons import Venv
+from services import wait_for
 from sshd import Sshd, allow_only_ssh, client_directory, make_key
 
 OLD_GPL = "echo unknown command >&2; exit 2"
@@ -122,10 +124,12 @@ def test_the_users_own_shared_connection_is_used(site, laptop):
 
 
 def test_a_run_resumes_after_the_link_drops(site, laptop):
-    process = laptop.start("run", "--on", "node", "--", "sh", "-c", numbered(100, 0.01, code=7))
+    gate = Gate(site.node, "dropped")
+    process = laptop.start("run", "--on", "node", "--", "sh", "-c", f"({numbered(100, 0.01)}); {gate.wait}; exit 7")
     first = process.stdout.readline()
     before = site.sshd.logins()
     site.sshd.drop_connections()
+    gate.open()
     rest, errors = process.communicate(timeout=60)
     assert (process.returncode, first + rest) == (7, numbers(0, 100)) and own_words(errors), errors
     assert site.sshd.logins() == before + 1
@@ -260,6 +264,7 @@ while True:
 def test_a_forward_carries_all_connections_to_all_workers_in_one_session(site, laptop):
     cpus = site.login.told("devices")["host"]["cpus"]
     ok(laptop, "serve", "--name", "names", "--replicas", 2, "--cpus", cpus, "--", *SERVER)
+    wait_for(site.login, "names", ready=2)  # gpl serve returns when the first replica is ready.
     before = site.sshd.sessions()
     done = laptop.command(*python(laptop), """
 import gpulayer, socket
