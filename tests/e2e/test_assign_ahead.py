@@ -2,6 +2,7 @@
 import collections
 import os
 import signal
+import statistics
 import subprocess
 
 import pytest
@@ -27,18 +28,30 @@ def start(cluster, *options):
     return node
 
 
+def show_that_jobs_are_short(node, count):
+    """A slot takes two seconds of work, at the mean run time of the last jobs. One slow job must not decide that."""
+    times_ms = []
+
+    def fit_in_a_slot():
+        ok(node, "run", "--on", node.name, "--", "sh", "-c", "true")
+        job = eventually(lambda: (row := node.job("last"))["ended_ms"] and row)
+        times_ms.append(job["ended_ms"] - job["started_ms"])
+        return count * statistics.mean(times_ms[-15:]) < 2000
+    eventually(fit_in_a_slot, 60, f"that {count} jobs fit in a slot")
+
+
 class Slot:
     """On a new worker's one CPU, a first job waits for `gate`, and `jobs` are assigned behind it."""
 
     def __init__(self, cluster, *options, count=3):
         self.node = node = start(cluster, "--cpus", "1")
         self.gate, self.log, self.options = Gate(node.place), node.place.base / "ran", options
-        ok(node, "run", "--on", node.name, "--", "sh", "-c", "true")  # This shows that the jobs are short.
+        show_that_jobs_are_short(node, count)
         queued = Gate(node.place, "queued")
         node.submit("--", "bash", "-c", queued.wait)
         self.first, self.jobs = self.submit(self.gate.wait), [self.submit("true") for _ in range(count)]
         queued.open()
-        eventually(self.log.exists)
+        eventually(lambda: self.log.exists() and self.ran())
 
     def submit(self, command, *options):
         return self.node.submit(*self.options, *options, "--", "sh", "-c", f"echo $GPL_JOB_ID >>{self.log}; {command}")

@@ -164,6 +164,7 @@ def test_scancel_signals_the_steps_the_shell_or_both(lab):
                                       "until wait; do :; done")
     job = slurm(lab, "sbatch", "--parsable", script).stdout.strip()
     wait_for_lines(lab, "ready", 2)
+    eventually(lambda: lab("exec", job, "--", "true").returncode == 0, what="that the worker knows of the start")
     for options, shell, tasks in (([], 0, 2), (["--batch"], 1, 2), (["--full"], 2, 4)):
         assert slurm(lab, "scancel", "--signal=USR1", *options, job).returncode == 0
         wait_for_lines(lab, "shell", shell)

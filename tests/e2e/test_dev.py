@@ -64,6 +64,7 @@ def test_a_session_that_is_still_ending_is_replaced(laptop):
 def test_a_session_is_found_through_a_route_that_is_another_owner(site):
     login, gpu = site[2:]
     with Session(login) as session:
+        eventually(lambda: gpu("status", session.job).returncode == 0, what="that the other peer has the job")
         assert Session(login, "--peers", gpu.host.v4).job == session.job
 
 

@@ -83,6 +83,8 @@ def test_a_damaged_original_is_fetched_from_its_second_copy(nodes):
     await_copies(home, job, 2)
     assert b"--out files on 2 machines" in home("status", str(job)).stdout
     assert home.job(job)["kept_files"] == 1
+    eventually(lambda: third("status", str(job)).returncode == 0)
+    await_copies(third, job, 2)
     stored(home, "twice").write_text("wrong\n")
     assert third("get", str(job)).returncode == 0
     assert (third.place.work / "twice").read_text() == "right\n"
@@ -132,6 +134,7 @@ def test_declared_files_outlive_their_worker_and_the_others_are_named(nodes):
     undeclared = finished(home, worker, "--array", "0-3", "--", "sh", "-c", "t=$GPL_TASK_ID; [ $t = 0 ] || echo >u$t")
     for job in (single, declared):
         await_copies(home, job, 2)
+    assert third("peers", "drain").returncode == 0  # Otherwise it repairs the copies before they are counted.
     worker.lose()
     shutil.rmtree(worker.state())
     eventually(lambda: home("peers", "forget", worker.name).returncode == 0, 60, "that the worker can be removed")
@@ -148,6 +151,7 @@ def test_declared_files_outlive_their_worker_and_the_others_are_named(nodes):
     assert done.returncode == 1
     assert f"tasks 1-3 of job {undeclared} are lost with {worker.name}".encode() in done.stderr
     assert [third.job(job)["file_copies"] for job in (single, undeclared)] == [1, 0]
+    assert third("peers", "resume").returncode == 0
     await_copies(third, declared, 2)  # The repaired copy must not count again.
     eventually(lambda: third.job(declared)["kept_files"] == 4, 20)
     assert third.job(declared)["where"] == [worker.name]

@@ -49,6 +49,8 @@ def test_logs_of_every_kind_of_job_survive_their_worker(three):
     array = finish(home, "--on", worker.name, "--array", "0-19", "--", "sh", "-c", "[ $GPL_TASK_ID = 7 ] || echo task")
     gang = finish(home, "--nodes", "3", "--", "hostname")
     await_copies(home, single, array, gang)
+    eventually(lambda: third("status", str(gang)).returncode == 0)
+    await_copies(third, single, array, gang)
     expected = {job: logs(third, job) for job in (array, gang)}
     assert expected[array] == sorted(f"[{task}] task" for task in range(20) if task != 7)
     assert sorted(line.split()[1] for line in expected[gang]) == ["lab1", "lab2", "lab3"]

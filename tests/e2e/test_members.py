@@ -153,6 +153,7 @@ def test_workers_run_every_kind_of_job_but_neither_vote_nor_control_the_cluster(
                       ["peers", "recover"]):
             assert b"permission denied" in second(*words).stderr, words
         admit(one, second, "bob")
+        eventually(lambda: listed(second) == listed(one), what="that w2 has the new member")
         assert ok(second, "logs", made) == "staged secret"
         ok(second, "peers", "drain")
         ok(first, "leave", "--end-jobs")
@@ -194,6 +195,7 @@ def test_rotation_keeps_jobs_and_members_and_refuses_the_old_keys(gpl):
         message = refused(ana, "key", "rotate", code=0)
         assert "lab3 was unreachable" in message and "now the administrator root" in message
         assert b"was retired" in old.communicate(timeout=20)[1]
+        eventually(lambda: history(two) == history(one), what="that both peers have applied the rotation")
         for device in (client, copy):
             for peer in (one, two):
                 assert "was retired" in refused(device, "status", "--peers", peer.host.v4, code=125)
@@ -233,6 +235,7 @@ def test_machines_that_join_after_a_rotation_take_over_from_a_revoked_leader(gpl
         ok(laptop, "revoke", laptop.peers()[leader.name]["id"])
         assert leader.worker.wait(timeout=20) == 1
         assert ok(laptop, "run", "--", "hostname") != leader.name
+        eventually(lambda: any(action == "revoke" for _, action, _ in history(one)), what="the revocation on lab1")
         assert "was revoked" in refused(leader, "status", "--peers", one.host.v4, code=125)
 
 

@@ -40,9 +40,11 @@ def test_a_jobs_use_is_shown_during_and_after_its_run_and_across_restarts(cluste
     lab1 = cluster.add()
     lab2 = add_gpu_node(cluster, 1, 'gpu_idle_after = "1s"\n')
     cluster.settle()
-    lab2.gpus.set(0, utilization=83, memory_mib=21914, temperature=71, watts="402.70")
     job = lab1.submit("--name", "train", "--gpus", "1", "--memory", "1Gi", "--",
                       "/usr/bin/python3", "-c", WORKLOAD, run.base / "done")
+    # Memory that is in use before the job starts would make its card busy.
+    eventually(lambda: lab1.runs(job))
+    lab2.gpus.set(0, utilization=83, memory_mib=21914, temperature=71, watts="402.70")
     await_text(lab1, ["top"], r"\AGPU .*\nlab2 cuda:0  RTX 4090  #{8}\.\.  83%  21.4/24 GiB  71 C  403 W  1 train \(")
     await_text(lab1, ["status", job], r"GPU use .* of 1 GPU reserved; now 83%")
     await_text(lab1, ["status", job], r"memory use .* at peak, of 1.0 GiB reserved; now 2\d\d\.\d MiB")

@@ -273,7 +273,9 @@ def test_no_job_runs_twice_or_is_forgotten_however_often_the_keeper_is_killed(pe
     try:
         for _ in range(int(os.environ.get("GPL_TEST_KILLS", 8))):
             time.sleep(dice.uniform(0.05, 0.4))
-            os.kill(eventually(peer.keeper, 30, "a new keeper"), signal.SIGKILL)
+            keeper = eventually(peer.keeper, 30, "a new keeper")
+            os.kill(keeper, signal.SIGKILL)
+            eventually(lambda: peer.keeper() != keeper, 30, "that the keeper exits")
     finally:
         stop.set()
         thread.join()
@@ -462,6 +464,7 @@ def test_bytes_that_are_no_message_disturb_nobody(peer, name):
 @needs("other_users")
 def test_another_user_is_kept_out_by_the_kernel(peer):
     run = peer.place
+    assert run("run", "--no-stage", "--", "true").returncode == 0  # The peer can serve before its keeper listens.
     for folder in (run.home, run.config, run.state, run.state / "gpl", peer.state()):
         folder.chmod(0o755)
     script = ("import os, socket\n"

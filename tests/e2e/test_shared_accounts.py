@@ -80,6 +80,11 @@ def output(system, script, user, machine="lab1"):
     return system.output(command(script, user, machine))
 
 
+def await_on_lab2(system, script):
+    """Waits until lab2's replica, which can lag behind lab1's, makes `script` succeed."""
+    poll(lambda: run(system, script, "root", "lab2")[0] == 0, f"'{script}' on lab2")
+
+
 def await_reason(system, number, reason):
     poll(lambda: reason in " ".join(system.run(f"gpl explain {number}")[1].split()), f"the reason '{reason}'")
     assert system.job(number)["state"] not in ("succeeded", "failed")
@@ -87,6 +92,7 @@ def await_reason(system, number, reason):
 
 def test_a_job_runs_as_its_submitter_and_is_hers_on_the_other_machine(system):
     number = output(system, "gpl submit --on lab2 --out who -- sh -c 'id -un | tee who'", "ana").strip()
+    await_on_lab2(system, f"gpl status {number}")
     assert output(system, "gpl wait last; gpl logs last; gpl get last >&2; cat who", "ana", "lab2") == "ana\nana\n"
     assert output(system, "gpl rerun last >&2; gpl wait last; gpl logs last", "ana", "lab2") == "ana\n"
     assert json.loads(output(system, f"gpl status --json {number}", "bob", "lab2"))["jobs"][0]["user"] == "ana"
@@ -97,9 +103,11 @@ def test_a_job_runs_as_its_submitter_and_is_hers_on_the_other_machine(system):
 def test_the_owner_enters_updates_and_cancels_from_the_other_machine(system):
     number = output(system, "gpl submit --exclude lab2 -- sh -c 'echo up; exec sleep 600'", "ana").strip()
     poll(lambda: system.run(f"gpl logs {number}")[1], "the job's output")
+    await_on_lab2(system, f"gpl exec {number} -- true")
     assert output(system, f"gpl exec {number} -- id -un; gpl cancel --wait {number} >&2", "ana", "lab2") == "ana\n"
     serve = "gpl serve --detach --name web -- sleep 600"
     output(system, serve, "ana")
+    await_on_lab2(system, f"gpl status {int(number) + 1}")
     assert "another user" in run(system, serve, "bob", "lab2")[2]
     output(system, serve, "ana", "lab2")
 
@@ -109,6 +117,7 @@ def test_both_machines_need_the_setting(system, lab1, lab2):
     set_tables(system, lab1, lab2)
     assert output(system, "gpl run --on lab2 -- id -un", "ana").startswith("gpl-")
     number = output(system, "gpl submit -- true", "ana").strip()
+    await_on_lab2(system, f"gpl status {number}")
     assert "belongs to another user" in run(system, f"gpl logs {number}", "ana", "lab2")[2]
 
 
@@ -156,6 +165,8 @@ def test_a_directory_user_has_her_name_groups_and_quota(system):
     assert (uid, home) == ("5001", "/home/nina") and "7000" in groups.split() and "0" not in groups.split()
     assert "nina" in system.output("gpl usage")
     system.output("gpl quota nina --cpus 1")
+    quotas = system.output("gpl quota --json")
+    poll(lambda: output(system, "gpl quota --json", "root", "lab2") == quotas, "the quota on lab2")
     assert "quota" in run(system, "gpl submit --cpus 2 -- true", 5001, "lab2")[2]
 
 
