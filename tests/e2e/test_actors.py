@@ -111,6 +111,9 @@ def test_a_map_survives_a_killed_replica_but_not_an_input_that_kills_all(caller)
                 pids |= set(counters.do.map(["time.sleep(0.01) or os.getpid()"] * 8))
             texts = [f"os.kill(os.getpid(), 9) if {n} > 20 and os.getpid() == {min(pids)} else time.sleep(0.005) or {n}"
                      for n in range(100)]
+            # The survivor waits here, or it could take all remaining calls while the other replica is stalled.
+            wait = f"while kill -0 {min(pids)} 2>&-; do sleep 0.01; done"
+            texts[21] = f"os.getpid() == {max(pids)} and os.system({wait!r}) or ({texts[21]})"
             assert list(counters.do.map(texts)) == list(range(100))
             assert counters.do.remote("os.getpid()") == max(pids)
             assert type(error_of(list, counters.do.map(["os._exit(1)"]))) is gpulayer.ActorError""")

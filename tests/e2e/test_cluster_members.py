@@ -243,6 +243,7 @@ def test_who_is_left_takes_the_cluster_over_and_the_others_follow(run, gpl):
         own = second.submit("--on", second.name, "--", "sh", "-c", f"({numbered(60, 0.02)}); {gate.wait}; exit 3")
         later = first.submit("--after", f"{own}:any", "--", "echo", "kept")
         eventually(lambda: second.runs(own), 30)
+        eventually(lambda: second("status", later).returncode == 0, what="that the learner has the job")
         first.kill()
         eventually(lambda: second.status()["leader"] is None, 20, "that nobody leads")
         taken = second("peers", "recover")
@@ -268,6 +269,7 @@ def test_a_founder_that_has_led_alone_for_a_moment_runs_nothing_again_of_what_it
         script = f"echo $GPL_TASK_ID >> {ran}; [ $GPL_TASK_ID -lt 12 ] || until [ -e {gate} ]; do sleep 0.05; done"
         job = second.submit("--on", first.name, "--array", "0-199%1", "--", "sh", "-c", script)
         eventually(lambda: ran.exists() and "12" in ran.read_text().split(), 20)  # and 13 was placed with it
+        eventually(lambda: second.job(job)["waiting"] == first.job(job)["waiting"], what="that the learner knows it")
         first.kill()
         eventually(lambda: second.status()["leader"] is None, 20, "that nobody leads")
         assert second("peers", "recover").returncode == 0
@@ -452,11 +454,14 @@ def test_a_machine_that_is_restarted_loses_few_tasks_and_runs_none_twice(three):
 def test_an_attached_array_brings_the_other_files_when_a_worker_is_lost(three):
     home, (_, worker) = three.leader(), three.followers()
     count = 3 * worker_cpus()
-    script = f"echo $GPL_PEER | tee r$GPL_TASK_ID; printf end; sleep 2; [ $GPL_PEER != {worker.name} ] || sleep 1000"
+    gate = Gate(home.place)  # keeps each "end" behind the first lines of all tasks
+    script = (f"echo $GPL_PEER | tee r$GPL_TASK_ID; printf end; {gate.wait}; "
+              f"[ $GPL_PEER != {worker.name} ] || sleep 1000")
     client = home.place.start("run", "--array", f"0-{count - 1}", "--out", "r*", "--", "sh", "-c", script)
     where = dict(client.stdout.readline().decode().strip("[\n").split("] ") for _ in range(count))
     others = sorted(f"r{task}" for task, name in where.items() if name != worker.name)
     worker.lose()
+    gate.open()
     eventually(lambda: home.job(1)["why"], 30)
     assert home.job(1)["why"].endswith((" task affected", " tasks affected"))
     assert home("peers", "forget", worker.name, timeout=30).returncode == 0

@@ -54,6 +54,7 @@ def test_the_crash_of_a_supervisor_reaches_the_log_of_the_peer(run, peer, role):
     client.communicate(timeout=60)
     assert client.returncode == 125
     eventually(lambda: report in peer.log.read_text())
+    eventually(lambda: run("doctor").returncode == 0, what="that a keeper is connected")
     assert [report in text for text in warnings_of_doctor(run)] == [True]
     assert run("run", "--", "true").returncode == 0
     assert peer.log.read_text().count(report) == 1

@@ -1,8 +1,10 @@
 """Pipelined submits, large values, and futures as arguments."""
+import contextlib
 import sys
 
 import pytest
 from conftest import eventually, walk
+from gates import Gate
 from machines import cluster, machines
 from namespaces import needs_namespaces
 from test_functions import caller, laptop, notebook, pair, script, with_package  # noqa: F401
@@ -25,8 +27,12 @@ def alone(gpl):
 
 
 def stored_bytes(machine):
-    return sum(path.lstat().st_size for path in walk(machine.state) if "wal" not in str(path)
-               and path.name not in ("exits", "spare") and path.is_file())
+    total = 0
+    for path in walk(machine.state):
+        if "wal" not in str(path) and path.name not in ("exits", "spare") and path.is_file():
+            with contextlib.suppress(FileNotFoundError):  # The peer removes files meanwhile.
+                total += path.lstat().st_size
+    return total
 
 
 def test_each_submit_of_a_loop_is_a_job_that_sees_the_files_of_its_moment(alone):
@@ -69,17 +75,20 @@ def test_a_map_can_follow_an_array_task_by_task(alone):
 
 
 def test_a_submit_does_not_wait_for_the_peer_and_a_cancel_withdraws_it(alone):
+    gate = Gate(alone)
     script(alone, DO, f"""
         for _ in range(20):  # A busy machine may miss the moment in which calls are pipelined.
             warm_up()
             os.kill({alone.worker.pid}, signal.SIGSTOP)
             resume = subprocess.Popen(["sh", "-c", "sleep 1; kill -CONT {alone.worker.pid}"])
-            future = do.submit("time.sleep(0.2) or open(value, 'w').close()", os.path.abspath("../ran"))
+            future = do.submit("os.system('{gate.wait}') or open(value, 'w').close()", os.path.abspath("../ran"))
             was_early = "T" in open("/proc/{alone.worker.pid}/stat").read().split()[2] and future.cancel()
             resume.wait()
             if was_early: break
-            future.result(), os.remove("../ran")
+            open("{gate.path}", "w").close()
+            future.result(), os.remove("../ran"), os.remove("{gate.path}")
         assert was_early and (future.job is None or gpulayer.job(future.job).wait() == 130)
+        open("{gate.path}", "w").close()
         assert do.remote("time.sleep(0.5) or 1") == 1 and not os.path.exists("../ran")""")
 
 
@@ -124,11 +133,13 @@ def test_without_a_cluster_calls_are_not_coalesced(run):
 
 
 def test_a_callback_can_pass_on_a_future_that_depends_on_its_own(alone):
-    script(alone, DO, """
+    gate = Gate(alone)
+    script(alone, DO, f"""
         import queue
-        first, results = do.submit("time.sleep(0.5) or 1"), queue.Queue()
+        first, results = do.submit("os.system(value) or 1", {gate.wait!r}), queue.Queue()
         first.add_done_callback(lambda _: results.put(do.submit("value + 1", second)))
         second = do.submit("value + 1", first)
+        open("{gate.path}", "w").close()
         assert results.get(timeout=20).result() == 3""")
 
 
@@ -255,7 +266,7 @@ def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
             assert type(batch.result()) is Batch and batch.result() is batch.result() and received() > 20e6""")
         assert 20e6 < two.received_bytes() < 23e6
         eventually(lambda: not walk(one.state, "result"))
-        assert home.told("status", "1")["jobs"][0]["kept_files"] == 0
+        eventually(lambda: home.told("status", "1")["jobs"][0]["kept_files"] == 0)
 
 
 def test_a_download_that_hangs_or_fails_holds_up_no_other_call(pair):  # noqa: F811

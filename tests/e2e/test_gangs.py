@@ -193,6 +193,7 @@ def test_the_rank_that_fails_first_is_named_whatever_the_launcher_returns(lab, l
     (lab[0].work / "r.py").write_text(RANK + f"if rank == 3: print('RuntimeError: no', file=sys.stderr); {end}\ntime.sleep(600)")
     done = lab[0]("run", "--nodes", "2", "--ranks-per-node", "2", "--", *LAUNCHERS[launcher], "r.py", text=True, timeout=25)
     is_golden(f"rank_{how}", done.returncode, done.stderr)
+    eventually(lambda: lab[1]("wait", "1").returncode == done.returncode, what="that lab2 knows of the end")
     assert lab[1]("logs", "1", "--rank", "3", timeout=30).stderr == b"RuntimeError: no\n"
 
 
@@ -206,7 +207,10 @@ def test_a_rank_that_hangs_and_a_file_for_each(lab):
 def test_what_a_script_has_started_has_its_grace_and_no_failure_is_passed_over(lab):
     first = lab[0]
     saves = "sh -c 'trap \"sleep 1.5; printf saved; exit\" TERM; sleep 30 & wait'; true"
-    assert first("run", "--nodes", "1", "--time-limit", "1s", "--", "sh", "-c", saves).stdout == b"[0] saved\n"
+    running = first.start("run", "--nodes", "1", "--", "sh", "-c", saves)
+    eventually(lambda: any("sleep" in processes_on(one).values() for one in lab), what="that the trap is set")
+    first("modify", "1", "--time-limit", "1s", check=True)
+    assert running.communicate(timeout=60)[0] == b"[0] saved\n"
     (first.work / "l.toml").write_text('rank_variable = "GPL_NODE_RANK"')
     for script, code in (("gpl-rank sh -c 'sleep 0.2; kill -9 $PPID'", 137), ("gpl-rank false; gpl-rank true", 0),
                          ("case $GPL_NODE_RANK in 0) gpl-rank false; sleep 1; gpl-rank true;; 1) sleep 0.5; gpl-rank ls /none; esac", 2)):

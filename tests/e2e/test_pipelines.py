@@ -92,6 +92,7 @@ def test_a_remote_client_queues_three_stages_and_never_receives_the_intermediate
     gate.open()
     assert output(lab[0], aggregate) == 4 * output(lab[0], prepare)
     assert laptop.received_bytes() - received < MEG
+    succeed(laptop, "wait", aggregate)  # Its peer may be lab2, which learns of the end later.
     # The inputs are not output files.
     succeed(laptop, "get", array)
     succeed(laptop, "get", aggregate)
