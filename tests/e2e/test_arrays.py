@@ -3,11 +3,13 @@ import json
 import os
 import pty
 import re
+import select
 import signal
 import time
 
 import pytest
 from conftest import Peer, eventually, lines, worker_cpus
+from gates import Gate
 
 
 def numbered_lines(data):
@@ -222,10 +224,17 @@ def test_tasks_are_named_by_lists_and_steps(queue):
 
 def test_a_terminal_sees_how_far_it_is_while_output_goes_to_files(queue):
     screen, terminal = pty.openpty()
-    client = queue.start("run", "--array", "0-2%1", "--output-dir", "o", "--", "sh", "-c", "echo hi; sleep 0.6", stderr=terminal)
+    gate, shown = Gate(queue), bytearray()
+    client = queue.start("run", "--array", "0-2%1", "--output-dir", "o", "--", "sh", "-c",
+                         f"echo hi; [ $GPL_TASK_ID != 2 ] || {gate.wait}", stderr=terminal)
+
+    def shows_progress():
+        if select.select([screen], [], [], 0)[0]:
+            shown.extend(os.read(screen, 65536))
+        return re.search(rb"\[=+> *\] [12]/3", shown)
+    eventually(shows_progress)
+    gate.open()
     assert client.communicate(timeout=30)[0] == b""
-    os.write(terminal, b"end")
-    assert re.search(rb"\[=+> *\] [12]/3", os.read(screen, 65536))
     os.close(terminal)
     os.close(screen)
     assert (queue.work / "o/2.out").read_text() == "hi\n"

@@ -14,6 +14,7 @@ def test_following_a_synced_session_gives_no_conflicts(gpl):
                 expect("synced a")
                 session("echo third > a")
                 arrives(laptop.work / "a", b"third\n")
+                eventually((laptop.work / "log").exists)
                 eventually(lambda: (laptop.work / "log").stat().st_size > 1000)
                 sh(laptop, "echo fourth > a")
                 eventually(lambda: session("cat a") == "fourth")

@@ -38,6 +38,7 @@ def test_a_resumed_attempt_neither_restores_nor_deletes_local_files(cluster):
     with following(home, job.id) as process:
         eventually(lambda: '"saved"' in ok(home, "status", "--json", job.id))
         job.do("echo 9 | tee ck/epoch9 ck/model")
+        arrives(job.work / "ck/epoch9", b"9\n")
         arrives(job.work / "ck/model", b"9\n")
         worker.lose()
         worker.boot()

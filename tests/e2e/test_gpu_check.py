@@ -196,6 +196,8 @@ def test_an_interrupt_leaves_no_job_behind(lab, start_worker, has_worker):
     doctor.send_signal(signal.SIGINT)
     doctor.communicate(timeout=60)
     assert doctor.returncode == 130
+    if has_worker:  # The cards are free only once the ends of the jobs are in the log.
+        lab("wait", "all", "--timeout", "20s")
     assert lab("run", "--gpus", "2", "--explain", "--", "true").returncode == 0
 
 

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from capabilities import require
-from conftest import Peer, eventually, make_git
+from conftest import Peer, eventually, make_git, walk
 from screens import screen_of
 
 pytestmark = pytest.mark.keeps_files
@@ -139,7 +139,7 @@ def test_get_brings_files_as_often_as_one_asks(either):
         assert run.bash(f"cat {name}[12]/made; rm -r {name}[12]").stdout == b"a\nb\n"
     said(run, "forget", f"{name}1")
     said(run, "get", f"{name}1", code=1)
-    assert [path.read_text() for path in run.state.rglob("made")] == ["b\n"]
+    assert [path.read_text() for path in walk(run.state, "made")] == ["b\n"]
 
     steps = "; ".join(f"echo {step} > ckpt/last; echo; {gate(run, step)}" for step in "123")
     client = run.start("run", "--", "sh", "-c", f"mkdir ckpt; touch other; {steps}")
@@ -347,7 +347,7 @@ def test_looking_harms_nothing(one_cpu):
     time.sleep(0.3)
     assert job(run, 1)["state"] == "running"
     said(run, "cancel", "1")
-    client = run.start("run", "--retries", "3", "--", "sh", "-c", "echo; sleep 600")
+    client = run.start("run", "--retries", "3", "--", "sh", "-c", "echo; exec sleep 600")
     client.stdout.readline()
     client.send_signal(signal.SIGINT)
     assert client.communicate(timeout=30)[0] == b"" and client.returncode == 130

@@ -36,7 +36,7 @@ def test_checkpoints_outlive_an_attempt(lab):
     for other in (one, two):
         said(other, "peers", "drain")
     said(one, "submit", "--checkpoint", "ckpt", "--checkpoint-every", "1s", "--on-loss", "retry", "--", "sh", "-c", script)
-    eventually(lambda: "ago, on lab3 and lab" in said(two, "status", "1"), 30)
+    eventually(lambda: b"ago, on lab3 and lab" in two("status", "1").stdout, 30)
     (one.base / "on").touch()
     eventually(lambda: two("get", "1", "ckpt/step").returncode == 0 and (two.work / "ckpt/step").read_text() == "half\n")
     time.sleep(2.5)
@@ -45,7 +45,7 @@ def test_checkpoints_outlive_an_attempt(lab):
     for pid in three.command("ip", "netns", "pids", three.host.name).stdout.split():
         if b"gpl-keeper" in one.command("cat", f"/proc/{int(pid)}/cmdline").stdout:
             os.kill(int(pid), signal.SIGKILL)
-    eventually(lambda: job(one, 1)["state"] == "queued", 30)
+    eventually(lambda: all(job(each, 1)["state"] == "queued" for each in (one, two)), 30)
     three.worker.kill()
     said(two, "get", "1")
     assert two.bash("cat ckpt/step; sha256sum --check ckpt/sum").stdout == b"whole\nckpt/weights: OK\n"
@@ -77,6 +77,7 @@ def test_a_large_result_of_a_function_travels_once_though_its_worker_is_killed(l
     client = one.start("call", "--on", "lab2", "--result", "got", "f.py:f")
     eventually(lambda: two.sent_bytes() > 20 << 20, 30)
     two.worker.kill()
+    two.worker.wait()
     two.work_on()
     assert client.wait(timeout=60) == 0 and (one.work / "got").read_bytes() == random.Random(1).randbytes(40 << 20)
     assert two.sent_bytes() < 50 << 20
@@ -88,7 +89,7 @@ def test_ctrl_c_ends_a_job_that_is_queued_cut_off_or_not_acknowledged(lab, cut):
     said(other, "submit", "--", "sh", "-c", gate(own, "end"))
     words = ["--", "sh", "-c", f"touch {own.base}/ran"]
     clients = [own.start("run", "--after", "1", *words)]
-    eventually(lambda: own("status", "2").returncode == 0)
+    eventually(lambda: all(each("status", "2").returncode == 0 for each in (own, other)))
     own.net.pull_cable(own.host)
     clients += [own.start(command, *words) for command in ("run", "submit")]
     for client in clients[1:]:

@@ -28,6 +28,7 @@ def test_a_wrong_gpu_option_names_the_right_one(run, words, hint):
 
 def test_top_lists_running_jobs_first_and_can_select_them(run, peer):
     ok(run, "run", "--name", "ended", "--", "true")
+    ok(run, "wait", "1")  # gpl run can return before the end is in the log.
     job = ok(run, "submit", "--name", "active", "--", "sleep", "600")
     eventually(lambda: "running" in ok(run, "top"))
     assert re.findall(r"^(\d+) ", ok(run, "top"), re.MULTILINE) == [job, "1"]

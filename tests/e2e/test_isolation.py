@@ -42,6 +42,7 @@ def output(system, script, user="ana"):
 def start(system, script, options=""):
     """Submits a job of ana that keeps running. Returns its number and what `script` printed."""
     number = output(system, "TOKEN=s3cret " + job(script + "; exec sleep 600", options, "submit")).strip()
+    poll(lambda: system.job(number)["state"] == "running", "the record of the job's start")
     return number, poll(lambda: system.run(f"gpl logs {number}", "ana")[1], "the job's output")
 
 
@@ -78,7 +79,7 @@ def test_a_job_has_a_name_a_home_and_device_groups_but_no_capabilities(system):
     assert output(system, job("id -un; ls ~")).split() == [name, "kept"]
     [other] = output(system, job("id -un; ls ~"), "bob").split()
     assert other != name
-    poll(lambda: system.output("find /tmp -name file") == "", "the removal of TMPDIR")
+    poll(lambda: system.run("find /tmp -name file")[:2] == (0, ""), "the removal of TMPDIR")
 
 
 def test_a_cache_outlives_jobs_and_belongs_to_one_owner(system):
@@ -177,7 +178,8 @@ def test_an_interpreter_stays_warm_for_one_owner_only(system):
     program = """import gpulayer, os
 call = gpulayer.function(eval).remote
 for size in (0, 100000, 200000):
-    print(call("open('made', 'w').close() or __import__('os').getpid()" + " " * size))"""
+    print(call("open('made', 'w').close() or __import__('os').getpid()" + " " * size))
+    gpulayer.job("last").wait()  # The value arrives before the interpreter is free again."""
     script = f"gpl python --install >&2; python3 -c {shlex.quote(program)}"
     ana, bob = (set(output(system, script, user).split()) for user in ("ana", "bob"))
     assert len(ana) == len(bob) == 1 and ana != bob
@@ -315,6 +317,7 @@ call("touch earlier").result()
 print(call("echo weights > model.pt; sleep 600").id)"""
     number = output(system, f"gpl python --install >&2; python3 -c {shlex.quote(program)}").strip()
     poll(lambda: "model.pt" in system.run(f"gpl ls {number}", "ana")[1], "the call's file")
+    poll(lambda: system.run(f"gpl exec {number} -- test -s model.pt", "ana")[0] == 0, "the file's contents")
     assert output(system, f"gpl exec {number} ls").split() == ["model.pt"]
     fetch = f"gpl get --quiet {number}; cat model.pt"
     assert output(system, fetch) == "weights\n"

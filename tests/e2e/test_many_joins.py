@@ -1,4 +1,5 @@
 """Many workers that join, die and return at the same time. Any crash fails the test: see crashes.py."""
+import json
 import random
 import shutil
 
@@ -11,8 +12,11 @@ TIMEOUT_SECONDS = 180
 
 
 def all_see_each_other(nodes):
-    return all(node.serves() and sum(row["state"] == "up" for row in node.peers().values()) == len(nodes)
-               for node in nodes)
+    def sees_all(node):
+        done = node("peers", "--json")  # A peer refuses this until it has reached a leader.
+        rows = json.loads(done.stdout)["peers"] if done.returncode == 0 else []
+        return sum(row["state"] == "up" for row in rows) == len(nodes)
+    return all(node.serves() and sees_all(node) for node in nodes)
 
 
 @pytest.mark.keeps_files

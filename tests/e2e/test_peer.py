@@ -153,7 +153,8 @@ def test_kill_of_the_peer_leaves_the_job_to_its_keeper(peer):
 def test_kill_of_the_keeper_ends_its_jobs_and_they_are_reported(peer):
     mark = str(random.randrange(10**6, 10**7))
     run = peer.place.start("run", "--", "sh", "-c", DAEMONISE.format(mark))
-    eventually(lambda: len(processes_with(f"sleep {mark}")) >= 2, 30)
+    # The arguments of the client contain the same text.
+    eventually(lambda: sum(process.command == f"sleep {mark}" for process in alive()) == 2, 30)
     os.kill(peer.keeper(), signal.SIGKILL)
     out, err = run.communicate(timeout=60)
     assert run.returncode == 125
@@ -335,6 +336,7 @@ def test_a_run_that_made_nothing_is_gone_from_the_listing_of_files(peer):
 
 
 def test_doctor_finds_a_sound_set_up(peer):
+    eventually(lambda: status(peer)["peers"][0]["keeper_version"], what="that the keeper is connected")
     result = peer.place("doctor")
     assert result.returncode == 0, result.stdout
     assert b"keeper" in result.stdout

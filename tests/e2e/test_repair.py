@@ -65,6 +65,7 @@ def test_a_surviving_copy_is_copied_again(cluster):
     eventually(lambda: lab1("peers", "forget", "lab2").returncode == 0, 30)
     lab3 = cluster.add()
     await_copies(lab1, job)
+    await_copies(lab3, job)  # It cannot catch up without its leader.
     lab1.stop()
     assert downloaded(lab3, job) == {"model": "m\n"}
     assert ok(lab3, "logs", job) == "log"

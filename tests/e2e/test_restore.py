@@ -15,6 +15,9 @@ WARNING = "Revocations and key rotations since the backup are undone"
 def stop(machine):
     machine.stop()
     eventually(lambda: not (state_directory(machine) / "keeper.sock").exists(), what="that the keeper exits")
+    # A keeper that is still starting has no socket yet, and its removal of files can outlast it.
+    search = ("pgrep", "--ns", machine.holder.pid, "--nslist", "net", "-f", "^gpl-| keeper ")
+    eventually(lambda: machine.command(*search).returncode == 1, what="that nothing changes the state directory")
 
 
 def back_up(machine):

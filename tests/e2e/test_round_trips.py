@@ -42,7 +42,7 @@ def test_files_input_and_exec_of_a_running_job(far):
     made = node.place.base / "made"
     writer = f"for n in $(seq 40); do echo $n >f$n; done; seq 1000000 >big; touch {made}; sleep 99"
     job = str(node.submit("--", "sh", "-c", writer))
-    eventually(made.exists)
+    eventually(lambda: made.exists() and node.runs(job))
     assert count("get", job, "--into", "got")[0] <= 9
     got = node.place.work / "got"
     assert (got / "big").read_text().split() == list(map(str, range(1, 1000001)))

@@ -121,10 +121,12 @@ def test_nohup_keeps_a_hangup_away(run):
 
 
 def test_two_seconds_of_stop_lose_nothing(run):
+    gate = Gate(run)
     job = run.start("run", "--", "bash", "-c",
-                    "for ((i = 0; i < 40; i++)); do printf '%s\\n' {1..200}; sleep 0.02; done")
+                    "for ((i = 0; i < 40; i++)); do printf '%s\\n' {1..200}; sleep 0.02; done; " + gate.wait)
     first = job.stdout.readline()
     job.send_signal(signal.SIGSTOP)
+    gate.open()
     time.sleep(2)
     assert job.poll() is None
     job.send_signal(signal.SIGCONT)

@@ -6,6 +6,7 @@ import pytest
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually
+from gates import Gate
 from members import ok, refused
 
 pytestmark = needs("uts_namespace")
@@ -234,7 +235,9 @@ def test_the_out_files_of_a_lost_attempt_come_from_its_checkpoint(gpl, run):
 
 
 def test_a_node_without_a_checkpoint_of_its_own_still_saves_its_out_files(gpl, run):
+    gate = Gate(run)
     script = ("mkdir out; [ -e ckpt ] && exec touch out/$GPL_TASK_ID.2; touch out/$GPL_TASK_ID.1;"
+              f"[ $GPL_TASK_ID = 0 ] || touch {gate.path}; {gate.wait};"
               "[ $GPL_TASK_ID = 0 ] && mkdir ckpt && touch ckpt/1 && sleep 3 && exit 1; sleep 600")
     with Cluster(gpl, run.base, 2) as cluster:
         lab1 = cluster.nodes[0]

@@ -43,7 +43,7 @@ def install(run):
 def runs_binary(pid, binary):
     try:
         return os.path.samefile(f"/proc/{pid}/exe", binary)
-    except FileNotFoundError:
+    except (FileNotFoundError, PermissionError, ProcessLookupError):  # A process that exits can give any of these.
         return False
 
 
@@ -169,6 +169,7 @@ def test_the_level_rises_when_the_last_peer_allows_it(run):
         first, second = cluster.nodes
         job = submit_held(second, "--", "echo", "from level 1")
         assert peers(second)["feature_level"] == 1
+        eventually(lambda: second.peers()["lab2"]["keeper_version"], what="that the keeper is connected")
         assert [peer["keeper_version"] for peer in peers(second)["peers"]] == [None, version]
         assert [line.split()[-1] for line in ok(second, "peers").splitlines()] == ["VERSION", version, version]
         assert "feature level 1 (max_feature_level is set on lab1)" in ok(second, "doctor")
