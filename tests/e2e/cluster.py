@@ -230,8 +230,11 @@ class Cluster:
         return self
 
     def leader(self, asked=None):
-        """The node that leads, as `asked` or whoever is alive says; None: nobody."""
-        for node in [asked] if asked else self.nodes:
+        """The node that leads, as `asked` or whoever is alive says. During an election, `asked` gives None."""
+        return self._known_leader([asked]) if asked else eventually(lambda: self._known_leader(self.nodes), 30)
+
+    def _known_leader(self, nodes):
+        for node in nodes:
             if node.process.poll() is None:
                 for name, row in node.peers().items():
                     if row["part"] == "leader" and row["state"] == "up":

@@ -39,8 +39,10 @@ class Machine:
 
     def have(self, *cards):
         path = pathlib.Path(self.run.env["FAKE_SMI_CASE"])
-        path.write_text(json.dumps({"driver": "550.54", "gpus": cards}))
-        path.chmod(0o644)
+        new = path.with_suffix(".new")
+        new.write_text(json.dumps({"driver": "550.54", "gpus": cards}))
+        new.chmod(0o644)
+        new.replace(path)
 
     @property
     def inside(self):
