@@ -155,7 +155,7 @@ class GuardProcess {
       program = posix::find_program(launch_.command);
       report.failure = program.failure;
     }
-    if (guard_now_ms() - began_ms >= slow_preparation_ms) take_orders();
+    if (guard_now_ms() - began_ms >= slow_preparation_ms || has_parent_hung_up()) take_orders();
     check_lease();
     if (phase_ != Phase::running || interrupted_at_ms_)
       report.failure = {ECANCELED, ended_before_start};
@@ -176,6 +176,12 @@ class GuardProcess {
     tell_at_ms_ = guard_now_ms() + tell_started_after_ms;
     if (first_ < 0) leave();
     schedule_scan();
+  }
+
+  /// The next keeper may have reported the attempt as lost, so it must not start any more.
+  bool has_parent_hung_up() const {
+    pollfd link{link_.get(), POLLIN, 0};
+    return ::poll(&link, 1, 0) > 0 && (link.revents & POLLHUP) != 0;
   }
 
   posix::SpawnFailure prepare_folders(std::uint32_t& unreadable_paths) {

@@ -298,13 +298,14 @@ def test_a_job_is_not_repeated_while_the_guard_of_a_killed_keeper_can_start_it(p
 
     def stop_idle_guard():
         guard = int(peer.place("run", "--no-stage", "--", "sh", "-c", "echo $PPID").stdout)
+        peer.place("wait", "last")  # Only then is the guard idle.
         with contextlib.suppress(ProcessLookupError):
             os.kill(guard, signal.SIGSTOP)
             return guard
 
     guard = eventually(stop_idle_guard)
     try:
-        job = submit(peer.place, "--no-stage", "--", "sh", "-c", f"echo ran >> {ledger}")
+        job = submit(peer.place, "--no-stage", "--", "sh", "-c", f"echo $PPID >> {ledger}")
         time.sleep(0.5)  # The keeper passes it to the guard.
         os.kill(peer.keeper(), signal.SIGKILL)
         time.sleep(2)
@@ -313,7 +314,8 @@ def test_a_job_is_not_repeated_while_the_guard_of_a_killed_keeper_can_start_it(p
             os.kill(guard, signal.SIGCONT)
     peer.place("wait", str(job))
     eventually(lambda: all(process.pid != guard for process in alive()))
-    assert not ledger.exists() or ledger.read_text() == "ran\n"
+    parents = ledger.read_text().split() if ledger.exists() else []
+    assert len(parents) <= 1 and str(guard) not in parents
 
 
 def test_a_job_that_is_submitted_while_the_keeper_starts_anew_is_run(peer):
