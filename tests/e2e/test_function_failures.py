@@ -140,18 +140,19 @@ def test_an_actors_method_keeps_running_after_ctrl_c(desk):
         assert model.is_done.remote()""")
 
 
-def test_a_ctrl_c_that_does_not_wake_an_actors_caller_still_interrupts_it(desk):
+@pytest.mark.parametrize("call", ["remote(600)", "submit(600).result()"])
+def test_a_ctrl_c_that_does_not_wake_an_actors_caller_still_interrupts_it(desk, call):
     script(desk.work_on(), """
         import _thread, threading
         @gpulayer.actor
         class Model:
             def sleep(self, seconds): time.sleep(seconds)
-        """, """
+        """, f"""
         model = Model.remote()
         model.sleep.remote(0)
         try:
             threading.Timer(0.2, _thread.interrupt_main).start()
-            model.sleep.remote(600)
+            model.sleep.{call}
         except KeyboardInterrupt: os._exit(0)
         assert False""")
 

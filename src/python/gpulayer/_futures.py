@@ -128,10 +128,14 @@ class Future(concurrent.futures.Future, Generic[T]):
         if _waits.is_nested:
             self._waiters = _waits.Waiters(number)
 
-    def _wait_as_nested(self, timeout: float | None) -> None:
-        if _waits.is_nested and timeout is None and not self.done():
+    def _wait_if_unlimited(self, timeout: float | None) -> None:
+        if timeout is None and not self.done():
             with _waits.waiting_for([self._number]):
-                super().exception()
+                # Only the main thread handles signals.
+                seconds = _waits.SIGNAL_SECONDS if threading.current_thread() is threading.main_thread() else None
+                while not self.done():
+                    with contextlib.suppress(concurrent.futures.TimeoutError):
+                        super().exception(seconds)
 
     def _failure(self) -> BaseException | None:
         """Like `exception`, without a download. Requires a future that is done."""
@@ -144,13 +148,13 @@ class Future(concurrent.futures.Future, Generic[T]):
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Agrees with `result`, so it also downloads a result that is still on its worker."""
         began = time.monotonic()
-        self._wait_as_nested(timeout)
+        self._wait_if_unlimited(timeout)
         error, stored = super().exception(timeout), self._stored()
         return stored.download().exception(_time_left(began, timeout)) if stored else error
 
     def result(self, timeout: float | None = None) -> T:
         began = time.monotonic()
-        self._wait_as_nested(timeout)
+        self._wait_if_unlimited(timeout)
         value = super().result(timeout)
         if isinstance(value, Stored):
             return value.download().result(_time_left(began, timeout))

@@ -17,6 +17,7 @@ _tokens = itertools.count(1)
 _UNREPORTED = contextlib.nullcontext()
 _lock = threading.RLock()
 _POLL_SECONDS = 0.1
+SIGNAL_SECONDS = 0.5  # Python handles a signal that arrives just before a thread blocks only when that wait ends.
 _active: dict[int, tuple[int | None, list[JobNumber | None]]] = {}  # by token: the blocked thread and the awaited jobs
 _ending: dict[JobNumber, Callable[[], bool]] = {}  # closing actors and generators, and whether each is paused
 _sent: dict[Any, list[int]] = {}  # the requests that each link knows to be awaited
@@ -150,10 +151,9 @@ def get(answers: queue.SimpleQueue[T], jobs: Iterable[JobNumber | None]) -> T:
 
 
 def get_interruptibly(answers: queue.SimpleQueue[T]) -> T:
-    """Python handles a signal that arrives just before a thread blocks only when that wait ends."""
     while True:
         try:
-            return answers.get(timeout=0.5)
+            return answers.get(timeout=SIGNAL_SECONDS)
         except queue.Empty:
             pass
 
