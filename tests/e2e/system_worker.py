@@ -72,10 +72,10 @@ class System(Container):
 
     listener = None
 
-    def start_helper(self):
+    def start_helper(self, wrapper=""):
         if not self.listener:
             path = read_unit("gpl-helper.socket")["ListenSequentialPacket"]
-            self.listener = self.output(f"rm -f {path}; cd /; python3 -c {shlex.quote(LISTENER)} {path} "
+            self.listener = self.output(f"rm -f {path}; cd /; python3 -c {shlex.quote(LISTENER)} {path} {wrapper} "
                                         + read_unit("gpl-helper@.service.in")["ExecStart"])
 
     def stop_helper(self):

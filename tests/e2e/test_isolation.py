@@ -290,6 +290,18 @@ def test_jobs_wait_while_the_worker_has_no_helper(system):
     assert output(system, f"gpl wait {number}; gpl logs {number}").startswith("gpl-")
 
 
+def test_an_old_kernel_is_given_as_the_reason_why_jobs_cannot_be_isolated(system):
+    system.stop_helper()
+    system.start_helper("/usr/bin/strace -Df -o /dev/null -e trace=openat2 -e inject=openat2:error=ENOSYS")
+    try:
+        restart(system)
+        poll(lambda: "Linux 5.12" in system.run("gpl doctor", "ana")[1], "the reason")
+        assert "Function not implemented" in " ".join(system.run("gpl doctor", "ana")[1].split())
+    finally:
+        system.stop_helper()
+        restart(system)
+
+
 def test_a_keeper_without_isolation_keeps_its_job_and_isolates_new_ones(system):
     system.output("gpl worker stop; echo 'isolate_jobs = false' | cat /etc/gpl/gpl.toml - > ~/new; "
                   "mv -f ~/new /etc/gpl/gpl.toml; flock ~/*/keeper.lock true", "gpl")

@@ -167,7 +167,8 @@ Result<Fd> JobMounts::map_directory(const std::string& path, bool is_writable) c
   const Fd source = open_beneath(on_disk_.get(), path);
   if (!source.valid() && errno != ENOSYS)
     return io_error("cannot open " + shown + " without following symbolic links");
-  Fd tree(::open_tree(source.get(), "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH));
+  constexpr unsigned flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH;
+  Fd tree(source.valid() ? ::open_tree(source.get(), "", flags) : -1);
   mount_attr attributes = {};
   attributes.attr_set = MOUNT_ATTR_IDMAP | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV;
   if (!is_writable) attributes.attr_set |= MOUNT_ATTR_RDONLY;
