@@ -157,6 +157,20 @@ def test_a_ctrl_c_that_does_not_wake_an_actors_caller_still_interrupts_it(desk, 
         assert False""")
 
 
+def test_a_signal_handlers_timeout_ends_the_wait_for_a_result(desk):
+    script(desk.work_on(), """
+        import signal
+        def expire(*_): raise TimeoutError
+        """, """
+        future = gpulayer.function(time.sleep).submit(600)
+        signal.signal(signal.SIGALRM, expire)
+        try:
+            signal.setitimer(signal.ITIMER_REAL, 0.2)
+            future.result()
+        except TimeoutError: os._exit(0)
+        assert False""")
+
+
 def test_nested_calls_run_while_their_callers_hold_every_cpu(desk):
     script(desk.work_on(), """
         @gpulayer.function(cpus=2)

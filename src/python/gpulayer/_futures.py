@@ -111,6 +111,19 @@ def _time_left(began: float, timeout: float | None) -> float | None:
     return None if timeout is None else max(0, began + timeout - time.monotonic())
 
 
+def _awaited(future: concurrent.futures.Future[T], timeout: float | None) -> concurrent.futures.Future[T]:
+    """Return the future, and without a timeout wait until it is done.
+
+    This catches no TimeoutError, because a signal handler may raise one. Only the main thread runs such handlers.
+    """
+    seconds = _waits.SIGNAL_SECONDS if threading.current_thread() is threading.main_thread() else None
+    changed: threading.Condition = vars(future)["_condition"]
+    with changed:
+        while timeout is None and not future.done():
+            changed.wait(seconds)
+    return future
+
+
 class Future(concurrent.futures.Future, Generic[T]):
     """The pending result of one call. It can be awaited, and passed as an argument of another call.
 
@@ -131,11 +144,7 @@ class Future(concurrent.futures.Future, Generic[T]):
     def _wait_if_unlimited(self, timeout: float | None) -> None:
         if timeout is None and not self.done():
             with _waits.waiting_for([self._number]):
-                # Only the main thread handles signals.
-                seconds = _waits.SIGNAL_SECONDS if threading.current_thread() is threading.main_thread() else None
-                while not self.done():
-                    with contextlib.suppress(concurrent.futures.TimeoutError):
-                        super().exception(seconds)
+                _awaited(self, timeout)
 
     def _failure(self) -> BaseException | None:
         """Like `exception`, without a download. Requires a future that is done."""
@@ -150,14 +159,14 @@ class Future(concurrent.futures.Future, Generic[T]):
         began = time.monotonic()
         self._wait_if_unlimited(timeout)
         error, stored = super().exception(timeout), self._stored()
-        return stored.download().exception(_time_left(began, timeout)) if stored else error
+        return _awaited(stored.download(), timeout).exception(_time_left(began, timeout)) if stored else error
 
     def result(self, timeout: float | None = None) -> T:
         began = time.monotonic()
         self._wait_if_unlimited(timeout)
         value = super().result(timeout)
         if isinstance(value, Stored):
-            return value.download().result(_time_left(began, timeout))
+            return _awaited(value.download(), timeout).result(_time_left(began, timeout))
         return value
 
     def __await__(self) -> Generator[Any, None, T]:
