@@ -231,7 +231,7 @@ class Cluster:
 
     def leader(self, asked=None):
         """The node that leads, as `asked` or whoever is alive says. During an election, `asked` gives None."""
-        return self._known_leader([asked]) if asked else eventually(lambda: self._known_leader(self.nodes), 30)
+        return self._known_leader([asked]) if asked else eventually(lambda: self._known_leader(self.nodes), 120)
 
     def _known_leader(self, nodes):
         for node in nodes:

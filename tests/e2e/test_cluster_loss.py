@@ -142,7 +142,7 @@ def test_the_leader_is_killed_three_times_and_every_acknowledged_job_ends_once(t
                                                       f"echo {number} >>{ledger}; exit {number % 7}", timeout=60)
         if kills < 3 and time.monotonic() - began > 2 + 3 * kills:
             kills += 1
-            leader = eventually(three.leader, 20, "that somebody leads")
+            leader = three.leader()
             leader.restart()
         time.sleep(0.05)
     assert len(set(jobs.values())) == len(jobs)

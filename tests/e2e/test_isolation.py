@@ -3,6 +3,7 @@ import json
 import shlex
 
 import pytest
+from capabilities import needs
 from conftest import ROOT
 from container import poll
 from locked_projects import FAKE_UV, PROJECT
@@ -290,6 +291,7 @@ def test_jobs_wait_while_the_worker_has_no_helper(system):
     assert output(system, f"gpl wait {number}; gpl logs {number}").startswith("gpl-")
 
 
+@needs("ptrace")
 def test_an_old_kernel_is_given_as_the_reason_why_jobs_cannot_be_isolated(system):
     system.stop_helper()
     system.start_helper("/usr/bin/strace -Df -o /dev/null -e trace=openat2 -e inject=openat2:error=ENOSYS")

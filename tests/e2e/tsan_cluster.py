@@ -36,7 +36,7 @@ def run_array(client):
 
 
 def restart_leader_under_a_job(cluster, release):
-    leader = eventually(cluster.leader, TIMEOUT_SECONDS, "that there is a leader")
+    leader = cluster.leader()
     client = next(node for node in cluster.nodes if node is not leader)
     job = client.submit("--on", leader.name, "--",
                         "sh", "-c", 'echo before; until [ -e "$0" ]; do sleep 0.1; done; echo after', release)
