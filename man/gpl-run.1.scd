@@ -886,6 +886,8 @@ is *.gpl/image.sif* in the job's directory.
   rootless one with *hide_other_gpus*, offers neither podman nor Docker. Its apptainer
   needs user namespaces.
 - podman that runs as root creates its own cgroup, outside the job's limits.
+- The names of podman's containers start with "gpl-". One remains if its job's supervisor is
+  killed, or if podman takes over 30 seconds to remove it.
 
 The runtime inherits *APPTAINER\_\**, *SINGULARITY\_\**, *CONTAINERS\_\**, *DOCKER\_\**,
 *XDG\_\**, *REGISTRY_AUTH_FILE* and the proxy variables from the worker.

@@ -1,14 +1,17 @@
 #include "attempt/container_launch.h"
 
+#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <set>
 
+#include "attempt/container_signals.h"
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/config/configuration.h"
 #include "gpl/core/container.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/random.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/container_gpus.h"
 #include "gpl/probe/container_runtimes.h"
@@ -17,6 +20,16 @@
 
 namespace gpl::attempt {
 namespace {
+
+/// "CONTAINER=PATH_OF_PODMAN", in the environment of the runtime alone.
+constexpr std::string_view podman_container_variable = "_GPL_PODMAN_CONTAINER";
+constexpr Duration container_removal_timeout = seconds(30);
+
+void unset_variable(posix::Command& command, std::string_view name) {
+  std::erase_if(command.environment, [&](const std::string& entry) {
+    return entry.starts_with(std::string(name) + "=");
+  });
+}
 
 bool matches_any_glob(std::string_view name, std::initializer_list<std::string_view> globs) {
   return std::ranges::any_of(globs,
@@ -85,6 +98,7 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   const PeerOffer& offer = site.offer;
   ContainerLaunch launch;
   launch.image_ = **order.description.requirement.image;
+  if (is_gang(order.description)) launch.node_suffix_ = " on " + offer.name;
   const std::optional<ContainerRuntime> runtime =
       choose_runtime(order.description.requirement, offer.host);
   launch.arguments_ = {runtime ? probe::find_container_runtime(*runtime) : ""};
@@ -218,7 +232,17 @@ void ContainerLaunch::share_directory(const std::string& path) {
 }
 
 void ContainerLaunch::wrap(posix::Command& command, bool has_terminal) const {
+  command.environment.clear();
+  for (const auto& [name, value] : environment_)
+    command.environment.push_back(joined({name, value}, "="));
+  unset_variable(command, podman_container_variable);
   std::vector<std::string> prefix = arguments_;
+  if (runtime_ == ContainerRuntime::podman) {
+    const std::string name = "gpl-" + hex(posix::some_number());
+    prefix.push_back("--name=" + name);
+    command.environment.push_back(
+        joined({std::string(podman_container_variable), name, arguments_.front()}, "="));
+  }
   if (has_terminal && !is_apptainer_like(runtime_))
     prefix.insert(prefix.end(), {"--tty", "--env=TERM"});
   prefix.push_back(image_argument(image_, runtime_));
@@ -228,13 +252,11 @@ void ContainerLaunch::wrap(posix::Command& command, bool has_terminal) const {
   if (!session_directory_.empty())
     prefix.insert(prefix.begin(), {posix::own_program(), "__dev", "image-host"});
   command.argv.insert(command.argv.begin(), prefix.begin(), prefix.end());
-  command.environment.clear();
-  for (const auto& [name, value] : environment_)
-    command.environment.push_back(joined({name, value}, "="));
 }
 
 void ContainerLaunch::wrap_exec(posix::Command& command, bool has_terminal) const {
   if (session_directory_.empty()) return wrap(command, has_terminal);
+  unset_variable(command, podman_container_variable);
   command.argv.insert(command.argv.begin(),
                       {posix::own_program(), "__dev", "enter", session_directory_});
 }
@@ -266,8 +288,27 @@ std::optional<FailedToStart> ContainerLaunch::find_start_failure(int exit_code,
   }
   return FailedToStart{0, code,
                        std::string(enumerator_name(runtime_)) + " cannot start the command in " +
-                           image_.reference + ": " +
+                           image_.reference + node_suffix_ + ": " +
                            std::string(split(message.rest(), '\n').front())};
+}
+
+bool can_leave_container(const posix::Command& wrapped) {
+  return posix::value_in(wrapped.environment, podman_container_variable).has_value();
+}
+
+void remove_container(posix::Command wrapped) {
+  const auto [name, podman] = split_variable(
+      std::string(posix::value_in(wrapped.environment, podman_container_variable).value_or("")));
+  // The job's directories, mounts and cgroup may be gone.
+  unset_variable(wrapped, "TMPDIR");
+  posix::ToolRun removal(
+      {.argv = {podman, "--cgroup-manager=cgroupfs", "rm", "--force", "--volumes", name},
+       .environment = std::move(wrapped.environment),
+       .working_folder = "/",
+       .account = wrapped.account});
+  const Instant deadline = posix::awake_clock() + container_removal_timeout;
+  while (removal.failure() == 0 && !removal.status() && posix::awake_clock() < deadline)
+    ::poll(nullptr, 0, container_poll_ms);
 }
 
 }  // namespace gpl::attempt

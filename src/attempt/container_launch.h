@@ -46,10 +46,16 @@ class ContainerLaunch {
 
   ContainerRuntime runtime_ = ContainerRuntime::apptainer;
   ContainerImage image_;
+  std::string node_suffix_;  ///< " on lab2" in a gang, whose other nodes may have the image
   std::vector<std::string> arguments_;  ///< those before the image
   std::string lifeline_directory_;      ///< under Docker
   std::string session_directory_;       ///< empty unless the job is a session
   Variables environment_;               ///< of the runtime
 };
+
+/// podman leaves a container behind if it is stopped while it creates or removes it.
+bool can_leave_container(const posix::Command& wrapped);
+/// Removes the container of such a command, if it exists. Blocks for up to 30 seconds.
+void remove_container(posix::Command wrapped);
 
 }  // namespace gpl::attempt

@@ -16,6 +16,7 @@
 #include <optional>
 #include <utility>
 
+#include "attempt/container_launch.h"
 #include "attempt/container_signals.h"
 #include "attempt/limit_watch.h"
 #include "gpl/attempt/output_links.h"
@@ -57,6 +58,8 @@ constexpr std::int64_t lease_slack_ms = 1000;
 constexpr std::int64_t lease_poll_ms = 1000;
 // After preparations that took this long, orders may be waiting that forbid the start.
 constexpr std::int64_t slow_preparation_ms = 100;
+// A lower exit code of a container runtime is that of its command.
+constexpr int first_runtime_exit_code = 125;
 constexpr std::int64_t leftover_grace_ms = posix::LeftoverProcesses::kill_grace.count_ms;
 
 std::int64_t guard_now_ms() { return posix::awake_clock().since_epoch_ms; }
@@ -377,6 +380,9 @@ class GuardProcess {
 
   void on_first_process_ended(int status, const rusage& usage) {
     first_ended_ = true;
+    const bool was_stopped = phase_ != Phase::running || interrupted_at_ms_ || !WIFEXITED(status);
+    removes_container_ = launch_.is_container && can_leave_container(launch_.command) &&
+                         (was_stopped || WEXITSTATUS(status) >= first_runtime_exit_code);
     if (const auto exceeded = limits_.poll_cgroup()) on_limit_exceeded(*exceeded);
     GuardReport report;
     report.kind = GuardReport::Kind::first_process_ended;
@@ -508,7 +514,7 @@ class GuardProcess {
   /// One that had to outrun its attempt has another priority now, and is no good for others.
   void be_over() {
     check_requeue();
-    const bool ends = !stays_ || parent_gone_ || phase_ == Phase::killing;
+    const bool ends = !stays_ || parent_gone_ || phase_ == Phase::killing || removes_container_;
     phase_ = Phase::over;
     deadline_ms_.reset();
     limits_ = {};
@@ -519,6 +525,8 @@ class GuardProcess {
     report.ends = ends;
     reports_.push_back(report);
     tell();
+    // This follows the report, because the time of the end decides whether a checkpoint is whole.
+    if (removes_container_) remove_container(launch_.command);
     if (ends) exit_guard();
   }
 
@@ -628,6 +636,7 @@ class GuardProcess {
   std::vector<int> descriptors_;
   pid_t first_ = -1;
   bool first_ended_ = false;
+  bool removes_container_ = false;
   std::optional<std::int64_t> interrupted_at_ms_;
   bool watches_leftovers_ = false;
   std::optional<posix::LeftoverProcesses> leftovers_;  ///< only if the command left processes

@@ -1,7 +1,9 @@
 """--image with --nodes and gpl dev. The busybox image has no sshd, sftp-server or C library."""
 import shutil
+import time
 
 import pytest
+from conftest import eventually
 from image_cases import GangCases, SessionCases
 from machines import cluster, machines
 from members import ok, refused
@@ -20,6 +22,7 @@ def lab(gpl, request):
     with machines(gpl, 2) as (one, two):
         for host in one, two:
             one.image = ["--image", install_runtime(host, request.param, one.work)]
+        one.hosts = one, two
         two.hide(one)
         cluster(one, two)
         yield one
@@ -43,8 +46,19 @@ def test_a_launcher_forms_one_world_in_the_image(lab, launcher, code):
 
 @only_apptainer
 def test_a_missing_image_is_reported(lab):
-    assert "/absent.sif" in refused(lab, "run", "--nodes", "2", "--image", "/absent.sif", "--", "true", code=125)
+    assert "/absent.sif on lab" in refused(lab, "run", "--nodes", "2", "--image", "/absent.sif", "--", "true", code=125)
     assert b"container did not start" in lab("dev", "--image", "/absent.sif").stderr
+
+
+@pytest.mark.parametrize("lab", ["podman"], indirect=True)
+def test_failed_and_cancelled_jobs_leave_no_container(lab):
+    for delay in (0.05, 0.1, 0.2, 0.3, 0.6):
+        refused(lab, "run", "--nodes", "2", *lab.image, "--", "false")
+        job = ok(lab, "submit", "--nodes", "2", *lab.image, "--", "sleep", "600")
+        time.sleep(delay)
+        ok(lab, "cancel", "--wait", job)
+    for host in lab.hosts:
+        eventually(lambda: host.command("podman", "ps", "-aq", "--external", check=True).stdout == b"")
 
 
 class TestRootlessPodman(SessionCases):

@@ -1,10 +1,12 @@
 """--image with stand-ins for the runtimes. The stage `containers` uses the real ones."""
 import json
+import os
 
 import pytest
 from cluster import Cluster, Node
 from conftest import Peer, eventually
 from fake_gpus import FakeGpus
+from gates import Gate
 from members import ok, refused
 
 LOOPBACK = 'mdns = false\nlisten = "127.0.0.1:0"\n'
@@ -123,6 +125,28 @@ def test_doctor_warns_if_apptainer_cannot_find_the_driver(run):
     install(run, "apptainer")
     FakeGpus(run, 1)
     assert ("also with NVIDIA GPUs" if has_driver else "does not list libcuda.so") in runtime_rows(run)["apptainer"]
+
+
+@pytest.mark.parametrize("on_term", ["exit 0", ""], ids=["exits", "ignores"])
+def test_the_container_of_a_podman_that_was_stopped_is_removed(run, on_term):
+    install(run, "podman")
+    storage, gate = run.base / "storage", Gate(run)
+    storage.mkdir()
+    os.mkfifo(run.base / "silent")
+    (run.bin / "podman").write_text(f"""#!/bin/sh
+        cd {storage}; PATH=/usr/bin:/bin; name=unnamed
+        for word; do case $word in --name=*) name=${{word#*=}};; esac; done
+        case $* in
+          *" train") trap '{on_term}' TERM; touch $name; read line <> ../silent;;
+          *" rm "*) {gate.wait}; rm $word;;
+        esac""")
+    peer = Peer(run).start()
+    job = ok(run, "submit", "--grace", "1s", "--image", "tools", "--", "train")
+    eventually(lambda: any(storage.iterdir()))
+    ok(run, "cancel", "--wait", job)  # The job's end does not wait for the removal.
+    gate.open()
+    eventually(lambda: not any(storage.iterdir()))
+    peer.end()
 
 
 def test_podman_gets_only_the_card_of_the_job(run):
