@@ -11,7 +11,7 @@
 namespace gpl::probe {
 namespace {
 
-constexpr const char* tool = "nvidia-smi";
+constexpr const char* nvidia_program = "nvidia-smi";
 constexpr std::size_t longest_message = 1000;
 constexpr int most_numbers = 64;
 
@@ -136,7 +136,8 @@ class NvidiaQuestions {
     if (!exited(answer)) lines.insert(lines.begin(), how_it_ended(answer));
     if (lines.empty() && answer.number == 0) return;
     if (lines.empty()) lines.push_back(how_it_ended(answer));
-    ProbeProblem problem{tool, exited(answer) ? std::optional<int>(answer.number) : std::nullopt,
+    ProbeProblem problem{nvidia_program,
+                         exited(answer) ? std::optional<int>(answer.number) : std::nullopt,
                          joined_lines(lines)};
     if (std::find(problems_.begin(), problems_.end(), problem) == problems_.end()) {
       problems_.push_back(std::move(problem));

@@ -358,7 +358,7 @@ void Preparation::start(const Fence& attempt, std::vector<wire::Secret> secrets)
   const AttemptStarts::Readiness readiness =
       deps_.starts.prepare(starting_.at(attempt), std::move(secrets));
   std::visit(
-      Overloaded{[&](const AttemptStarts::Later& later) { retries_.add(attempt, later.is_brief); },
+      Overloaded{[&](const AttemptStarts::Later& delay) { retries_.add(attempt, delay.is_brief); },
                  [&](const FailedToStart& failed) { fail(attempt, failed); },
                  [&](const AttemptStarts::Ready& ready) {
                    deps_.starts.start(std::move(starting_.extract(attempt).mapped()), ready);
