@@ -164,6 +164,14 @@ TEST_CASE_FIXTURE(ScriptedGpus, "destruction kills the tool's descendants") {
   CHECK(tool_exits(pid));
 }
 
+TEST_CASE_FIXTURE(ScriptedGpus, "a stop that comes before a tool's start kills that tool") {
+  gpl::probe::SamplerStop stop;
+  gpl::probe::StreamingTool tool(stop);
+  stop.request();
+  REQUIRE(tool.start({{"/bin/sleep", "100"}, options.environment, root.path()}).ok());
+  CHECK_FALSE(tool.read(gpl::seconds(30)).has_value());
+}
+
 TEST_CASE_FIXTURE(ScriptedGpus, "a fault affects only its card, and clears by itself") {
   const std::string healthy = R"({"uuid": "GPU-0", "utilization.gpu": 1},)";
   const auto with_first_card = [&](const std::string& first) {

@@ -52,6 +52,7 @@ class SamplerStop {
   void set_process_group(pid_t group) {
     const std::lock_guard lock(mutex_);
     group_ = group;
+    if (requested_ && group_ > 0) ::kill(-group_, SIGKILL);
   }
 
  private:
