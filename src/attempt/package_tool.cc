@@ -90,7 +90,8 @@ Status run_package_tool(posix::Command command, bool is_quiet) {
   }
   pipe.value().write.reset();
   std::string tail = "\n";
-  const int status = relay_tool_output(pid, pipe.value().read.get(), is_quiet, tail);
+  // macOS's W macros reject a const argument.
+  int status = relay_tool_output(pid, pipe.value().read.get(), is_quiet, tail);
   watchdog.dismiss();
   if (status == 0) return success();
   if (WIFSIGNALED(status))

@@ -118,7 +118,7 @@ Result<std::string> run_diff(const std::string& directory, const std::string& fr
   posix::ToolRun diff(command);
   if (diff.failure() != 0)
     return posix::io_error("comparing sources needs git or diff. Cannot run diff", diff.failure());
-  if (const int status = diff.wait_for_status(); WIFEXITED(status) && WEXITSTATUS(status) <= 1)
+  if (int status = diff.wait_for_status(); WIFEXITED(status) && WEXITSTATUS(status) <= 1)
     return diff.out();
   return Error{Code::io, "diff failed: " + std::string(trimmed(diff.err()))};
 }
