@@ -35,7 +35,8 @@ def show_that_jobs_are_short(node, count):
     def fit_in_a_slot():
         ok(node, "run", "--on", node.name, "--", "sh", "-c", "true")
         job = eventually(lambda: (row := node.job("last"))["ended_ms"] and row)
-        times_ms.append(job["ended_ms"] - job["started_ms"])
+        # The log has no start time of a job that ended at once.
+        times_ms.append(job["ended_ms"] - (job["started_ms"] or job["ended_ms"]))
         return count * statistics.mean(times_ms[-15:]) < 2000
     eventually(fit_in_a_slot, 60, f"that {count} jobs fit in a slot")
 
