@@ -39,6 +39,8 @@ endfunction()
 gpl_program(gpl "${CMAKE_BINARY_DIR}")
 if(GPL_FUZZ)
   target_sources(gpl PRIVATE "${CMAKE_SOURCE_DIR}/tests/sanitizer_hooks.cc")
+  # The sanitizers' tables need a million relocations, which would double the cost of each start.
+  target_link_options(gpl PRIVATE -no-pie)
 endif()
 gpl_program(gpl_portable "${CMAKE_BINARY_DIR}/portable")
 set_target_properties(gpl_portable PROPERTIES GPL_PORTABLE ON EXCLUDE_FROM_ALL ON)
