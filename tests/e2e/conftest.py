@@ -24,6 +24,8 @@ from installed_runtimes import without_runtimes
 from processes import alive, children, zombies
 
 IS_PORTABLE = os.environ.get("GPL_BACK_END") == "portable"
+# Multiplies timeouts and time limits that assert nothing about speed.
+TIME_SCALE = 4 if "build-asan" in os.environ.get("GPL_BINARY", "") else 1
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CASES = ROOT / "tests" / "cases"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -81,6 +83,7 @@ def eventually(condition, seconds=30.0, what="the condition"):
 
     `seconds` only ends a test that has failed. It must be generous: it is no assertion about speed.
     """
+    seconds *= TIME_SCALE
     start = time.monotonic()
     while True:
         before = time.monotonic()
@@ -189,7 +192,7 @@ class Place:
         """Runs a command that need not be gpl; bytes in and out."""
         if "input" not in options:
             options.setdefault("stdin", subprocess.DEVNULL)
-        options.setdefault("timeout", 60)
+        options.setdefault("timeout", 60 * TIME_SCALE)
         options.setdefault("stdout", subprocess.PIPE)
         options.setdefault("stderr", subprocess.PIPE)
         return subprocess.run([str(word) for word in words], **self._options(options))

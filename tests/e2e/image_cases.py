@@ -2,7 +2,7 @@
 
 The fixture `lab` is a machine of the cluster, and `lab.image` has the option for the image.
 """
-from conftest import eventually
+from conftest import TIME_SCALE, eventually
 from members import ok
 from sessions import Session, sh
 
@@ -26,8 +26,8 @@ class GangCases:
 
     def test_each_rank_gets_one_warning(self, lab):
         script = "trap 'echo warned' USR1; sleep 600 & until wait $!; do [ -e /proc/$! ] || exit 9; done"
-        done = lab("run", *lab.image, "--nodes", "2", "--time-limit", "4s", "--signal", "USR1@1s", "--",
-                   "sh", "-c", script)
+        done = lab("run", *lab.image, "--nodes", "2", "--time-limit", f"{4 * TIME_SCALE}s",
+                   "--signal", f"USR1@{TIME_SCALE}s", "--", "sh", "-c", script)
         assert (done.returncode, done.stdout.count(b"warned")) == (124, 2), done.stderr
 
 

@@ -4,7 +4,7 @@ import time
 
 import pytest
 from cluster import Cluster, Node
-from conftest import eventually
+from conftest import TIME_SCALE, eventually
 from members import ok, refused
 from power import KEEP_JOURNAL, Disk
 from sessions import Session
@@ -22,7 +22,7 @@ def lab(gpl, tmp_path):
 def await_copy(home):
     """Waits until the peer stores the text "edited", and has had time to record that, which no command shows."""
     eventually(lambda: home.place.command("grep", "-rq", "edited", home.state()).returncode == 0)
-    time.sleep(1)
+    time.sleep(TIME_SCALE)
 
 
 def lose(home, worker):

@@ -1,7 +1,7 @@
 """gpl get --follow keeps the newest version of each file."""
 import pytest
 from cluster import Cluster
-from conftest import eventually
+from conftest import TIME_SCALE, eventually
 from members import ok
 from test_following import Job, arrives, finish, following, names_in
 
@@ -14,7 +14,7 @@ def cluster(run, gpl):
 
 def test_an_older_checkpoint_destroys_nothing(cluster):
     home, worker = cluster.nodes
-    job = Job(home, "--on-loss", "fail", "--checkpoint", "ck", "--checkpoint-every", "6s")
+    job = Job(home, "--on-loss", "fail", "--checkpoint", "ck", "--checkpoint-every", f"{6 * TIME_SCALE}s")
     # Both versions are from the same second.
     job.do("mkdir -p ck; echo 1 > new; touch -d @1000.1 new; mv new ck/model")
     eventually(lambda: '"saved"' in ok(home, "status", "--json", job.id))
@@ -33,7 +33,7 @@ def test_an_older_checkpoint_destroys_nothing(cluster):
 
 def test_a_resumed_attempt_neither_restores_nor_deletes_local_files(cluster):
     home, worker = cluster.nodes
-    job = Job(home, "--on-loss", "restart", "--checkpoint", "ck", "--checkpoint-every", "4s")
+    job = Job(home, "--on-loss", "restart", "--checkpoint", "ck", "--checkpoint-every", f"{4 * TIME_SCALE}s")
     job.do("mkdir -p ck; echo 1 > ck/model")
     with following(home, job.id) as process:
         eventually(lambda: '"saved"' in ok(home, "status", "--json", job.id))

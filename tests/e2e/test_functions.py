@@ -55,11 +55,11 @@ def error_of(call, *args):
 """
 
 
-def script(place, definitions, main, python=sys.executable):
+def script(place, definitions, main, python=sys.executable, **options):
     """Runs them as main.py, which asserts for itself. Gives its stderr."""
     (place.work / "main.py").write_text(
         HEAD + textwrap.dedent(definitions) + '\nif __name__ == "__main__":' + textwrap.indent(textwrap.dedent(main), " "))
-    done = place.command(python, "main.py", text=True)
+    done = place.command(python, "main.py", text=True, **options)
     assert done.returncode == 0, done.stderr
     return done.stderr
 
@@ -386,5 +386,6 @@ def test_the_package_is_installed_by_gpl_or_by_its_wheel(run):
     (run.bin / "gpl").unlink()
     assert run.command(venv.root / "bin/python", "-c", use).stdout == b"3\n"
     wheel = run.command(ROOT / "scripts" / "package", run.gpl, run.home, text=True).stdout.strip()
-    done = run.bash(f"python3 -m venv ~/other && ~/other/bin/pip -q install --no-index {wheel} && ~/other/bin/python -c '{use}'")
+    done = run.bash(f"python3 -m venv ~/other && ~/other/bin/pip -q install --no-index {wheel} && ~/other/bin/python -c '{use}'",
+                    timeout=240)
     assert done.stdout == b"3\n", done.stderr

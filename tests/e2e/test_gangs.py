@@ -12,7 +12,7 @@ import zipfile
 
 import pytest
 from capabilities import require
-from conftest import CASES, eventually
+from conftest import CASES, TIME_SCALE, eventually
 from machines import cluster, machines
 from namespaces import needs_namespaces
 from pythons import Venv
@@ -65,7 +65,7 @@ def processes_on(machine):
 
 
 def lines_of(machine, *words):
-    done = machine("run", "--time-limit", "55s", *words, text=True)
+    done = machine("run", "--time-limit", f"{120 * TIME_SCALE}s", *words, text=True, timeout=130 * TIME_SCALE)
     assert done.returncode == 0, done.stderr
     return sorted(done.stdout.splitlines())
 
@@ -91,7 +91,8 @@ def test_ddp_gives_the_model_of_one_machine(lab, launcher):
         assert [line.rpartition(":")[0] for line in said] == [
             f"[{n}] rank={n} world={world} local={n % each} sum={world * (world + 1) / 2} same=True master={first.host.v4}"
             for n in range(world)]
-        first.command(*TORCHRUN, "--nproc_per_node", world, "--monitor_interval", "0.1", "ddp_toy.py", env={"OUT": "one.pt"}, check=True)
+        first.command(*TORCHRUN, "--nproc_per_node", world, "--monitor_interval", "0.1", "ddp_toy.py",
+                      env={"OUT": "one.pt"}, check=True, timeout=240)
         weights = [[zipped.read(name) for name in zipped.namelist() if "/data/" in name]
                    for zipped in (zipfile.ZipFile(first.work / name) for name in ("model.pt", "one.pt"))]
         assert weights[0] == weights[1] != []

@@ -5,7 +5,7 @@ import shutil
 import pytest
 from capabilities import needs, require
 from cluster import Cluster, Node
-from conftest import eventually, walk
+from conftest import TIME_SCALE, eventually, walk
 from members import ok, refused
 from sessions import Session
 from system_worker import private_system
@@ -50,7 +50,7 @@ def finish(node, command, *options):
 
 
 def leave(node, *options):
-    done = node("leave", *options, text=True, timeout=60)
+    done = node("leave", *options, text=True)
     assert done.returncode == 0, done.stderr
     node.process.wait(30)
     return done.stderr
@@ -72,7 +72,7 @@ def add_worker(cluster):
 
 def lose_after_checkpoint(home, worker, command):
     job = home.submit("--on", worker.name, "--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
-                      f"mkdir new; cd new; {command}; cd ..; mv -T new ck; sleep 99")
+                      f"mkdir new; cd new; {command}; cd ..; mv -T new ck; sleep 600")
     eventually(lambda: '"saved"' in ok(home, "status", "--json", job), 30)
     worker.lose()
     eventually(lambda: home("peers", "forget", worker.name).returncode == 0, 30)
@@ -118,7 +118,7 @@ def test_the_old_number_of_a_job_leads_to_its_local_run(cluster):
 def test_a_leader_without_a_successor_reports_that_it_has_not_left(cluster):
     [home] = cluster.nodes
     add_worker(cluster).lose()
-    done = home("leave", text=True, timeout=60)
+    done = home("leave", text=True)
     assert done.returncode == 1 and "has not left" in done.stderr and "gpl peers forget" in done.stderr
 
 
@@ -246,14 +246,14 @@ def test_the_history_drops_calls_first_and_irreplaceable_items_last(small_cluste
     unread, read, submitted, attached, first_call = range(lost + 1, lost + 6)
     script(home.place, "", """
         call = gpulayer.function(assign_ahead=True)(abs)
-        for future in [call.submit(i) for i in range(1010)]: future.result()""")
+        for future in [call.submit(i) for i in range(1010)]: future.result()""", timeout=180 * TIME_SCALE)
     eventually(lambda: home("status", str(first_call)).returncode == 1, 30)
     assert (ok(home, "logs", submitted), ok(home, "logs", attached)) == ("submitted", "attached")
 
     script(home.place, "", """
         call = gpulayer.function(assign_ahead=True)(abs)
-        for i in range(1010): call.spawn(i)""")
-    eventually(lambda: home("status", str(attached)).returncode == 1, 60)
+        for i in range(1010): call.spawn(i)""", timeout=180 * TIME_SCALE)
+    eventually(lambda: home("status", str(attached)).returncode == 1, 180)
     assert "no job" in refused(home, "status", read)
     assert downloaded(home, lost) == {"ck/model": "weights"}
     script(home.place, "", f"\nassert gpulayer.job({unread}).result() == 'unread'")
