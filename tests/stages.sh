@@ -54,7 +54,7 @@ stage tsan sanitize 'A cluster of three peers with ThreadSanitizer' \
 stage e2e-asan sanitize 'The end-to-end tests with ASan and UBSan, except those in tests/release_only.txt' \
   builds='release tools asan-gpl' packages='e2e heavy' \
   watches="$(layers client gang bridge dev peer/clients) tests/release_only.txt" -- \
-  e2e_tests EXCEPT tests/release_only.txt "$sanitized"
+  e2e_tests EXCEPT tests/release_only.txt "$sanitized" GPL_TEST_TIME_SCALE=4
 stage storm-asan sanitize 'The storm with ASan and UBSan, and with clock faults. Needs root' \
   builds=asan-gpl watches="$(layers peer net attempt) tests/storm/*" -- suite storm "$sanitized"
 

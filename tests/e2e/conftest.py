@@ -25,7 +25,7 @@ from processes import alive, children, zombies
 
 IS_PORTABLE = os.environ.get("GPL_BACK_END") == "portable"
 # Multiplies timeouts and time limits that assert nothing about speed.
-TIME_SCALE = 4 if "build-asan" in os.environ.get("GPL_BINARY", "") else 1
+TIME_SCALE = int(os.environ.get("GPL_TEST_TIME_SCALE", "1"))
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CASES = ROOT / "tests" / "cases"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -76,6 +76,21 @@ def pytest_collection_modifyitems(config, items):
     excluded += outside_part([item for item in items if item not in excluded], os.environ.get("GPL_TEST_PART"))
     config.hook.pytest_deselected(items=excluded)
     items[:] = [item for item in items if item not in excluded]
+
+
+def scaled(timeout):
+    """Leaves short timeouts alone, because tests wait for those to expire."""
+    return timeout * TIME_SCALE if timeout and timeout >= 20 else timeout
+
+
+class Process(subprocess.Popen):
+    """A process whose timeouts follow TIME_SCALE."""
+
+    def communicate(self, input=None, timeout=None):
+        return super().communicate(input, scaled(timeout))
+
+    def wait(self, timeout=None):
+        return super().wait(scaled(timeout))
 
 
 def eventually(condition, seconds=30.0, what="the condition"):
@@ -192,7 +207,7 @@ class Place:
         """Runs a command that need not be gpl; bytes in and out."""
         if "input" not in options:
             options.setdefault("stdin", subprocess.DEVNULL)
-        options.setdefault("timeout", 60 * TIME_SCALE)
+        options["timeout"] = scaled(options.get("timeout", 60))
         options.setdefault("stdout", subprocess.PIPE)
         options.setdefault("stderr", subprocess.PIPE)
         return subprocess.run([str(word) for word in words], **self._options(options))
@@ -209,7 +224,7 @@ class Place:
         options.setdefault("stdout", subprocess.PIPE)
         options.setdefault("stderr", subprocess.PIPE)
         prefix = [str(word) for word in command or []]
-        process = subprocess.Popen([*prefix, self.gpl, *words], **self._options(options))
+        process = Process([*prefix, self.gpl, *words], **self._options(options))
         process.stdout, process.stderr = map(_without_read_ahead, (process.stdout, process.stderr))
         return process
 

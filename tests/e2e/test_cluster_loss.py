@@ -260,7 +260,7 @@ def test_a_tree_arrives_whole_when_either_side_is_killed_while_it_travels(three)
         client = home.place.start("run", "--on", worker.name, "--", "sh", "-c", "cat f* | sha256sum")
         time.sleep(pause)
         who.restart()
-        out, err = client.communicate(timeout=240)  # Hashing is slow with sanitizers.
+        out, err = client.communicate(timeout=60)
         assert (client.returncode, out) == (0, want), err
 
 

@@ -65,7 +65,7 @@ def processes_on(machine):
 
 
 def lines_of(machine, *words):
-    done = machine("run", "--time-limit", f"{120 * TIME_SCALE}s", *words, text=True, timeout=130 * TIME_SCALE)
+    done = machine("run", "--time-limit", f"{120 * TIME_SCALE}s", *words, text=True, timeout=130)
     assert done.returncode == 0, done.stderr
     return sorted(done.stdout.splitlines())
 

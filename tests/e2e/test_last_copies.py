@@ -5,7 +5,7 @@ import shutil
 import pytest
 from capabilities import needs, require
 from cluster import Cluster, Node
-from conftest import TIME_SCALE, eventually, walk
+from conftest import eventually, walk
 from members import ok, refused
 from sessions import Session
 from system_worker import private_system
@@ -246,13 +246,13 @@ def test_the_history_drops_calls_first_and_irreplaceable_items_last(small_cluste
     unread, read, submitted, attached, first_call = range(lost + 1, lost + 6)
     script(home.place, "", """
         call = gpulayer.function(assign_ahead=True)(abs)
-        for future in [call.submit(i) for i in range(1010)]: future.result()""", timeout=180 * TIME_SCALE)
+        for future in [call.submit(i) for i in range(1010)]: future.result()""", timeout=180)
     eventually(lambda: home("status", str(first_call)).returncode == 1, 30)
     assert (ok(home, "logs", submitted), ok(home, "logs", attached)) == ("submitted", "attached")
 
     script(home.place, "", """
         call = gpulayer.function(assign_ahead=True)(abs)
-        for i in range(1010): call.spawn(i)""", timeout=180 * TIME_SCALE)
+        for i in range(1010): call.spawn(i)""", timeout=180)
     eventually(lambda: home("status", str(attached)).returncode == 1, 180)
     assert "no job" in refused(home, "status", read)
     assert downloaded(home, lost) == {"ck/model": "weights"}
