@@ -142,8 +142,8 @@ int show_some(client::Session& session, const Call& call) {
       continue;
     if (options.has("dir") && !matches_directory(job, options.last("dir"))) continue;
     jobspec::complete_long_command(session, job);
-    const auto is_mentioned = [&job = job](const std::string& text) {
-      return client::mentions(job, text);
+    const auto is_mentioned = [&summary = job](const std::string& text) {
+      return client::mentions(summary, text);
     };
     if (!std::ranges::all_of(options.all("search"), is_mentioned)) continue;
     jobs.push_back(std::move(job));
