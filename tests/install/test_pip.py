@@ -25,10 +25,6 @@ def check(command, **options):
     assert (done.returncode, done.stdout) == (0, "HELLO\n3\n")
 
 
-def test_pip_installs_from_the_git_url(tmp_path):
-    check(["sh", "-c", SCRIPT, "sh", ROOT], cwd=tmp_path, env={**os.environ, "PATH": PATH})
-
-
 def test_pip_installs_from_the_git_url_on_debian_13(debian13, tmp_path):
     subprocess.run(["git", "clone", "--quiet", "--no-hardlinks", ROOT, tmp_path / "checkout"], check=True)
     (tmp_path / "home").mkdir()
@@ -40,3 +36,7 @@ def test_pip_installs_from_the_git_url_on_debian_13(debian13, tmp_path):
         exec chroot "$1" env --chdir=/tmp/home sh -c "$3" sh /tmp/checkout"""
     check(["unshare", "--mount", "--net", "sh", "-c", enter, "sh", debian13, tmp_path, SCRIPT],
           env={"PATH": PATH, "LANG": "C.UTF-8"})
+
+
+def test_pip_installs_from_the_git_url(tmp_path):
+    check(["sh", "-c", SCRIPT, "sh", ROOT], cwd=tmp_path, env={**os.environ, "PATH": PATH})
