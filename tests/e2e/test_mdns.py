@@ -224,8 +224,15 @@ def avahi(tmp_path):
                    f" exec avahi-daemon -f {folder}/avahi.conf --no-drop-root --no-chroot"
                    " --no-rlimits --no-proc-title", env=env, stdout=log, stderr=log)
 
+        def try_to_browse():
+            """avahi-browse never exits if a service disappears while it is being resolved."""
+            try:
+                return host.run("avahi-browse", "-rpt", "_gpl._tcp", env=env, text=True, timeout=20)
+            except subprocess.TimeoutExpired:
+                return None
+
         def browse():
-            answer = host.run("avahi-browse", "-rpt", "_gpl._tcp", env=env, text=True, timeout=20)
+            answer = eventually(try_to_browse, what="that avahi-browse exits")
             return [line.split(";") for line in answer.stdout.splitlines() if line[0] == "="]
         eventually(lambda: "startup complete" in (folder / "log").read_text(), 30,
                    "that avahi-daemon runs")
