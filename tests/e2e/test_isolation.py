@@ -320,7 +320,11 @@ def test_with_the_capabilities_of_an_older_unit_the_worker_forks_the_helper_and_
     system.output("gpl worker stop; flock ~/*/keeper.lock true", "gpl")
     system.start_worker(helper=False, capabilities=True)
     assert output(system, job("id -un")).startswith("gpl-")
-    sets = system.output("for pid in $(pgrep -U gpl); do grep -h '^Cap[IPEA]' /proc/$pid/status || true; done").split()
+    # The worker tries mounts in a user namespace. That process has every capability there, and none on the machine.
+    sets = system.output("""for pid in $(pgrep -U gpl); do
+        sets=$(grep -h '^Cap[IPEA]' /proc/$pid/status) || continue
+        if [ "$(cat /proc/$pid/uid_map)" = "$(cat /proc/self/uid_map)" ]; then echo "$sets"; fi
+    done 2>/dev/null""").split()
     assert len(sets) >= 16 and set(sets[1::2]) == {"0" * 16}
 
 
