@@ -265,19 +265,24 @@ def offered(place, *words):
     return dict(line.partition("\t")[::2] for line in done.stdout.splitlines())
 
 
+def looked_up(place, *words):
+    """Asks until there are candidates, because `gpl complete` gives up after a second."""
+    return eventually(lambda: offered(place, *words), what="that candidates are offered")
+
+
 def test_jobs_and_machines_of_the_cluster_are_offered(peer):
     job = peer.place("submit", "--name", "train a model", "--", "sleep", "100", text=True).stdout.strip()
     try:
-        assert offered(peer.place, "logs", "")[job].endswith(": train a model")
-        assert offered(peer.place, "run", "--after", job).keys() == {job}
-        [name] = offered(peer.place, "run", "--on", "")
-        assert offered(peer.place, "peers", "drain", "") == {name: "up"}
+        assert looked_up(peer.place, "logs", "")[job].endswith(": train a model")
+        assert looked_up(peer.place, "run", "--after", job).keys() == {job}
+        [name] = looked_up(peer.place, "run", "--on", "")
+        assert looked_up(peer.place, "peers", "drain", "") == {name: "up"}
     finally:
         peer.place("cancel", job)
 
 
 def test_environments_are_offered_with_and_without_a_cluster(run):
-    assert offered(run, "run", "--environment", "sys")["system"].startswith("Python 3.")
+    assert looked_up(run, "run", "--environment", "sys")["system"].startswith("Python 3.")
 
 
 def test_values_that_are_known_are_offered(run):
