@@ -189,6 +189,14 @@ std::uint64_t bytes_written_by(pid_t pid) { return query_usage(pid).ri_logical_w
 
 std::uint64_t mapped_file_bytes(pid_t) { return 0; }
 
+bool handles_signal(pid_t pid, int number) {
+  std::array<int, 4> name = {CTL_KERN, KERN_PROC, KERN_PROC_PID, pid};
+  kinfo_proc info = {};
+  std::size_t size = sizeof info;
+  return number > 0 && number <= 32 && ::sysctl(name.data(), 4, &info, &size, nullptr, 0) == 0 &&
+         ((info.kp_proc.p_sigcatch >> static_cast<unsigned>(number - 1)) & 1U) != 0;
+}
+
 /// The footprint is the figure that Activity Monitor shows. It excludes clean pages of files.
 ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t) {
   ProcessUsage usage;

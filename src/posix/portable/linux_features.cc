@@ -56,8 +56,6 @@ OomScore::OomScore() = default;
 void OomScore::raise() const {}
 void OomScore::set(int) const {}
 
-bool handles_signal(pid_t, int) { return false; }
-
 Fd open_file_events() { return {}; }
 int watch_file_events(int, int) { return -1; }
 void unwatch_file_events(int, int) {}

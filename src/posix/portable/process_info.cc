@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 
 #include "gpl/core/text.h"
@@ -177,5 +178,12 @@ OpenFiles open_files_of(pid_t pid, std::size_t, const std::string& prefix) {
 
 std::uint64_t bytes_written_by(pid_t) { return 0; }
 std::uint64_t mapped_file_bytes(pid_t) { return 0; }
+
+bool handles_signal(pid_t pid, int number) {
+  const std::string mask = read_utility({"ps", "-o", "caught=", "-p", std::to_string(pid)});
+  return number > 0 && number <= 64 &&
+         ((std::strtoull(mask.c_str(), nullptr, 16) >> static_cast<unsigned>(number - 1)) & 1U) !=
+             0;
+}
 
 }  // namespace gpl::posix
