@@ -647,6 +647,11 @@ Inputs
 	Every task gets a new copy, without overlays or reuse, so large inputs cost more time and
 	space.
 
+Checkpoints
+	gpl recognizes an interrupted save only by file times. It can keep part of such a save,
+	or leave out a complete one from the last 30 seconds. Write each save outside the
+	checkpoint directory, and rename it into place as one file.
+
 Python calls
 	Each *submit* checks the times of the project's files. Above 2,000 files, it also waits
 	for the peer. Use *map* or an actor for many short calls.
