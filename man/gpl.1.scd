@@ -691,6 +691,9 @@ Log limit
 *gpl worker restart*
 	It checks the caller's configuration instead of the worker's options and environment.
 
+*gpl worker install*
+	It cannot take over a running worker. Stop the worker first.
+
 Batch scripts
 	The job's environment, including secrets, is kept in a private file in its temporary
 	directory.

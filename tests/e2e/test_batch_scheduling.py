@@ -106,7 +106,8 @@ def test_a_directory_with_the_same_path_is_not_shared(home):
 
 def test_a_clone_with_the_same_name_and_inodes_does_not_share_the_directory(home):
     boot = "/proc/sys/kernel/random"
-    done = home.command("unshare", "--mount", "--time", "--boottime=1000", "--fork", "sh", "-ec", f"""
+    done = home.command("unshare", "--mount", "--time", "--boottime=1000", "--monotonic=1000", "--fork",
+                        "sh", "-ec", f"""
         cat {boot}/uuid > boot; mount --bind boot {boot}/boot_id; {home.base}/slurm/sbatch -W -w lab1 --wrap true""")
     assert done.returncode == 1 and b"another directory has this path" in done.stderr
 
