@@ -648,9 +648,9 @@ Inputs
 	space.
 
 Checkpoints
-	gpl recognizes an interrupted save only by file times. It can keep part of such a save,
-	or leave out a complete one from the last 30 seconds. Write each save outside the
-	checkpoint directory, and rename it into place as one file.
+	gpl recognizes an interrupted save only by file times, and only after SIGKILL. Part of
+	such a save can replace the previous one, and a recent complete save can be left out.
+	Write each save outside the checkpoint directory, and rename it into place as one file.
 
 Python calls
 	Each *submit* checks the times of the project's files. Above 2,000 files, it also waits

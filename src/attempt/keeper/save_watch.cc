@@ -142,8 +142,9 @@ std::vector<std::string> SaveWatch::unfinished_by_times(const Interruption& inte
   constexpr Duration save_window = seconds(30);
   const Moment now = loop_.now();
   Duration age = std::max(save_window, now - interruption.stopping_since.value_or(now));
-  // A job saves before it asks to be requeued.
-  if (interruption.requeued_at) age = std::min(age, now - *interruption.requeued_at);
+  // A job saves before it asks to be requeued. The margin covers the rounding of the clocks.
+  if (interruption.requeued_at)
+    age = std::min(age, now - (*interruption.requeued_at + milliseconds(3)));
   const std::int64_t since_ms =
       std::max(started_at_.since_epoch_ms, posix::wall_clock().since_epoch_ms - age.count_ms);
   std::vector<std::string> paths;
