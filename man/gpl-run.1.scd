@@ -114,7 +114,7 @@ warning. A default of the project does not.
 	number on Linux. _DUR_ defaults to 60s, and must be shorter than the time limit and at
 	most 24h. A job that exits between this signal and its time limit keeps its own exit code.
 	Only the processes that have a handler for _SIG_ get it, so a surrounding shell or launcher
-	survives. If there are none, in a container, the command's process group gets
+	survives. If there are none, or in a container, the command's process group gets
 	it. With *--nodes*, _SIG_ must be USR1, USR2, INT, HUP or QUIT.
 
 *--retries* _N_

@@ -58,7 +58,7 @@ std::uint64_t bytes_written_by(pid_t pid);
 /// The resident part of its mapped files.
 std::uint64_t mapped_file_bytes(pid_t pid);
 
-/// Whether the process has installed a handler for the signal. Only Linux can tell.
+/// Whether the process has installed a handler for the signal.
 bool handles_signal(pid_t pid, int number);
 
 }  // namespace gpl::posix
