@@ -128,6 +128,7 @@ def test_an_upgrade_reports_limits_until_the_unit_of_the_jobs_has_them(system):
     assert system.output("gpl doctor --units") == ""
     restrict("gpl-worker.service")
     assert warning in system.output("dpkg --install /mnt/newer.deb 2>&1")
+    poll(lambda: system.run("gpl doctor")[0] == 0, "the restarted worker's connection to its keeper")
     assert warning in system.output("gpl doctor")
     restrict("gpl-helper@.service")
     assert system.output("gpl doctor --units") == ""
