@@ -246,7 +246,8 @@ def test_the_history_drops_calls_first_and_irreplaceable_items_last(small_cluste
     unread, read, submitted, attached, first_call = range(lost + 1, lost + 6)
     script(home.place, "", """
         call = gpulayer.function(assign_ahead=True)(abs)
-        for future in [call.submit(i) for i in range(1010)]: future.result()""", timeout=180)
+        call.submit(0).result()  # The history drops calls in the order of their ends.
+        for future in [call.submit(i) for i in range(1009)]: future.result()""", timeout=180)
     eventually(lambda: home("status", str(first_call)).returncode == 1, 30)
     assert (ok(home, "logs", submitted), ok(home, "logs", attached)) == ("submitted", "attached")
 
