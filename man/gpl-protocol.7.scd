@@ -6,7 +6,7 @@ gpl-protocol - the wire protocols of gpl clients, peers and keepers
 
 # DESCRIPTION
 
-*gpl* uses three protocols. This page describes feature level 4 of each; see *VERSIONS*.
+*gpl* uses three protocols. This page describes feature level 5 of each; see *VERSIONS*.
 
 Client protocol
 	A client (any *gpl* command) sends requests to a peer. It reaches the local peer
@@ -138,7 +138,7 @@ disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *
 *--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
 the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
 
-Level 5 adds copies of the edits in sessions, a record of spawned calls in the history, and
+Level 5 adds job layouts, *--same-path*, copies of the edits in sessions, a record of spawned calls in the history, and
 the status of a peer that is restored or has not caught up.
 
 A released message keeps its number, and a released struct keeps its fields. A new
@@ -379,7 +379,7 @@ Final response
 
 # CLIENT REQUESTS
 
-*0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
+*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5) _(+)_
 	Response: hello. _Version_ is the version of *gpl*, for display. A client on
 	another machine sets _user_ to "NAME@HOST". The peer keeps its first 128 bytes for
 	listings. It does not verify the name and never uses it for authorization. On the
@@ -739,8 +739,9 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 
 # PEER RESPONSES
 
-*0 hello* (oldest protocol, newest protocol, version, user@3) _(+)_
-	The response to hello. _User_ is "".
+*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5) _(+)_
+	The response to hello. _User_ is "". _Job level_ is the lowest level of the cluster and
+	its keepers. It is 0 if unknown, between peers, and in a request.
 
 *1 done* ()
 	The request succeeded, or all its responses have been sent.
@@ -1090,6 +1091,7 @@ may journal output@4)
 *16 take copy* (attempt, tree)
 	The attempt has ended, its output files were moved out of _work_, and the
 	remaining files are unchanged. The keeper may reuse them for another attempt.
+	_Tree_ is the key for reuse: the tree's ID, followed by the layout's _directory_.
 
 *17 limit* (attempt, time?)
 	Replaces the attempt's time limit.
@@ -1763,7 +1765,8 @@ builds for@4, parent task@4)
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
 batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
-sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4)
+sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4, layout?@5,
+omits project files@5)
 	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
@@ -1777,6 +1780,17 @@ sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4)
 	_Python path_ has a colon-separated entry for each one of PYTHONPATH in _env_: the path of
 	its copy in the job's directory, or nothing. A copy that starts with ./ is searched before
 	the original, and any other after it.
+
+*job layout* (directory, project levels, wants same path, path warning)
+	_Directory_ is the submitted directory's path in the attempt's _work_, and the project's top
+	is _project levels_ above it. A job without a layout runs directly in _work_. _Wants same
+	path_ requests the automatic mount of *gpl-run*(1), and an attempt without that mount
+	prints _path warning_. Each string has at most 4,095 bytes.
+
+	Paths in trees, results and descriptions, except _stage_, have a _stored form_: they start
+	at the submitted directory, and _.gpl-parent-N_ replaces N leading ".." components. The
+	link _project_ in an attempt's directory records where a mounted or checkpointed job saw
+	its project. A checkpoint has that link as _.gpl-former-path_.
 
 *worker data* (path, name)
 	A peer refuses the job unless the absolute _path_ is readable there. If _name_ is
@@ -1849,7 +1863,7 @@ gpu memory bytes?@4, is awaited?@4)
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
 platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
-locked?@4, hosts?@4, is exclusive@4)
+locked?@4, hosts?@4, is exclusive@4, same path@5)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
@@ -2137,7 +2151,7 @@ is deadlocked@4)
 	python, framework missing, framework version, framework backend, framework device,
 	environment stayed, environment architecture, environment libc, environment interpreter,
 	framework driver@3, framework architecture@3, gpu integrated@3, time left@3, pool@3,
-	platform@3, container runtime@3, failing@4.
+	platform@3, container runtime@3, failing@4, same path@5.
 
 *remedy* (change, now, effort)
 
@@ -2263,9 +2277,9 @@ is paused, is removed, failures, round start, last event, last error, engine pro
 	not assigned there.
 
 *host facts* (name, os, arch, kernel, cpus, memory, libc, container runtimes...@3,
-emulated architectures...@3, runtimes without cuda...@4)
+emulated architectures...@3, runtimes without cuda...@4, can mount@5)
 	Runtimes: apptainer, podman, singularity@4, docker@4. An older reader gets apptainer for
-	singularity, and podman for docker.
+	singularity, and podman for docker. _Same path_ requires _can mount_ or an image.
 
 *accelerator* (id, kind, vendor, name, index, uuid, memory?, memory used?, unified memory,
 compute capability?, driver, pci, mig mode?, partitions..., usable, problems...,

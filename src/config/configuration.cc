@@ -221,6 +221,8 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   configuration.notify = table.string("notify", "a shell command in quotes").value_or("");
   if (auto roots = table.strings("environments", "for example, [\"/opt/conda\", \"~/venvs/llm\"]"))
     configuration.environments = std::move(*roots);
+  configuration.same_path = table.boolean("same_path").value_or(false);
+  configuration.omits_project_files = table.boolean("no_project_files").value_or(false);
   configuration.overlay = table.boolean("overlay").value_or(true);
   configuration.hide_other_gpus = table.boolean("hide_other_gpus");
   configuration.isolate_jobs = table.boolean("isolate_jobs");

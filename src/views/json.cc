@@ -4,6 +4,7 @@
 #include <array>
 
 #include "gpl/core/gpu_idle.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/wire/status_fields.h"
@@ -17,7 +18,7 @@ constexpr std::array counted_codes = {
     ReasonCode::memory_held,    ReasonCode::gpu_none,   ReasonCode::gpu_count,
     ReasonCode::gpu_held,       ReasonCode::gpu_memory, ReasonCode::gpu_memory_unknown,
     ReasonCode::gpu_memory_used};
-static_assert(enumerator_count<ReasonCode> == 38, "a new reason: does it tell counts or bytes?");
+static_assert(enumerator_count<ReasonCode> == 39, "a new reason: does it tell counts or bytes?");
 
 Json figure(const Reason& reason, const std::string& text) {
   // A label's value may be any word.
@@ -78,7 +79,8 @@ Json asked_json(const Requirement& asked) {
       {"cpus", or_null(asked.cpus)},
       {"memory_bytes", or_null(asked.memory_bytes)},
       {"frameworks", list_of(asked.frameworks, wish_json)},
-      {"environment", or_null(*asked.locked ? (*asked.locked)->file : asked.environment)},
+      {"environment",
+       or_null(*asked.locked ? relative_path((*asked.locked)->file) : asked.environment)},
       {"on", or_null(asked.on)},
       {"platform", asked.needed_platform() != nullptr ? Json(to_string(*asked.needed_platform()))
                                                       : Json(nullptr)},
@@ -105,7 +107,8 @@ void add_description(const JobDescription& job, Json& json) {
   json["folder"] = or_null(spec.folder);
   json["no_stage"] = spec.staging == StagingMode::none;
   json["stage"] = spec.stage;
-  json["out"] = spec.outputs;
+  json["out"] = list_of(spec.outputs, relative_path);
+  json["same_path"] = *job.requirement.same_path;
   json["stdin"] = spec.pass_stdin;
   // Their values may be nobody else's business.
   json["env"] =
@@ -116,7 +119,8 @@ void add_description(const JobDescription& job, Json& json) {
   json["grace_ms"] = or_null(stop.grace);
   json["signal"] = stop.signal == 0 ? Json() : Json(stop.signal);
   json["signal_lead_ms"] = stop.signal == 0 ? Json() : Json(stop.lead.count_ms);
-  json["checkpoint"] = or_null(job.checkpoint ? job.checkpoint->folder : std::string());
+  json["checkpoint"] =
+      or_null(job.checkpoint ? relative_path(job.checkpoint->folder) : std::string());
   json["retries"] = job.retries;
   json["gpu_idle_limit_ms"] = or_null(*job.gpu_idle_limit);
   json["preemptible"] = *job.preemptible;
@@ -257,7 +261,8 @@ Json peer_json(const wire::PeerSummary& peer) {
 
 Json file_json(const artifact::Entry& entry) {
   const bool is_file = entry.type == artifact::EntryType::file;
-  return {{"path", entry.path}, {"bytes", is_file ? Json(entry.size_bytes) : Json(nullptr)}};
+  return {{"path", relative_path(entry.path)},
+          {"bytes", is_file ? Json(entry.size_bytes) : Json(nullptr)}};
 }
 
 Json outcome_json(const Outcome& outcome) {

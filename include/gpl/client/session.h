@@ -120,6 +120,8 @@ class Session {
   /// The version of the peer, and the level agreed with it, as of the latest connection.
   const std::string& peer_version() const { return peer_version_; }
   FeatureLevel level() const { return level_; }
+  /// Hello::job_level, as it was when the connection started.
+  FeatureLevel job_level() const { return job_level_; }
   bool crosses_network() const { return greeted_ && (ssh() || connection_->crosses_network()); }
   /// Set if the session runs through ssh. No other peer can be reached then.
   const std::optional<SshHost>& ssh() const { return place_.ssh; }
@@ -195,6 +197,7 @@ class Session {
   bool greeted_ = false;
   std::string peer_version_;
   FeatureLevel level_ = first_feature_level;
+  FeatureLevel job_level_ = 0;
   std::uint32_t connections_ = 0;
   std::optional<Error> lost_;  ///< for good
   std::map<std::uint32_t, Outstanding> outstanding_;

@@ -49,7 +49,9 @@ inline constexpr std::uint32_t highest_process_limit = 4'194'304;
 struct Configuration {
   /// Globs of the variables that jobs get from the submitter and from the worker; see `matches`.
   std::vector<std::string> forward_env;
-  std::string notify;  ///< the default of --notify
+  std::string notify;                ///< the default of --notify
+  bool same_path = false;            ///< the default of --same-path
+  bool omits_project_files = false;  ///< the default of --no-project-files
   /// Roots of Python environments that are looked at besides those found where they usually are.
   std::vector<std::string> environments;
   Lending lending;

@@ -142,6 +142,7 @@ struct HostFacts {
   Hint<3, std::vector<std::string>> emulated_architectures = {};
   /// Those of `container_runtimes` that cannot pass this machine's NVIDIA cards to a container.
   Hint<4, std::vector<ContainerRuntime>> runtimes_without_cuda = {};
+  Hint<5, bool> can_mount = {};  ///< its jobs can have mounts of their own
   friend bool operator==(const HostFacts&, const HostFacts&) = default;
 };
 

@@ -53,7 +53,11 @@ enum class ReasonCode {
   platform,                 ///< of --platform, or of the job's program
   container_runtime,
   failing,  ///< the job's tasks keep failing there, and not elsewhere
+  same_path,
 };
+template <>
+inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::same_path> = {
+    5, ReasonCode::environment_missing, true};
 template <>
 inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::framework_driver> = {
     3, ReasonCode::framework_backend, true};

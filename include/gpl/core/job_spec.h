@@ -133,6 +133,18 @@ struct StopOptions {
   friend bool operator==(const StopOptions&, const StopOptions&) = default;
 };
 
+/// Where the job's copy has the project and the submitted directory. See job_paths.h.
+struct JobLayout {
+  static constexpr std::size_t max_text_bytes = 4095;  ///< of each string
+  /// The submitted directory, relative to the copy: empty parents, the project, its subdirectory.
+  std::string directory;
+  std::uint32_t project_levels = 0;  ///< how far the project's top lies above that directory
+  /// The copy is mounted at the project's own path where that changes nothing else for the job.
+  bool wants_same_path = false;
+  std::string path_warning = {};  ///< printed by an attempt that runs at another path
+  friend bool operator==(const JobLayout&, const JobLayout&) = default;
+};
+
 /// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
 /// bytes as the submitter gave them.
 struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order is the format
@@ -175,8 +187,18 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   Hint<4, Boxed<std::string>> python_path = {};
   /// Its calls use a feature that the runners of earlier keepers would ignore. Requires `calls`.
   Since<4, bool> has_newer_calls = {};
+  /// Without one, the copy is the submitted directory alone. Requires StagingMode::copy.
+  Since<5, Boxed<JobLayout>> layout = {};
+  Hint<5, bool> omits_project_files = {};  ///< --no-project-files, for a later selection
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
+
+/// For a job without a layout, the directory is empty.
+inline const JobLayout& layout_of(const JobSpec& spec) {
+  static const JobLayout none;
+  return *spec.layout ? **spec.layout : none;
+}
+inline std::size_t project_levels(const JobSpec& spec) { return layout_of(spec).project_levels; }
 
 inline std::span<const WorkerData> worker_data_of(const JobSpec& spec) {
   if (!*spec.worker_data) return {};

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "gpl/core/job_paths.h"
 #include "gpl/core/requirement.h"
 
 namespace gpl {
@@ -17,7 +18,8 @@ inline bool uses_pixi(const LockedEnvironment& locked) {
 }
 /// The directory of the lock file within the job's: "", or a path that ends in a slash.
 inline std::string project_prefix(const LockedEnvironment& locked) {
-  return locked.file.substr(0, locked.file.rfind('/') + 1);
+  const std::string file = relative_path(locked.file);
+  return file.substr(0, file.rfind('/') + 1);
 }
 /// The name of the workspace's environment that the options select.
 std::string pixi_environment_name(const LockedEnvironment& locked);

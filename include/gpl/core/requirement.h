@@ -116,6 +116,7 @@ struct Requirement {
   /// A hint, because gpl 0.2.0 runs a script with --exclude. The client warns if it is left out.
   Hint<4, Boxed<HostSelection>> hosts = {};
   Since<4, bool> is_exclusive = {};  ///< it takes all CPUs of a machine that has at least `cpus`
+  Since<5, bool> same_path = {};     ///< its copy is mounted at the project's own path
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

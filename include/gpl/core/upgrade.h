@@ -15,6 +15,8 @@ namespace gpl {
 /// The highest level that this release and every peer in the state support, by their last reports.
 /// Unreachable peers count. A state without peers supports only its current level.
 FeatureLevel supported_level(const ClusterState& state);
+/// The cluster's level, or that of its oldest keeper if that is lower.
+FeatureLevel common_job_level(const ClusterState& state);
 
 /// Checks that the cluster has reached `level`. Code::busy means that it is about to.
 /// Code::unsupported names the machines to upgrade.

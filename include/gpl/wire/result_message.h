@@ -9,6 +9,7 @@
 #include "gpl/core/attempt.h"
 #include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/time.h"
 
 /// Listing, fetching and handing over output files.
@@ -113,7 +114,9 @@ struct ResultFile {
   Hint<4, std::string> directory = {};
 
   /// Where a download puts the file, relative to its target.
-  std::string local_path() const { return directory->empty() ? path : *directory + "/" + path; }
+  std::string local_path() const {
+    return directory->empty() ? relative_path(path) : *directory + "/" + enclosed_path(path);
+  }
 };
 struct Results {
   std::vector<ResultFile> files;

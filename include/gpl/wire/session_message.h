@@ -20,6 +20,8 @@ struct Hello {
   std::string version;  ///< of gpl, for people
   /// From a client on another machine: "ana@laptop". Shown in listings, never used for permissions.
   Hint<3, std::string> user = {};
+  /// From a peer: the highest level of a job that every machine of its cluster could start.
+  Hint<5, FeatureLevel> job_level = {};
 };
 /// The number of a client protocol is its feature level.
 inline constexpr std::uint32_t oldest_client_protocol = first_feature_level;

@@ -422,6 +422,7 @@ void Session::greet(wire::Answer& answer) {
   hello_deadline_.cancel();
   connection_->set_frame_limit(wire::frame_limit_bytes);
   level_ = *level;
+  job_level_ = *hello->job_level;
   peer_version_ = hello->version;
   greeted_ = true;
   ++connections_;

@@ -69,7 +69,9 @@ using SpecFields = FieldTable<
     Field<&JobSpec::is_session, rerun>,
     Field<&JobSpec::worker_data, interpreter, build, session, rerun>,
     Field<&JobSpec::python_path, interpreter, session, rerun>,
-    Field<&JobSpec::has_newer_calls, rerun>>;
+    Field<&JobSpec::has_newer_calls, rerun>,
+    Field<&JobSpec::layout, history, interpreter, notification, build, session, rerun>,
+    Field<&JobSpec::omits_project_files, session, rerun>>;
 
 using RequirementFields = FieldTable<
     Field<&Requirement::gpus, session, rerun_merged>,
@@ -94,7 +96,8 @@ using RequirementFields = FieldTable<
     Field<&Requirement::avoid>,
     Field<&Requirement::locked, build, session, rerun_merged>,
     Field<&Requirement::hosts, notification, session, rerun_merged>,
-    Field<&Requirement::is_exclusive, session, rerun>>;
+    Field<&Requirement::is_exclusive, session, rerun>,
+    Field<&Requirement::same_path, session, rerun>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/job/job_checks.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -49,7 +50,8 @@ Status validate_outputs(const std::vector<std::string>& outputs) {
     if (holds_nul(pattern)) return invalid_job("out: a NUL byte follows " + before_nul(pattern));
     if (pattern.front() == '/')
       return invalid_job("out: " + quoted_word(pattern) +
-                         " is an absolute path. Use a path relative to the job's directory");
+                         " is an absolute path outside the project. Use a path relative to the "
+                         "job's directory");
     if (climbs(pattern))
       return invalid_job("out: " + quoted_word(pattern) +
                          " is outside the job's directory. Remove the '..'");
@@ -94,6 +96,21 @@ Status validate_worker_data(const JobSpec& spec) {
       return invalid_job("worker data: " + before_nul(name) +
                          " is not a path inside the job's directory");
   }
+  return success();
+}
+
+Status validate_layout(const JobSpec& spec) {
+  const JobLayout* layout = spec.layout->get();
+  if (layout == nullptr) return success();
+  const std::size_t depth = depth_of(layout->directory);
+  if (std::max(layout->directory.size(), layout->path_warning.size()) > JobLayout::max_text_bytes ||
+      depth > max_parent_levels)
+    return invalid_job("the current directory is nested too deeply: the limit is " +
+                       std::to_string(max_parent_levels) + " levels");
+  const bool has_project = spec.folder.starts_with('/') && lies_in_a_folder(spec.folder.substr(1));
+  if (spec.staging != StagingMode::copy || !lies_in_a_folder(layout->directory) || !has_project ||
+      layout->project_levels >= std::min(depth, depth_of(spec.folder)))
+    return invalid_job("the layout of the job's directory is invalid");
   return success();
 }
 
@@ -185,7 +202,7 @@ Status validate(const JobSpec& spec) {
                            validate_env(spec.env),         validate_stage(spec),
                            validate_outputs(spec.outputs), validate_inputs(spec),
                            validate_batch(spec),           validate_stop(spec),
-                           validate_worker_data(spec)};
+                           validate_worker_data(spec),     validate_layout(spec)};
   for (const Status& check : checks) {
     if (!check.ok()) return check;
   }

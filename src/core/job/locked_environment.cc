@@ -38,7 +38,8 @@ Status validate_locked(const Requirement& requirement) {
   const LockedEnvironment* locked = requirement.locked->get();
   if (locked == nullptr) return success();
   const auto invalid = [&](const std::string& reason) {
-    return Error{Code::invalid, "--environment " + in_quotes(locked->file) + ": " + reason};
+    return Error{Code::invalid,
+                 "--environment " + in_quotes(relative_path(locked->file)) + ": " + reason};
   };
   if (!is_lock_file(locked->file) || locked->file.size() > max_lock_path_bytes ||
       locked->file.find('\0') != std::string::npos)

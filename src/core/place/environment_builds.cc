@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/job_paths.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
 
@@ -53,8 +54,8 @@ std::string format_build_wait(const ClusterState& state, const JobRecord& job) {
   const PeerRecord* peer = build != nullptr ? state.find_peer(build->peer) : nullptr;
   const LockedEnvironment* locked = job.description->requirement.locked->get();
   if (peer == nullptr || locked == nullptr) return "";
-  return "building its environment from " + locked->file + " on " + peer->offer.name + " (" +
-         name_of_job(build->job) + ")";
+  return "building its environment from " + relative_path(locked->file) + " on " +
+         peer->offer.name + " (" + name_of_job(build->job) + ")";
 }
 
 std::optional<BuildFailure> build_failure(const ClusterState& state, const JobRecord& job,

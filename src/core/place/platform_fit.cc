@@ -68,6 +68,12 @@ void judge_platform(const Requirement& requirement, const HostFacts& host,
   }
   if (image != nullptr && !choose_runtime(requirement, host))
     reasons.push_back(lack_of_runtime(*image, host));
+  if (image == nullptr && *requirement.same_path && !*host.can_mount) {
+    Reason reason{.code = ReasonCode::same_path, .subject = "same path"};
+    reason.text = "--same-path needs Linux with user namespaces, which the machine does not offer";
+    reason.remedies = {{"you omit --same-path"}};
+    reasons.push_back(std::move(reason));
+  }
 }
 
 }  // namespace gpl

@@ -23,6 +23,14 @@ FeatureLevel supported_level(const ClusterState& state) {
   return level;
 }
 
+FeatureLevel common_job_level(const ClusterState& state) {
+  FeatureLevel level = state.feature_level();
+  for (const PeerId peer : state.peers())
+    if (const auto& keeper = *state.find_peer(peer)->offer.retiring_keeper)
+      level = std::min(level, keeper->feature_level);
+  return level;
+}
+
 Status check_feature_level(const ClusterState& state, FeatureLevel level) {
   if (level <= state.feature_level()) return success();
   if (level > newest_feature_level)

@@ -5,6 +5,7 @@
 
 #include "gpl/core/text.h"
 #include "gpl/core/unknown_queue.h"
+#include "gpl/core/upgrade.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
@@ -248,9 +249,13 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
     answer(question, caller_.refusal);
     return close_soon();
   }
-  answer(question, wire::own_hello());
+  level_ = level.value_or(first_feature_level);
+  wire::Hello own = wire::own_hello();
+  if (const ClusterState* state = context_.replicated.known_state();
+      state != nullptr && !caller_.is_peer)
+    own.job_level = common_job_level(*state);
+  answer(question, std::move(own));
   if (!level) return connection_->close_after_writing();
-  level_ = *level;
   if (!came_from_here()) user_name_ = hello.user->substr(0, JobDescription::max_submitted_by_bytes);
   is_through_ssh_ = !caller_.remote && !hello.user->empty();
   greeted_ = true;
